@@ -1,4 +1,4 @@
-import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common'
+import { Inject, Injectable, Logger, type OnApplicationBootstrap } from '@nestjs/common'
 import { DiscoveryService, MetadataScanner } from '@nestjs/core'
 import type { MembershipEvent } from '../../index.js'
 import type { ScheduleOptions } from '../../jobs/index.js'
@@ -32,8 +32,7 @@ const decoratorFor =
   (_prototype, _name, { value }) =>
     Reflect.defineMetadata(triggersKey, [...triggersOf(value), trigger], value as object)
 
-const isIn = (names: readonly string[], name: string | undefined): boolean =>
-  name !== undefined && (names.length === 0 || names.includes(name))
+const isIn = (names: readonly string[], name: string): boolean => names.length === 0 || names.includes(name)
 
 /**
  * Calls the method when a peer changes one of these keys, or any key if you name none. The method receives an
@@ -44,7 +43,7 @@ const isIn = (names: readonly string[], name: string | undefined): boolean =>
  * onLoad({ peer, value }: Update<{ load: number }>) {}
  */
 export const OnUpdate = (...keys: string[]): MethodDecorator =>
-  decoratorFor({ wants: ({ update }) => isIn(keys, update?.key) })
+  decoratorFor({ wants: (event) => 'key' in event && isIn(keys, event.key) })
 
 /**
  * Calls the method for each membership event of these kinds, or of any kind if you name none. The method receives a
@@ -55,7 +54,7 @@ export const OnUpdate = (...keys: string[]): MethodDecorator =>
  * onGone({ peer }: MembershipEvent) {}
  */
 export const OnMembership = (...kinds: MembershipEvent['kind'][]): MethodDecorator =>
-  decoratorFor({ wants: ({ membership }) => isIn(kinds, membership?.kind) })
+  decoratorFor({ wants: (event) => !('key' in event) && isIn(kinds, event.kind) })
 
 /**
  * Calls the method at the times of a cron expression, on one of the nodes that have it. The parameters are those of `schedule` in
@@ -68,9 +67,9 @@ export const OnMembership = (...kinds: MembershipEvent['kind'][]): MethodDecorat
 export const ScheduledJob = (name: string, expression: string, options?: ScheduleOptions): MethodDecorator =>
   decoratorFor({ job: { name, expression, options } })
 
-/** Connects the decorated methods of all providers and controllers. */
+/** Connects the decorated methods of all providers and controllers, once every `onModuleInit` has ended. */
 @Injectable()
-export class GossipHandlers implements OnModuleInit {
+export class GossipHandlers implements OnApplicationBootstrap {
   readonly #logger = new Logger('Gossip')
 
   constructor(
@@ -80,14 +79,20 @@ export class GossipHandlers implements OnModuleInit {
     @Inject(MetadataScanner) private readonly scanner: MetadataScanner,
   ) {}
 
-  onModuleInit(): void {
+  onApplicationBootstrap(): void {
     const handlers = [...this.#discover()]
-    this.startup.whenInitialized(() => {
-      this.#followEvents(handlers)
-      for (const { method, triggers } of handlers) {
-        for (const { job } of triggers) if (job) this.jobs.schedule(job.name, job.expression, method, job.options)
+    // One subscription for all methods, so that they also get the earlier events in their common order.
+    this.startup.events$.subscribe((event) => {
+      for (const { label, method, triggers } of handlers) {
+        if (!triggers.some(({ wants }) => wants?.(event))) continue
+        new Promise((resolve) => resolve(method(event))).catch((cause: unknown) => {
+          this.#logger.error(`the handler ${label} failed`, stackOf(cause))
+        })
       }
     })
+    for (const { method, triggers } of handlers) {
+      for (const { job } of triggers) if (job) this.jobs.schedule(job.name, job.expression, method, job.options)
+    }
   }
 
   *#discover(): Iterable<Handler> {
@@ -105,17 +110,5 @@ export class GossipHandlers implements OnModuleInit {
         else this.#logger.warn(`${label} is never called, because its class is request-scoped: move it to a singleton`)
       }
     }
-  }
-
-  /** One subscription for all methods, so that they also get the earlier events in their common order. */
-  #followEvents(handlers: readonly Handler[]): void {
-    this.startup.events$.subscribe((event) => {
-      for (const { label, method, triggers } of handlers) {
-        if (!triggers.some(({ wants }) => wants?.(event))) continue
-        new Promise((resolve) => resolve(method(event.update ?? event.membership))).catch((cause: unknown) => {
-          this.#logger.error(`the handler ${label} failed`, stackOf(cause))
-        })
-      }
-    })
   }
 }

@@ -7,8 +7,8 @@
 
 export { GossipModule, GossipTestingModule } from './gossip.module.js'
 export type {
+  AsyncOptions,
   GossipFeatureOptions,
-  GossipModuleAsyncOptions,
   GossipModuleOptions,
   GossipTestingOptions,
   ModuleMessagesOptions,
@@ -17,5 +17,11 @@ export type {
 export { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate, ScheduledJob } from './handlers.js'
-export { InjectSharedMap, SharedMapModule, sharedMapToken } from './shared-map.module.js'
-export { EntitiesModule, type EntitiesModuleAsyncOptions, entitiesToken, InjectEntities } from './entities.module.js'
+export {
+  EntitiesModule,
+  entitiesToken,
+  InjectEntities,
+  InjectSharedMap,
+  SharedMapModule,
+  sharedMapToken,
+} from './feature.modules.js'

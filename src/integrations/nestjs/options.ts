@@ -4,10 +4,10 @@ import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptions } from '../../lib/arguments.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
-import { shutdownTimes } from '../http/shutdown.js'
+import { type ShutdownOptions as HttpShutdownOptions, shutdownTimes } from '../http/shutdown.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
-export interface ShutdownOptions {
+export interface ShutdownOptions extends Pick<HttpShutdownOptions, 'eventStreamsMs'> {
   /**
    * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
    * needs to notice that.
@@ -21,13 +21,6 @@ export interface ShutdownOptions {
    * @defaultValue `25_000`
    */
   readonly timeoutMs?: number | undefined
-  /**
-   * How long open streams of server-sent events may go on once the HTTP server closes. Then their connections are closed, and browsers
-   * reconnect to another process.
-   *
-   * @defaultValue `1000`
-   */
-  readonly eventStreamsMs?: number | undefined
 }
 
 /** The options of `createMessages`, and a wrapper for its result. */
@@ -71,11 +64,11 @@ export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> &
     readonly environment?: Partial<GossipEnvironment> | undefined
   }
 
-/** Options that depend on other providers, a configuration service for example. */
-export interface GossipModuleAsyncOptions<S extends Schema = Schema> extends Pick<ModuleMetadata, 'imports'> {
+/** The argument of `forRootAsync`: options that depend on other providers, such as a configuration service or a database. */
+export interface AsyncOptions<O> extends Pick<ModuleMetadata, 'imports'> {
   readonly inject?: FactoryProvider['inject']
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
-  readonly useFactory: (...dependencies: any[]) => GossipModuleOptions<S> | Promise<GossipModuleOptions<S>>
+  readonly useFactory: (...dependencies: any[]) => O | Promise<O>
 }
 
 /** The injection token of the module's options. */

@@ -1,12 +1,10 @@
 import { Injectable, Logger } from '@nestjs/common'
-import { concat, defer, EMPTY, filter, map, merge, type Observable, Subscription } from 'rxjs'
-import { filterMap } from '../../core/lib/operators.js'
+import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Subscription, takeUntil } from 'rxjs'
+import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update, Work } from '../../index.js'
 
 /** An event of `updates$` or `membership$`. */
-export type ClusterEvent =
-  | { readonly update: Update<UnknownValues>; readonly membership?: undefined }
-  | { readonly update?: undefined; readonly membership: MembershipEvent }
+export type ClusterEvent = Update<UnknownValues> | MembershipEvent
 
 const logger = new Logger('Gossip')
 
@@ -31,41 +29,34 @@ export const delayStart = (gossip: Gossip, name: string, work: Work): void => {
 export class Startup {
   /** In the order of arrival. Only the latest update of each key stays, so a long start needs no more memory than the state. */
   readonly #earlier = new Map<string | MembershipEvent, ClusterEvent>()
-  #live$: Observable<ClusterEvent> = EMPTY
-  #recording: Subscription | undefined
+  readonly #earlier$ = defer(() => [...this.#earlier.values()])
+  #live$: Observable<ClusterEvent> | undefined
   /** `undefined` once every `onModuleInit` has ended. */
   #waiting: (() => void)[] | undefined = []
-  #resolve = (): void => undefined
-
-  /** Resolves when the application has started. */
-  readonly #ended = new Promise<void>((resolve) => (this.#resolve = resolve))
+  /** Emits when the application has started. */
+  readonly #ended = new AsyncSubject<void>()
   /** Ends when the application has closed. */
   readonly closed = new Subscription()
+  /** Whether `GossipModule` has created the node. Any other one comes from a test, whose virtual time may stand still. */
+  hasRealNode = false
   /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
   simulation: { settle(work: Promise<void>): Promise<void> } | undefined
   /** Updates and membership events in their common order, beginning with the earlier ones. */
-  readonly events$ = defer(() => concat([...this.#earlier.values()], this.#live$))
+  readonly events$ = defer(() => concat(this.#earlier$, this.#live$ ?? EMPTY))
 
   /** Keeps the node from becoming ready, records its events, and logs its diagnostics. Call it before the node starts. Idempotent. */
   watch(gossip: Gossip): Gossip {
-    if (this.#recording !== undefined) return gossip
-    delayStart(gossip, hooks, this.#ended)
+    if (this.#live$ !== undefined) return gossip
     gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
     const { updates$, membership$, failures$ } = gossip
-    this.#live$ = merge(
-      updates$.pipe(map((update) => ({ update }))),
-      membership$.pipe(map((membership) => ({ membership }))),
-    )
-    this.#recording = this.#live$.subscribe((event) => this.#record(event))
-
-    const earlier$ = defer(() => [...this.#earlier.values()])
-    const earlierUpdates$ = earlier$.pipe(filterMap(({ update }) => update))
-    const earlierMembership$ = earlier$.pipe(filterMap(({ membership }) => membership))
+    this.#live$ = merge(updates$, membership$)
+    this.#live$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#record(event))
+    delayStart(gossip, hooks, this.#ended)
     // The node itself gets the new streams, because the other entry points accept no wrapper.
     return Object.assign(gossip, {
-      updates$: concat(earlierUpdates$, updates$),
-      membership$: concat(earlierMembership$, membership$),
-      failures$: concat(earlierMembership$.pipe(filter(({ kind }) => kind === 'failed')), failures$),
+      updates$: concat(this.#earlier$.pipe(filter((event) => 'key' in event)), updates$),
+      membership$: concat(this.#earlier$.pipe(filter((event) => !('key' in event))), membership$),
+      failures$: concat(this.#earlier$.pipe(ofKind('failed')), failures$),
     })
   }
 
@@ -82,17 +73,17 @@ export class Startup {
   }
 
   end(): void {
-    this.#recording?.unsubscribe()
     this.#earlier.clear()
-    this.#resolve()
+    this.#ended.next()
+    this.#ended.complete()
   }
 
   #record(event: ClusterEvent): void {
-    if (event.update === undefined) return void this.#earlier.set(event.membership, event)
-    const id = JSON.stringify([event.update.peer, event.update.key])
-    // No subscriber that gets this update has seen the one that it replaces.
-    const previous = (this.#earlier.get(id)?.update ?? event.update).previous
+    if (!('key' in event)) return void this.#earlier.set(event, event)
+    const id = JSON.stringify([event.peer, event.key])
+    const replaced = this.#earlier.get(id)
     this.#earlier.delete(id)
-    this.#earlier.set(id, { update: { ...event.update, previous } })
+    // No subscriber that gets this update has seen the one that it replaces.
+    this.#earlier.set(id, replaced && 'key' in replaced ? { ...event, previous: replaced.previous } : event)
   }
 }

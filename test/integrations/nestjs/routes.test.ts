@@ -1,13 +1,13 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { type Route, Routes } from '../../../src/integrations/nestjs/microservices/routes.js'
+import { linkOf, type Route } from '../../../src/integrations/nestjs/microservices/link.js'
 
 const twoNodes = (...published: Route[]) => {
   const cluster = new SimulatedCluster()
   const [caller, service] = cluster.startMany(['caller', 'service'])
-  const serviceRoutes = new Routes(service, service.namespace('routes'))
+  const serviceRoutes = linkOf(service, {})
   const withdrawals = published.map((route) => serviceRoutes.publish(route))
   cluster.advanceBy(3000)
-  return { cluster, withdrawals, routes: new Routes(caller, caller.namespace('routes')) }
+  return { cluster, withdrawals, routes: linkOf(caller, {}) }
 }
 
 test.each([

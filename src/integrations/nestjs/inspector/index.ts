@@ -8,9 +8,9 @@ import { type DynamicModule, type FactoryProvider, Module } from '@nestjs/common
 import type { Gossip } from '../../../index.js'
 import type { Jobs } from '../../../jobs/index.js'
 import { inspect, type InspectedMap, type InspectorOptions } from '../../inspector/index.js'
-import type { GossipModuleAsyncOptions } from '../options.js'
+import type { AsyncOptions } from '../options.js'
 import { GossipService, JobsService } from '../services.js'
-import { sharedMapToken } from '../shared-map.module.js'
+import { sharedMapToken } from '../feature.modules.js'
 
 /** The options of `inspect` that say where it listens and who may use it. */
 export type InspectorServerOptions = Omit<InspectorOptions, 'maps' | 'jobs'>
@@ -26,12 +26,8 @@ export interface InspectorModuleOptions extends InspectorServerOptions {
   readonly maps?: readonly (string | ({ readonly name: string } & Pick<InspectedMap, 'keys'>))[] | undefined
 }
 
-/** Options that depend on other providers, a configuration service for example. */
-export interface InspectorModuleAsyncOptions
-  extends Pick<GossipModuleAsyncOptions, 'imports' | 'inject'>, Pick<InspectorModuleOptions, 'maps'> {
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
-  readonly useFactory: (...dependencies: any[]) => InspectorServerOptions | Promise<InspectorServerOptions>
-}
+/** The argument of `InspectorModule.forRootAsync`. */
+export type InspectorModuleAsyncOptions = AsyncOptions<InspectorServerOptions> & Pick<InspectorModuleOptions, 'maps'>
 
 /** The injection token of the running `Inspector`. */
 export const inspectorToken = 'Inspector'
@@ -50,19 +46,15 @@ export class InspectorModule {
     return InspectorModule.forRootAsync({ maps, useFactory: () => options })
   }
 
-  static forRootAsync({
-    imports = [],
-    inject = [],
-    useFactory,
-    maps = [],
-  }: InspectorModuleAsyncOptions): DynamicModule {
+  static forRootAsync(options: InspectorModuleAsyncOptions): DynamicModule {
+    const { imports = [], inject = [], useFactory, maps = [] } = options
     const shown = maps.map((map) => (typeof map === 'string' ? { name: map, keys: 'all' as const } : map))
     const inspector: FactoryProvider = {
       provide: inspectorToken,
       inject: [optionsToken, GossipService, JobsService, ...shown.map(({ name }) => sharedMapToken(name))],
-      useFactory: (options: InspectorServerOptions, gossip: Gossip, jobs: Jobs, ...from: InspectedMap['from'][]) => {
+      useFactory: (server: InspectorServerOptions, gossip: Gossip, jobs: Jobs, ...from: InspectedMap['from'][]) => {
         const entries = shown.map(({ name, keys }, i) => [name, { from: from[i], keys } as InspectedMap] as const)
-        return inspect(gossip, { ...options, jobs, maps: Object.fromEntries(entries) })
+        return inspect(gossip, { ...server, jobs, maps: Object.fromEntries(entries) })
       },
     }
     const providers = [{ provide: optionsToken, inject, useFactory }, inspector]

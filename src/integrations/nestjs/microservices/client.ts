@@ -83,11 +83,11 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
 
   /** Like Nest's own clients, this does not wait for the handlers. */
   protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
-    const { messages, routes } = this.#link
+    const { messages } = this.#link
     const { subject, json, headers } = this.#encode(packet)
     const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
     const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
-    const matching = routes.matching(subject)
+    const matching = this.#link.matching(subject)
     if (matching.length === 0) log('There is no matching event handler defined in the cluster')
     const broadcasts = new Set(matching.length === 0 ? [subject] : []) // gossip may not show a new handler yet
     const queues = new Set<string>()
@@ -101,10 +101,10 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 
   async #connect(): Promise<void> {
-    const { messages, scheduler } = this.#link
+    const { messages, keys } = this.#link
     try {
       await from(messages.ready())
-        .pipe(timeout({ first: connectTimeoutMs, scheduler, with: notJoined }))
+        .pipe(timeout({ first: connectTimeoutMs, scheduler: keys.scheduler, with: notJoined }))
         .forEach(noop)
       this._status$.next('connected')
     } catch (cause) {
@@ -124,12 +124,12 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
    * twice, because a process publishes its route before it answers.
    */
   #call$({ subject, json, headers }: Outgoing): Observable<string> {
-    const { messages, routes } = this.#link
-    const findTopic = (): string | undefined => routes.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
-    const replies$ = (topic: string): Observable<string> => messages.streamAny(topic, json, { headers })
+    const link = this.#link
+    const findTopic = (): string | undefined => link.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
+    const replies$ = (topic: string): Observable<string> => link.messages.streamAny(topic, json, { headers })
     const topic = findTopic()
     if (topic !== undefined) return replies$(topic)
-    return routes.changes$.pipe(
+    return link.changes.pipe(
       filterMap(findTopic),
       take(1),
       startWith(subject),

@@ -5,11 +5,11 @@
  * event is a broadcast, and a request for each queue. Values are JSON texts: Nest converts dates and class instances, which messages
  * would refuse. A packet's metadata are the headers.
  */
-import { identity, type SchedulerLike } from 'rxjs'
-import type { Gossip } from '../../../index.js'
+import { identity, merge, Subject } from 'rxjs'
+import { BoundedMap } from '../../../core/lib/bounded-map.js'
+import type { Gossip, Json, Namespace } from '../../../index.js'
 import { createMessages, type Messages } from '../../../messages/index.js'
 import type { GossipFeatureOptions } from '../options.js'
-import { Routes } from './routes.js'
 
 /** The values of `status` of the client and the server, and the events of their `on`. */
 export type GossipStatus = 'connected' | 'disconnected'
@@ -25,22 +25,96 @@ export const rpcErrorCode = 'RPC_EXCEPTION'
 
 export const queueTopic = (pattern: string, queue: string): string => `${pattern} in queue ${queue}`
 
-export interface Link {
-  readonly messages: Messages
-  readonly routes: Routes
-  readonly scheduler: SchedulerLike
+/** A handler of some process. */
+export interface Route {
+  /** Normalized by Nest. It may have the wildcards of NATS. */
+  readonly pattern: string
+  /** `true` for a `@MessagePattern`, `false` for an `@EventPattern`. */
+  readonly takesCalls: boolean
+  /** An event reaches only one of the processes that have the same pattern and queue. */
+  readonly queue?: string
+}
+
+/** `*` stands for one of the tokens between dots, and `>` for all remaining ones. */
+const matches = (pattern: string, subject: string): boolean => {
+  const [wanted, given] = [pattern.split('.'), subject.split('.')]
+  const hasTail = wanted.at(-1) === '>'
+  if (hasTail ? given.length < wanted.length : given.length !== wanted.length) return false
+  return wanted.slice(0, hasTail ? -1 : undefined).every((token, i) => token === '*' || token === given[i])
+}
+
+const hasWildcard = (pattern: string): boolean => /(^|\.)(\*(\.|$)|>$)/.test(pattern)
+
+/** Another version of this library may publish something else. */
+const routeOf = (pattern: string, published: Json): Route => {
+  const { takesCalls, queue } = Object(published) as Record<string, unknown>
+  return { pattern, takesCalls: takesCalls === true, ...(typeof queue === 'string' && { queue }) }
 }
 
 const links = new WeakMap<Gossip, Link>()
 
 /** Opens the namespace on first use, so that an application without microservices has none. It closes with the node. */
 export const linkOf = (gossip: Gossip, options: GossipFeatureOptions): Link => {
-  const known = links.get(gossip)
-  if (known !== undefined) return known
-  const { schema: _, wrap = identity, ...limits } = options.messages ?? {}
-  const keys = gossip.namespace('nestjs-routes')
-  const messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
-  const link = { messages, routes: new Routes(gossip, keys), scheduler: keys.scheduler }
+  const link = links.get(gossip) ?? new Link(gossip, options)
   links.set(gossip, link)
   return link
+}
+
+/** The messages of the transport, and the handlers of all processes as a broker would know them. Each pattern of a process is one key. */
+export class Link {
+  readonly messages: Messages
+  readonly keys: Namespace
+  /** Emits when `matching` may give another result. */
+  readonly changes = new Subject<void>()
+  readonly #wildcards = new Set<string>()
+  readonly #bySubject = new BoundedMap<string, readonly Route[]>(1000)
+
+  constructor(
+    private readonly gossip: Gossip,
+    options: GossipFeatureOptions,
+  ) {
+    const { schema: _, wrap = identity, ...limits } = options.messages ?? {}
+    const keys = (this.keys = gossip.namespace('nestjs-routes'))
+    this.messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
+    for (const peer of gossip.peers.keys()) for (const [pattern] of keys.scan(peer)) this.#changed(pattern)
+    merge(keys.updates$, gossip.membership$).subscribe((event) => this.#changed('key' in event ? event.key : undefined))
+  }
+
+  /** Returns a function that withdraws the route. */
+  publish({ pattern, ...rest }: Route): () => void {
+    this.keys.set(pattern, rest)
+    this.#changed(pattern)
+    return () => {
+      if (this.gossip.status.kind !== 'stopped') this.keys.delete(pattern)
+      this.#changed(pattern)
+    }
+  }
+
+  /** The distinct routes for the pattern of a caller: first the exact ones, then those with wildcards in alphabetical order. */
+  matching(subject: string): readonly Route[] {
+    const cached = this.#bySubject.get(subject)
+    if (cached !== undefined) return cached
+    const wildcards = [...this.#wildcards].filter((pattern) => pattern !== subject && matches(pattern, subject))
+    const routes = [subject, ...wildcards.sort()].flatMap((pattern) => this.#routesOf(pattern))
+    this.#bySubject.set(subject, routes)
+    return routes
+  }
+
+  #routesOf(pattern: string): readonly Route[] {
+    const distinct = new Map<string, Route>()
+    for (const { name, status } of this.gossip.members.values()) {
+      const published = this.keys.value(name, pattern)
+      if (published === undefined || status === 'left') continue
+      // A failed peer takes no calls, but it gets its events if it recovers in time.
+      const route = { ...routeOf(pattern, published), ...(status === 'failed' && { takesCalls: false }) }
+      distinct.set(JSON.stringify(route), route)
+    }
+    return [...distinct.values()]
+  }
+
+  #changed(pattern: string | undefined): void {
+    if (pattern !== undefined && hasWildcard(pattern)) this.#wildcards.add(pattern)
+    this.#bySubject.clear()
+    this.changes.next()
+  }
 }

@@ -1,0 +1,80 @@
+import { type DynamicModule, type FactoryProvider, Inject, Module } from '@nestjs/common'
+import { defer } from 'rxjs'
+import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
+import { createEntities, type EntitiesOptions } from '../../entities/index.js'
+import type { AsyncOptions } from './options.js'
+import { GossipService } from './services.js'
+import { delayStart } from './startup.js'
+import { GossipHooks } from './gossip.hooks.js'
+
+/** The injection token of a shared map, for `app.get` and for `inject` of a factory. */
+export const sharedMapToken = (name: string): string => `SharedMap(${name})`
+
+/**
+ * Injects the map of a `SharedMapModule`.
+ *
+ * @example constructor(\@InjectSharedMap('flags') private readonly flags: SharedMap<{ beta: boolean }>) {}
+ */
+export const InjectSharedMap = (name: string): ReturnType<typeof Inject> => Inject(sharedMapToken(name))
+
+/**
+ * Provides a shared map to the whole application. Import it once for each map. The node is not ready before the map is.
+ *
+ * @example imports: [GossipModule.forRoot(options), SharedMapModule.forRoot('flags', { schema })]
+ */
+@Module({})
+export class SharedMapModule {
+  /** The parameters are those of `createSharedMap`. */
+  static forRoot(name: string, options?: SharedMapOptions): DynamicModule {
+    const provide = sharedMapToken(name)
+    const useFactory = (gossip: GossipService) => {
+      const map = createSharedMap(gossip, name, options)
+      const ready$ = defer(() => map.ready())
+      delayStart(gossip, `the shared map ${name}`, ready$)
+      return map
+    }
+    const providers = [{ provide, inject: [GossipService], useFactory }]
+    return { module: SharedMapModule, global: true, providers, exports: [provide] }
+  }
+}
+
+/** The injection token of the entities of one type, for `app.get` and for `inject` of a factory. */
+export const entitiesToken = (type: string): string => `Entities(${type})`
+
+/**
+ * Injects the entities of an `EntitiesModule`.
+ *
+ * @example constructor(\@InjectEntities('counter') private readonly counters: Entities<number, number, number>) {}
+ */
+export const InjectEntities = (type: string): ReturnType<typeof Inject> => Inject(entitiesToken(type))
+
+/**
+ * Provides entities to the whole application. Import it once for each type. A shutdown hands them over to the other processes.
+ * The last process calls `save` before the `onApplicationShutdown` of any provider, so close the database in that hook.
+ *
+ * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, reduce })]
+ */
+@Module({})
+export class EntitiesModule {
+  /** The parameters are those of `createEntities`. */
+  static forRoot<S, C, R = void>(type: string, options: EntitiesOptions<S, C, R>): DynamicModule {
+    return EntitiesModule.forRootAsync(type, { useFactory: () => options })
+  }
+
+  static forRootAsync<S, C, R = void>(
+    type: string,
+    { imports = [], inject = [], useFactory }: AsyncOptions<EntitiesOptions<S, C, R>>,
+  ): DynamicModule {
+    const provider: FactoryProvider = {
+      provide: entitiesToken(type),
+      inject: [GossipService, GossipHooks, ...inject],
+      useFactory: async (gossip: GossipService, hooks: GossipHooks, ...dependencies: unknown[]) => {
+        const options = await useFactory(...dependencies)
+        const entities = createEntities(gossip, type, options)
+        if (options.save !== undefined) hooks.savedEntities.push(entities)
+        return entities
+      },
+    }
+    return { module: EntitiesModule, global: true, imports, providers: [provider], exports: [provider.provide] }
+  }
+}
