@@ -4,7 +4,7 @@ import { mergeOptions, parseOptions } from '../api/options/parse.js'
 import type { Schema } from '../api/schema.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
-import { BindError, ConfigError, GossipError } from '../lib/errors.js'
+import { ConfigError, GossipError } from '../lib/errors.js'
 import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { NodeStatus } from '../api/lifecycle-types.js'
@@ -131,8 +131,9 @@ export class SimulatedCluster<S extends object = Schema> {
       throw new Error(`${name} is not prepared, or runs already`)
     const { gossip, transport, known } = process
     const { host, ports } = gossip.config
+    const port = ports.find((port) => this.network.transportAt({ host, port }) === undefined) ?? known.address.port
     try {
-      known.address = bindFirstFree(ports, (port) => transport.bind(gossip.sessions(), { host, port }))
+      known.address = transport.bind(gossip.sessions(), { host, port })
       gossip.run(known.address)
       known.peerName = gossip.name
     } catch (cause) {
@@ -291,15 +292,6 @@ export class SimulatedCluster<S extends object = Schema> {
 
   #derived(): Random {
     return seededRandom(Math.floor(this.random() * 2 ** 31))
-  }
-}
-
-const bindFirstFree = ([port = 0, ...others]: readonly number[], bind: (port: number) => Address): Address => {
-  try {
-    return bind(port)
-  } catch (cause) {
-    if (others.length === 0 || !(cause instanceof BindError)) throw cause
-    return bindFirstFree(others, bind)
   }
 }
 

@@ -15,9 +15,9 @@ interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> 
 
 /** Gossip over one end of a simulated connection, with the timeouts of the TCP transport. */
 export class SimulatedGossip implements SocketEvents {
-  /** The messages that wait for the connection, and their sizes. */
-  #waiting: (readonly [Message, number])[] | undefined = []
-  #stage: 'open' | 'stops-when-connected' | 'ended' = 'open'
+  /** The work that waits for the connection; `undefined` once that is established. */
+  #waiting: (() => void)[] | undefined = []
+  #hasEnded = false
   #awaitsAnswer = false
   #dueMs = Infinity
   #timer: Subscription | undefined
@@ -47,34 +47,32 @@ export class SimulatedGossip implements SocketEvents {
     const waiting = this.#waiting ?? []
     this.#waiting = undefined
     this.#postponeTimeout()
-    for (const [message, bytes] of waiting) this.#write(message, bytes)
-    if (this.#stage === 'stops-when-connected') this.#session.end()
+    for (const work of waiting) work()
     return this
   }
 
   readonly send = (message: Message): void => {
-    if (this.#stage !== 'open') return
-    const bytes = this.socket.owner.links.count(message, this.socket.local, this.socket.remote)
-    if (this.#waiting === undefined) this.#write(message, bytes)
-    else this.#waiting.push([message, bytes])
+    if (this.#hasEnded) return
+    const { owner, local, remote } = this.socket
+    const bytes = owner.links.count(message, local, remote)
+    this.#whenConnected(() => (owner.links.encodes ? this.#session.send(message) : this.#writeFrame(message, bytes)))
   }
 
   /** The transport closes. The messages that wait for the connection or for its handshake still leave. */
   stop(): void {
-    if (this.#waiting === undefined) this.#session.end()
-    else if (this.#stage === 'open') this.#stage = 'stops-when-connected'
+    this.#whenConnected(() => this.#session.end())
   }
 
   /** Closes after the queued messages. Answers are still read for `lingerMs`. */
   end(): void {
-    if (this.#stage === 'ended') return
+    if (this.#hasEnded) return
     this.socket.end()
     this.closed(undefined)
     this.#dueMs = this.#nowMs + nssocketDefaults.lingerMs
   }
 
   received(frame: Frame): void {
-    if (this.#stage !== 'ended') this.#postponeTimeout()
+    if (!this.#hasEnded) this.#postponeTimeout()
     else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
     if (typeof frame === 'string' || frame instanceof Uint8Array) this.#session.receive(frame)
@@ -82,19 +80,19 @@ export class SimulatedGossip implements SocketEvents {
   }
 
   closed(lost: string | undefined): void {
-    if (this.#stage === 'ended') return
-    this.#stage = 'ended'
+    if (this.#hasEnded) return
+    this.#hasEnded = true
     this.#timer?.unsubscribe()
     this.handler.ended(lost)
   }
 
-  #write(message: Message, bytes: number): void {
-    if (this.socket.owner.links.encodes) this.#session.send(message)
-    else this.#writeFrame(message, bytes)
+  #whenConnected(work: () => void): void {
+    if (this.#waiting === undefined) work()
+    else this.#waiting.push(work)
   }
 
   #writeFrame(frame: Frame, bytes: number): void {
-    if (this.#stage === 'ended') return
+    if (this.#hasEnded) return
     if (this.#timer === undefined || !this.#awaitsAnswer) this.#postponeTimeout()
     this.#awaitsAnswer = true
     this.socket.write(frame, bytes)
@@ -115,7 +113,7 @@ export class SimulatedGossip implements SocketEvents {
     const check = (): void => {
       this.#timer = undefined
       if (mustClose()) this.end()
-      else if (this.#stage !== 'ended' && this.#dueMs > dueMs) this.#startTimer()
+      else if (!this.#hasEnded && this.#dueMs > dueMs) this.#startTimer()
     }
     this.#timer = links.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
   }
