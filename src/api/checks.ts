@@ -10,8 +10,8 @@ import { jsonSizes } from '../network/wire/messages.js'
 import type { Place } from './local-address.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
-export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {
-  const { cluster, maxMessageBytes, maxDigestBytes } = settings
+export const refuseTooSmallMessages = ({ name: given, settings }: Config, address: Address): void => {
+  const { cluster, maxMessageBytes, maxEntryBytes, maxDigestBytes } = settings
   const name = given ?? formatAddress(address)
   const max = Number.MAX_SAFE_INTEGER
   const row = { name, generation: max, heartbeat: max, maxVersion: max, gcVersion: max } as const

@@ -5,12 +5,11 @@ import {
   EMPTY,
   endWith,
   filter,
+  from,
   ignoreElements,
-  map,
   merge,
   mergeMap,
-  type Observable,
-  type SchedulerLike,
+  Observable,
   share,
   Subject,
   Subscription,
@@ -20,18 +19,14 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { isThenable } from '../lib/arguments.js'
+import { hasMethod, isThenable } from '../lib/arguments.js'
 import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
-import type { Driver } from './driver.js'
+import { type Driver, maxDelayMs } from './driver.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
-import { endOf$ } from './work.js'
 
 /** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
 const workShare = 0.75
-
-/** One day. Node's timers overflow after 24 days. */
-const maxTimeoutMs = 86_400_000
 
 export const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === 'number' && timeoutMs >= 0
 
@@ -56,7 +51,6 @@ export class Draining {
   constructor(
     private readonly driver: Driver,
     private readonly stopped$: Observable<unknown>,
-    private readonly scheduler: SchedulerLike,
   ) {}
 
   add(name: string, work: Work, { isHandover = false }: DelayLeaveOptions = {}): Subscription {
@@ -85,16 +79,16 @@ export class Draining {
 
   /** Resolves when the peers know that the node drains. No peer confirms a rumor, but it usually reaches all within one reply timeout. */
   untilNoticed(): Promise<void> {
-    const { node } = this.driver
+    const { node, environment } = this.driver
     const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
-    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, this.scheduler) : EMPTY
+    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, environment.scheduler) : EMPTY
     return (this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined))
   }
 
   /** Completes when the work has ended, at once if there is none. After `timeoutMs` it reports the rest, and completes, too. */
   untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<never> {
-    const { scheduler } = this
-    const limitMs = Math.min(timeoutMs, maxTimeoutMs)
+    const { scheduler } = this.driver.environment
+    const limitMs = Math.min(timeoutMs, maxDelayMs)
     const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
     const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
     const withHandovers$ = (shared$: Observable<never>): Observable<never> => {
@@ -117,8 +111,7 @@ export class Draining {
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),
-        map(() => (running -= 1)),
-        takeWhile((left) => left > 0),
+        takeWhile(() => --running > 0),
         ignoreElements(),
       )
     })
@@ -129,4 +122,15 @@ export class Draining {
     const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${[...names].join(', ')}; end it when the node drains, or raise "timeoutMs"`
     this.driver.report({ kind: 'leave-timeout', message })
   }
+}
+
+/** Completes or errors as the work does. Throws for arguments that only JavaScript lets through, such as an async function. */
+export const endOf$ = (method: 'delayReady' | 'delayLeave', name: string, work: Work): Observable<never> => {
+  if (typeof name !== 'string' || !(isThenable(work) || hasMethod(work, 'subscribe'))) {
+    throw new ValueError(
+      `${method} takes a name and a promise or an Observable, like ${method}('cache', cache.load()), not ${show([name, work])}`,
+    )
+  }
+  const work$ = isThenable(work) ? from(work) : new Observable((subscriber) => work.subscribe(subscriber))
+  return work$.pipe(ignoreElements())
 }

@@ -1,56 +1,26 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { map, merge, type Observable, Subject, Subscription, tap } from 'rxjs'
-import type { Diagnostic } from '../core/state/events.js'
-import { makeGeneration } from '../core/state/generation.js'
-import { formatAddress } from '../core/lib/address.js'
-import type { Instant } from '../core/lib/clock.js'
-import type { Random } from '../core/lib/random.js'
-import { GossipNode } from '../core/node.js'
+import { map, merge, Observable, Subscription, tap } from 'rxjs'
 import type { Command, Input } from '../core/inputs.js'
+import { hostOf } from '../core/lib/address.js'
+import type { Instant } from '../core/lib/clock.js'
+import type { GossipNode } from '../core/node.js'
+import type { Diagnostic } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
-import type { NodeIdentity } from '../core/state/node-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
-import type { Received } from '../network/transport/transport.js'
-import { jsonSizes } from '../network/wire/messages.js'
+import type { Received, TransportProblem } from '../network/transport/transport.js'
+import { admitted } from './admission.js'
 import type { GossipEnvironment } from './environment.js'
-import type { Place } from './local-address.js'
-import type { Config } from './options/config.js'
-import { problemInput } from './problem-input.js'
-import { admitted } from './security/admission.js'
-import { describeSeeds } from './seed-lookup.js'
-
-/** The identity of a new generation. */
-export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
-  name: config.name ?? formatAddress(place.advertised),
-  address: place.advertised,
-  generation: makeGeneration(now.wallMs, random),
-  seeds: config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined,
-})
-
-/** Creates the node of a new generation. */
-export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode =>
-  new GossipNode({ settings: config.settings, random, sizes: jsonSizes }, identityOf(config, place, random, now), now)
+import type { Admit } from './options/options.js'
 
 /** One day. Node's timers overflow after 24 days. */
-const maxDelayMs = 86_400_000
-
-/** Gets what a node tells the application. Each call happens in a task of the node's queue. */
-export interface DriverListener {
-  /** The effects of one step, after its messages have been sent. */
-  readonly stepped: (effects: readonly Effect[]) => void
-  /** A diagnostic from before the start or after the stop, when no node takes it. */
-  readonly reported: (diagnostic: Diagnostic) => void
-  /** A source of inputs has failed. */
-  readonly failed: (cause: unknown) => void
-}
+export const maxDelayMs = 86_400_000
 
 /** Runs the node: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
 export class Driver {
+  /** True from the first call of `stop` on. The node still handles the inputs that wait, until `close`. */
+  isStopping = false
   /** A private field, so that logging a gossip object does not print the state of the cluster. */
   #node: GossipNode | undefined
-  readonly #unanswered = new Subject<void>()
-  /** Emits when a peer does not answer in time. */
-  readonly unanswered$ = this.#unanswered.asObservable()
   readonly #sources = new Subscription()
   /** The timer for the next deadline. */
   #timer: { readonly wakeMs: number; readonly action: Subscription } | undefined
@@ -59,9 +29,10 @@ export class Driver {
   #isClosed = false
 
   constructor(
-    private readonly environment: GossipEnvironment,
+    readonly environment: GossipEnvironment,
     readonly queue: TaskQueue,
-    private readonly listener: DriverListener,
+    /** Gets the effects of each step, after its messages have been sent. */
+    private readonly stepped: (effects: readonly Effect[]) => void,
   ) {}
 
   /** `undefined` before `start`. */
@@ -70,18 +41,17 @@ export class Driver {
   }
 
   /** Connects a node to the transport, which is bound already. */
-  start(node: GossipNode, config: Config): void {
-    const { transport } = this.environment
+  start(node: GossipNode, admit: Admit | undefined): void {
+    const { received$, problems$ } = this.environment.transport
     this.#node = node
-    const received$ = admitted(transport.received$, config.admit)
-    const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
+    const inputs$ = merge(admitted(received$, admit).pipe(map(receivedInput)), problems$.pipe(map(problemInput)))
     this.follow(inputs$, (input) => this.feed(input))
     this.#wakeAt(node.nextWakeMs, this.environment.clock())
   }
 
   /** Subscribes to a source until the node stops. An error of the source, or of `next`, stops the node. */
   follow<T>(source$: Observable<T>, next: (value: T) => void): void {
-    const error = (cause: unknown): void => this.queue.run(() => this.listener.failed(cause))
+    const error = (cause: unknown): void => this.queue.run(() => this.queue.failed(cause))
     this.#sources.add(source$.pipe(tap(next)).subscribe({ error }))
   }
 
@@ -97,7 +67,7 @@ export class Driver {
   /** Reports in order: after all subscribers have received the event that caused the report. */
   readonly report = (diagnostic: Diagnostic): void =>
     this.queue.run(() => {
-      if (this.node === undefined || this.#isClosed) this.listener.reported(diagnostic)
+      if (this.node === undefined || this.#isClosed) this.stepped([{ kind: 'diagnostic', diagnostic }])
       else this.#step({ kind: 'reported', diagnostic })
     })
 
@@ -119,7 +89,7 @@ export class Driver {
     environment.watch(node, input, effects)
     for (const effect of effects) this.#perform(effect)
     this.#wakeAt(node.nextWakeMs, now)
-    this.listener.stepped(effects)
+    this.stepped(effects)
   }
 
   /** Carries out the effects that concern the network. */
@@ -127,7 +97,6 @@ export class Driver {
     const { transport } = this.environment
     if (effect.kind === 'send') transport.send(effect.to, effect.message, effect.route)
     else if (effect.kind === 'reply') effect.origin.reply(effect.message)
-    else if (effect.kind === 'unanswered') this.#unanswered.next()
     else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
       transport.prefetch?.(effect.event.address.host)
     }
@@ -161,8 +130,43 @@ export class Driver {
   }
 }
 
-/** A message of a peer as an input. Data that could not be decoded becomes an `undecodable` input. */
 const receivedInput = (origin: Received): Input =>
   isLeft(origin.content)
     ? { kind: 'undecodable', error: origin.content.left, origin }
     : { kind: 'message', message: origin.content.right, origin }
+
+/** Reports about inbound connections are throttled by host, because each connection has a different source port. */
+export const problemInput = ({ kind, address, outbound, refused, detail }: TransportProblem): Input => {
+  if (kind === 'unreachable') return { kind, address, detail, isClosed: refused }
+  if (kind === 'disconnected') return { kind, address }
+  if (kind === 'not-sent') return { kind: 'unsent', address, detail }
+  const about = outbound ? {} : { about: hostOf(address) }
+  return { kind: 'dropped', address, detail: `${kind}: ${detail}; ${advice[kind]}`, ...about }
+}
+
+const advice = {
+  'slow-reader': 'that process or its network link is too slow',
+  oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
+  stalled: 'check the network, and which programs connect to this port',
+  'too-many-connections': 'find out who connects to this port, or raise the limits of the transport',
+  credentials: 'correct what the option "tls" emits',
+  'socket-error': 'check the network',
+}
+
+/** A stream of the application whose teardown cannot stop the node: `failed` gets the error. */
+export const withSafeTeardown = <T>(source$: Observable<T>, failed: (cause: unknown) => void): Observable<T> =>
+  new Observable((subscriber) => {
+    // A subscriber of its own, so that the error arrives here.
+    const subscription = source$.subscribe({
+      next: (value) => subscriber.next(value),
+      error: (cause: unknown) => subscriber.error(cause),
+      complete: () => subscriber.complete(),
+    })
+    return () => {
+      try {
+        subscription.unsubscribe()
+      } catch (cause) {
+        failed(cause)
+      }
+    }
+  })

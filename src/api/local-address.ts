@@ -1,12 +1,17 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { auditTime, interval, merge, mergeMap, type Observable, type SchedulerLike } from 'rxjs'
-import type { Diagnostic } from '../core/state/events.js'
-import { isLoopback, isWildcard } from '../lib/hosts.js'
-import type { Config } from './options/config.js'
-import type { Address } from '../core/lib/address.js'
+import { auditTime, interval, merge, mergeMap, type Observable } from 'rxjs'
+import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
+import type { Instant } from '../core/lib/clock.js'
+import type { Random } from '../core/lib/random.js'
+import { makeGeneration } from '../core/state/generation.js'
+import type { NodeIdentity } from '../core/state/node-state.js'
 import { BindError, ConfigError } from '../lib/errors.js'
+import { isLoopback, isWildcard } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
+import { canonicalIp } from '../network/transport/ip.js'
+import type { Driver } from './driver.js'
+import type { Config } from './options/config.js'
 
 /** The two addresses of a node. */
 export interface Place {
@@ -17,6 +22,14 @@ export interface Place {
 /** Where other nodes reach a node that is bound to `bound`. Frozen, because applications get it. */
 export const advertisedAddress = ({ advertise }: Config, bound: Address): Address =>
   Object.freeze({ host: advertise?.host ?? reachedHost(bound), port: advertise?.port ?? bound.port })
+
+/** The identity of a new generation. */
+export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
+  name: config.name ?? formatAddress(place.advertised),
+  address: place.advertised,
+  generation: makeGeneration(now.wallMs, random),
+  seeds: config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined,
+})
 
 /** Whether a node found its address by itself: it listens on every interface, and no option names an address. */
 export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
@@ -40,8 +53,8 @@ const promptCheckMs = 100
 export const addressMoves$ = (
   current: () => Address,
   bound: Address,
-  { unanswered$, report }: { readonly unanswered$: Observable<void>; readonly report: (found: Diagnostic) => void },
-  scheduler: SchedulerLike,
+  unanswered$: Observable<unknown>,
+  { report, environment: { scheduler } }: Driver,
 ): Observable<Address> =>
   merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
     mergeMap(() => {
@@ -55,8 +68,40 @@ export const addressMoves$ = (
     }),
   )
 
+/** The IP addresses of host names, or `undefined` if each lookup has failed. A name without addresses stands for itself. */
+type Resolved = ReadonlyMap<string, readonly string[] | undefined>
+
+/** Replaces names by their IP addresses, and marks the addresses of this node and of this machine. */
+export const describeSeeds = (
+  seeds: readonly SeedAddress[],
+  { advertised, bound }: Place,
+  resolved: Resolved = new Map(),
+): readonly SeedAddress[] => {
+  const hostsOf = (name: string): readonly string[] => ofFamily(resolved.get(name) ?? [name], bound).map(canonicalIp)
+  const advertisedHosts = [advertised.host, ...hostsOf(advertised.host)]
+  const isOwn = (host: string, port: number): boolean =>
+    (port === advertised.port && advertisedHosts.includes(host)) ||
+    (port === bound.port && (isWildcard(bound.host) ? isOfThisMachine(host) : host === canonicalIp(bound.host)))
+  return seeds.flatMap((seed) => {
+    const isUnresolved = resolved.has(seed.host) && resolved.get(seed.host) === undefined
+    const name = resolved.has(seed.host) && !isUnresolved && !isLoopback(seed.host) ? seed.host : undefined
+    return hostsOf(seed.host).map((host, _, hosts) => {
+      // One machine may have an address of each IP version.
+      const isOneOfSeveral = name !== undefined && hosts.some((other) => other !== host && isIP(other) === isIP(host))
+      const isLocal = isLoopback(host) || advertisedHosts.includes(host)
+      return { ...seed, host, name, isOneOfSeveral, isUnresolved, isOwn: isOwn(host, seed.port), isLocal }
+    })
+  })
+}
+
+/** A name may list each node with both IP versions. One is enough, and this node may be unable to use the other. */
+const ofFamily = (hosts: readonly string[], bound: Address): readonly string[] => {
+  const same = hosts.filter((host) => isIP(host) === isIP(bound.host))
+  return same.length > 0 && bound.host !== '::' ? same : hosts
+}
+
 /** Whether a host is an address of this machine. A node that is bound to every interface listens there. */
-export const isOfThisMachine = (host: string): boolean => {
+const isOfThisMachine = (host: string): boolean => {
   if (isLoopback(host)) return true
   if (isIP(host) === 0) return false
   try {
@@ -83,7 +128,7 @@ const externalHosts = (bound: Address): string[] => {
   const external = Object.values(listInterfaces()).flatMap((addresses) =>
     (addresses ?? []).filter(({ internal }) => !internal).map(({ address }) => address),
   )
-  const ofIPv4 = external.filter((address) => isIPv4(address))
+  const ofIPv4 = external.filter(isIPv4)
   return ofIPv4.length > 0 || !bound.host.includes(':') ? ofIPv4 : external.filter(isGlobalIPv6)
 }
 

@@ -1,10 +1,15 @@
-import { UnknownKeyError, ValueError } from '../lib/errors.js'
-import { show } from '../lib/show.js'
-
-const reservedMark = '\0'
-
-/** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. */
-export const isReserved = (key: string): boolean => key.startsWith(reservedMark)
+import { distinctUntilChanged, filter, map } from 'rxjs'
+import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
+import type { PeerState } from '../core/state/maps/peer-state.js'
+import type { PeerName } from '../core/state/messages/message.js'
+import { GossipError, UnknownKeyError, ValueError } from '../lib/errors.js'
+import { messageOf, show } from '../lib/show.js'
+import type { Driver } from './driver.js'
+import { byName, memberFilter, stateOf } from './members.js'
+import type { OwnValues } from './own-values.js'
+import { changes, type Streams } from './streams.js'
+import { isReserved, type TypedValues } from './typed-values.js'
+import type { Gossip, Namespace, Sink } from './types.js'
 
 /** Returns a key or a topic of the application. It may come from a client, so it must not name one of the library. */
 export const unreserved = <K>(key: K, noun = 'key'): K => {
@@ -14,6 +19,97 @@ export const unreserved = <K>(key: K, noun = 'key'): K => {
 
 /** What precedes the keys of a namespace: a NUL character, the name and a slash. */
 export const prefixOf = (name: string): string => {
-  if (typeof name === 'string' && name !== '' && !name.includes('/')) return `${reservedMark}${name}/`
+  if (typeof name === 'string' && name !== '' && !name.includes('/')) return `\0${name}/`
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
+
+/** The members that a node and a namespace have in common. */
+type KeySpace<V extends object> = Pick<
+  Gossip<V>,
+  'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
+> &
+  Pick<Namespace, 'scan'> & {
+    /** Like `value`, but `undefined` for a key that the caller may not use. */
+    readonly visibleValue: (member: PeerName, key: string) => unknown
+  }
+
+/** Reads and writes the keys that begin with a prefix. Those of the application have none. */
+export const keySpace = <V extends object>(
+  prefix: string,
+  { driver, streams, values, own }: { driver: Driver; streams: Streams; values: TypedValues; own: OwnValues },
+): KeySpace<V> => {
+  const { clock } = driver.environment
+  const includes = (fullKey: string): boolean => (prefix === '' ? !isReserved(fullKey) : fullKey.startsWith(prefix))
+  const fullKeyOf = (key: string): string => (prefix === '' ? unreserved(key) : prefix + key)
+  const checked = (key: string): string => values.checked(fullKeyOf(key))
+  const jsonIn = (state: PeerState | undefined, fullKey: string): Json | undefined =>
+    state?.entries.live(fullKey, clock().monotonicMs)?.value
+  const valueOf = (member: PeerName, fullKey: string): unknown =>
+    values.read(member, fullKey, jsonIn(stateOf(driver.node, member), fullKey)).value
+
+  /** With an empty prefix, this includes the reserved keys. */
+  function* scan(member: PeerName): IterableIterator<[string, Json]> {
+    for (const { key, kind, value, deadlineMs } of stateOf(driver.node, member)?.entries ?? []) {
+      const isLive = kind === 'set' && (deadlineMs === Infinity || deadlineMs > clock().monotonicMs)
+      if (isLive && key.startsWith(prefix)) yield [key.slice(prefix.length), deepFreeze(value)]
+    }
+  }
+
+  /** The valid value of each live member that counts. */
+  const liveValues = (fullKey: string, counts: (member: PeerState) => boolean) =>
+    (driver.node === undefined ? [] : [driver.node.own, ...driver.node.peers.live])
+      .filter(counts)
+      .flatMap((member) => {
+        const json = jsonIn(member, fullKey)
+        const { value } = values.read(member.name, fullKey, json)
+        return json === undefined || value === undefined ? [] : [{ name: member.name, json, value }]
+      })
+      .sort(byName)
+
+  const updates$ = streams.updates$.pipe(filter(({ key }) => includes(key)))
+  const space: KeySpace<Record<string, unknown>> = {
+    set: (key, value, expiry) => own.set(fullKeyOf(key), value, expiry),
+    delete: (key) => own.delete(fullKeyOf(key)),
+    sink: (key) => sinkInto(checked(key), own, driver),
+    get: (key) => values.read('this node', prefix + key, own.get(checked(key))).value,
+    value: (member, key) => valueOf(member, checked(key)),
+    visibleValue: (member, key) => (includes(prefix + key) ? valueOf(member, prefix + key) : undefined),
+    scan,
+    entries: (member) => {
+      const entries = new Map<string, unknown>()
+      for (const [key, json] of scan(member)) {
+        const reading = includes(prefix + key) ? values.read(member, prefix + key, json) : {}
+        if ('value' in reading) entries.set(key, reading.value)
+      }
+      return entries
+    },
+    values$: (key, options) => {
+      const [fullKey, counts] = [checked(key), memberFilter(options)]
+      return streams
+        .state$([fullKey, changes.peers, changes.self], () => liveValues(fullKey, counts))
+        .pipe(
+          // A decoded value may have any type, so only its JSON can be compared.
+          distinctUntilChanged(jsonEqual, (list) => list.flatMap(({ name, json }) => [name, json])),
+          map((list) => new Map(list.map(({ name, value }) => [name, value]))),
+        )
+    },
+    updates$:
+      prefix === '' ? updates$ : updates$.pipe(map((update) => ({ ...update, key: update.key.slice(prefix.length) }))),
+  }
+  return space as KeySpace<V> // the schema has checked the values, or the application vouches for them
+}
+
+const sinkInto = (key: string, own: OwnValues, { report }: Driver): Sink<unknown> => ({
+  next: (value) => {
+    try {
+      own.set(key, value)
+    } catch (cause) {
+      report({ kind: 'sink', message: cause instanceof GossipError ? cause.message : messageOf(cause), key })
+    }
+  },
+  error: (cause: unknown) => {
+    const message = `the stream that writes "${key}" ended with an error, and the key keeps its last value: ${messageOf(cause)}`
+    report({ kind: 'sink', message, key })
+  },
+  complete: () => undefined,
+})

@@ -1,12 +1,13 @@
-import type { Observer } from 'rxjs'
-import type { Clock, Instant } from '../core/lib/clock.js'
+import { types } from 'node:util'
+import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
-import { GossipError, ValueError } from '../lib/errors.js'
-import { messageOf, show } from '../lib/show.js'
-import type { Diagnostic } from '../core/state/events.js'
+import { ValueError } from '../lib/errors.js'
+import { show } from '../lib/show.js'
 import type { Command } from '../core/inputs.js'
+import type { PeerTable } from '../core/state/peers/peer-table.js'
+import { namespaceOf } from '../core/state/maps/peer-state.js'
+import type { Settings } from '../core/state/settings.js'
 import type { Driver } from './driver.js'
-import type { Shares } from './shares.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
 
@@ -17,15 +18,15 @@ interface WaitingWrite {
 }
 
 /** Writes and reads this node's values. A read returns the latest write, even if the core has not handled that write yet. */
-export class OwnValues<V extends object> {
+export class OwnValues {
   /** The latest write of each key from before the start, or from a subscriber. In the order of writing. */
   readonly #waiting = new Map<string, WaitingWrite>()
+  #hasReportedLateWrite = false
 
   constructor(
-    private readonly values: TypedValues<V>,
+    private readonly values: TypedValues,
     private readonly driver: Driver,
     private readonly shares: Shares,
-    private readonly clock: Clock,
   ) {}
 
   /** Publishes the values that were set before the start. */
@@ -37,28 +38,30 @@ export class OwnValues<V extends object> {
   }
 
   set(key: string, value: unknown, expiry?: Expiry): void {
+    if (this.driver.isStopping) return this.#reportLateWrite('set', key)
     const { json, bytes } = this.values.encode(key, value)
-    const { wallMs } = this.clock()
+    const { wallMs } = this.driver.environment.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
     this.shares.take(key, bytes, this.driver.node?.peers)
     this.#write({ kind: 'set', key, value: json, expiresInMs: inMs, bytes }, wallMs + inMs)
   }
 
-  delete(key: keyof V & string): void {
-    this.values.checkKey(key)
-    this.#discard(key)
+  delete(key: string): void {
+    if (this.driver.isStopping) return this.#reportLateWrite('delete', key)
+    this.#discard(this.values.checked(key))
     if (this.driver.node !== undefined) this.#write({ kind: 'delete', key }, Infinity)
   }
 
   /** The core has changed a key. If its value has expired, its space is free again. */
   changed(key: string): void {
-    if (this.#json(key) === undefined) this.shares.release(key)
+    if (this.get(key) === undefined) this.shares.release(key)
   }
 
-  get<K extends keyof V & string>(key: K): V[K] | undefined {
-    this.values.checkKey(key)
-    const json = this.#json(key)
-    return json === undefined ? undefined : (this.values.valueOf('this node', key, json) as V[K] | undefined)
+  get(key: string): Json | undefined {
+    const now = this.driver.environment.clock()
+    const waiting = this.#waiting.get(key)
+    if (waiting === undefined) return this.driver.node?.ownValue(key, now)
+    return waiting.expiresAt > now.wallMs ? waiting.value : undefined
   }
 
   #write(command: Extract<Command, { key: string }>, expiresAt: number): void {
@@ -79,18 +82,20 @@ export class OwnValues<V extends object> {
     this.shares.release(key)
   }
 
-  #json(key: string): Json | undefined {
-    const now = this.clock()
-    const waiting = this.#waiting.get(key)
-    if (waiting === undefined) return this.driver.node?.ownValue(key, now)
-    return waiting.expiresAt > now.wallMs ? waiting.value : undefined
+  /** A write after the stop does not throw: timers of the application often outlive the node, and would end the process. */
+  #reportLateWrite(method: 'set' | 'delete', key: string): void {
+    if (this.#hasReportedLateWrite) return
+    this.#hasReportedLateWrite = true
+    const message =
+      `${method}(${JSON.stringify(key)}) after this node has stopped: this write and all later ones are ignored; ` +
+      'stop writing when status$ emits "stopped"'
+    this.driver.report({ kind: 'stopped', message, key })
   }
 }
 
 /** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
 export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
-  if (expiry === undefined) return Infinity
-  const inMs = remainingMs(expiry, wallMs)
+  const inMs = expiry === undefined ? undefined : remainingMs(expiry, wallMs)
   if (inMs === undefined) return Infinity
   if (typeof inMs === 'number' && inMs > 0 && Number.isSafeInteger(Math.ceil(wallMs + inMs))) return inMs
   throw new ValueError(
@@ -102,27 +107,79 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
 /** Checked by the caller, as JavaScript may pass anything. */
 const remainingMs = (expiry: Expiry, wallMs: number): unknown => {
   if (typeof expiry === 'number') return expiry - wallMs
-  // `instanceof` would miss a Date of another realm, such as that of a test
-  if (Object.prototype.toString.call(expiry) === '[object Date]') return (expiry as Date).getTime() - wallMs
-  return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? (expiry as { ttlMs?: number }).ttlMs : NaN
+  if (types.isDate(expiry)) return expiry.getTime() - wallMs // `instanceof` would miss a Date of another realm
+  return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? expiry.ttlMs : NaN
 }
 
-/** An observer that writes each value of a stream under a key. It reports values that cannot be written, and does not throw. */
-export const sinkInto = <T>(
-  key: string,
-  write: (value: T) => void,
-  report: (diagnostic: Diagnostic) => void,
-): Observer<T> => ({
-  next: (value) => {
-    try {
-      write(value)
-    } catch (cause) {
-      report({ kind: 'sink', message: cause instanceof GossipError ? cause.message : messageOf(cause), key })
+/** A share may have this many keys for each key that remains free: eight ninths of `maxKeysPerPeer` if it is alone. */
+const keysPerFreeKey = 8
+
+/** A third of `maxStateBytes` if the share is alone. Other nodes fill the same space, and this node sees their writes late. */
+const bytesPerFreeByte = 0.5
+
+/** A share may always have this size, so that a cluster at its limit still coordinates. */
+const guaranteedBytes = 16_384
+
+/**
+ * Divides the limits that peers enforce among the application and the namespaces of this node. Peers apply a node's writes in order, so
+ * one write that they refuse would hold back all later ones, including the node's drain.
+ *
+ * A share may grow while it is below a multiple of the free space: the dynamic threshold with which switches divide their buffers
+ * (Choudhury and Hahne 1998). So the largest share is refused first, and always leaves room for the smaller ones and the node's status.
+ */
+export class Shares {
+  /** The size of each key that has a value, published or not. */
+  readonly #bytesByKey = new Map<string, number>()
+  /** By namespace. That of the application is `undefined`. */
+  readonly #usages = new Map<string | undefined, { keys: number; bytes: number }>()
+  #bytes = 0
+
+  constructor(private readonly limits: Pick<Settings, 'maxKeysPerPeer' | 'maxStateBytes'>) {}
+
+  /** Records the new size of a key. Throws a `ValueError` and records nothing if its share would grow too large. */
+  take(key: string, bytes: number, peers: PeerTable | undefined): void {
+    const namespace = namespaceOf(key)
+    const usage = this.#usages.get(namespace) ?? { keys: 0, bytes: 0 }
+    const before = this.#bytesByKey.get(key)
+    const addedBytes = bytes - (before ?? 0)
+    if (before === undefined && usage.keys >= keysPerFreeKey * (this.limits.maxKeysPerPeer - this.#bytesByKey.size)) {
+      throw this.#refusal(key, 'maxKeysPerPeer', `${usage.keys} keys`)
     }
-  },
-  error: (cause: unknown) => {
-    const message = `the stream that writes "${key}" ended with an error, and the key keeps its last value: ${messageOf(cause)}`
-    report({ kind: 'sink', message, key })
-  },
-  complete: () => undefined,
-})
+    if (addedBytes > 0 && !this.#fits(usage.bytes + addedBytes, this.#bytes + addedBytes, peers)) {
+      throw this.#refusal(key, 'maxStateBytes', `${usage.bytes} bytes`)
+    }
+    this.#bytesByKey.set(key, bytes)
+    this.#usages.set(namespace, usage)
+    usage.keys += Number(before === undefined)
+    usage.bytes += addedBytes
+    this.#bytes += addedBytes
+  }
+
+  /** A key has been deleted, or has expired. */
+  release(key: string): void {
+    const [bytes, usage] = [this.#bytesByKey.get(key), this.#usages.get(namespaceOf(key))]
+    if (bytes === undefined || usage === undefined) return
+    this.#bytesByKey.delete(key)
+    usage.keys -= 1
+    usage.bytes -= bytes
+    this.#bytes -= bytes
+  }
+
+  /** Peers that failed or left do not count, because a full node forgets them. Their sum is needed only near the limit. */
+  #fits(shareBytes: number, ownBytes: number, peers: PeerTable | undefined): boolean {
+    const missingBytes = shareBytes / bytesPerFreeByte + ownBytes + (peers?.bytes ?? 0) - this.limits.maxStateBytes
+    if (missingBytes <= 0 || shareBytes <= guaranteedBytes) return true
+    const gone = peers === undefined ? [] : [...peers.failed, ...peers.left]
+    return missingBytes <= gone.reduce((sum, { bytes }) => sum + bytes, 0)
+  }
+
+  #refusal(key: string, name: keyof Shares['limits'], used: string): ValueError {
+    const [namespace, max] = [namespaceOf(key), this.limits[name]]
+    const writer = namespace === undefined ? 'the application' : `the namespace ${show(namespace)}`
+    return new ValueError(
+      `cannot publish ${show(key)}: with ${used}, ${writer} has used its share of ${name} = ${max}; ` +
+        'publish less, or raise the limit on all nodes',
+      { limit: { name, max } },
+    )
+  }
+}

@@ -24,16 +24,13 @@ import {
   timeout,
   timer,
 } from 'rxjs'
-import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
+import { formatAddress, type SeedAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
-import type { Diagnostic } from '../core/state/events.js'
-import { isLoopback, isWildcard } from '../lib/hosts.js'
 import { reasonOf } from '../lib/show.js'
 import { lookUpSrv } from '../lib/srv.js'
-import { canonicalIp } from '../network/transport/ip.js'
-import type { Transport } from '../network/transport/transport.js'
 import { refuseLoopbackOnNetwork } from './checks.js'
-import { isOfThisMachine, type Place } from './local-address.js'
+import { type Driver, withSafeTeardown } from './driver.js'
+import { describeSeeds, type Place } from './local-address.js'
 import { parseSeeds, type SeedSource } from './options/addresses.js'
 import type { Config } from './options/config.js'
 
@@ -45,45 +42,10 @@ const joinedIntervalMs = 30_000
 
 const answerTimeoutMs = 10_000
 
-/** The IP addresses of host names, or `undefined` if each lookup has failed. A name without addresses stands for itself. */
-type Resolved = ReadonlyMap<string, readonly string[] | undefined>
-
-/** Replaces names by their IP addresses, and marks the addresses of this node and of this machine. */
-export const describeSeeds = (
-  seeds: readonly SeedAddress[],
-  { advertised, bound }: Place,
-  resolved: Resolved = new Map(),
-): readonly SeedAddress[] => {
-  const hostsOf = (name: string): readonly string[] => ofFamily(resolved.get(name) ?? [name], bound).map(canonicalIp)
-  const advertisedHosts = [advertised.host, ...hostsOf(advertised.host)]
-  const isOwn = (host: string, port: number): boolean =>
-    (port === advertised.port && advertisedHosts.includes(host)) ||
-    (port === bound.port && (isWildcard(bound.host) ? isOfThisMachine(host) : host === canonicalIp(bound.host)))
-  return seeds.flatMap((seed) => {
-    const isUnresolved = resolved.has(seed.host) && resolved.get(seed.host) === undefined
-    const name = resolved.has(seed.host) && !isUnresolved && !isLoopback(seed.host) ? seed.host : undefined
-    return hostsOf(seed.host).map((host, _, hosts) => {
-      // One machine may have an address of each IP version.
-      const isOneOfSeveral = name !== undefined && hosts.some((other) => other !== host && isIP(other) === isIP(host))
-      const isLocal = isLoopback(host) || advertisedHosts.includes(host)
-      return { ...seed, host, name, isOneOfSeveral, isUnresolved, isOwn: isOwn(host, seed.port), isLocal }
-    })
-  })
-}
-
-/** A name may list each node with both IP versions. One is enough, and this node may be unable to use the other. */
-const ofFamily = (hosts: readonly string[], bound: Address): readonly string[] => {
-  const same = hosts.filter((host) => isIP(host) === isIP(bound.host))
-  return same.length > 0 && bound.host !== '::' ? same : hosts
-}
-
 /** What the seeds of a running node depend on. */
 export interface SeedContext extends Place {
   readonly config: Config
-  readonly scheduler: SchedulerLike
-  readonly hasJoined: () => boolean
-  readonly report: (diagnostic: Diagnostic) => void
-  readonly transport: Pick<Transport, 'resolve'>
+  readonly driver: Driver
   /** Emits when the node has joined, also to later subscribers. */
   readonly joined$: Observable<unknown>
 }
@@ -103,7 +65,7 @@ export function seedLists(context: SeedContext): Observable<readonly SeedAddress
     switchMap((seeds) => {
       const hosts =
         seeds.length === 0 || config.settings.isObserver ? [] : [advertised, ...seeds].map(({ host }) => host)
-      const whileJoining$ = lookUp(hosts, context).pipe(
+      const whileJoining$ = lookUp(hosts, context.driver.environment).pipe(
         map(([host, ips]) =>
           ips?.length === 0 ? resolved.delete(host) : resolved.set(host, ips ?? resolved.get(host)),
         ),
@@ -120,7 +82,7 @@ export function seedLists(context: SeedContext): Observable<readonly SeedAddress
 /** Looks the names up again and again. A lookup that fails gives `undefined`. */
 function lookUp(
   hosts: readonly string[],
-  { transport, scheduler }: SeedContext,
+  { transport, scheduler }: Driver['environment'],
 ): Observable<readonly [host: string, ips: readonly string[] | undefined]> {
   const names = [...new Set(hosts)].filter((host) => isIP(host) === 0)
   return merge(
@@ -141,16 +103,19 @@ function lookUp(
  * it counts, so that `bootstrap` lets a node bootstrap a cluster that is registered only when it is ready.
  */
 function listsOf(seedSource: SeedSource, context: SeedContext): Observable<readonly SeedAddress[]> {
-  const { scheduler, hasJoined } = context
+  const { driver } = context
+  const { scheduler } = driver.environment
   const subject = nameOf(seedSource)
   let hasList = false
   const report = (problem: string): void => {
     const consequence = hasList ? 'the node keeps its last seeds' : 'the node waits for seeds'
-    context.report({ kind: 'seeds', message: `${subject} ${problem}; ${consequence}` })
+    driver.report({ kind: 'seeds', message: `${subject} ${problem}; ${consequence}` })
   }
-  const later = { delay: () => timer(hasJoined() ? joinedIntervalMs : joiningIntervalMs, scheduler) }
+  const later = { delay: () => timer(driver.node?.hasJoined ? joinedIntervalMs : joiningIntervalMs, scheduler) }
+  const reportTeardown = (cause: unknown): void =>
+    driver.report({ kind: 'seeds', message: `the teardown of ${subject} threw: ${reasonOf(cause)}` })
   const answers$ = isObservable(seedSource)
-    ? guarded(seedSource, context).pipe(throwIfEmpty(() => new Error('it completed without a list')))
+    ? withSafeTeardown(seedSource, reportTeardown).pipe(throwIfEmpty(() => new Error('it completed without a list')))
     : answerOf(seedSource, scheduler).pipe(repeat(later))
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {
@@ -193,23 +158,4 @@ function answerOf(asked: Exclude<SeedSource, Observable<unknown>>, scheduler: Sc
     return () => waiting.abort()
   })
   return answer$.pipe(timeout({ first: answerTimeoutMs, scheduler, with: () => noAnswer$ }))
-}
-
-/** Reports an error in the application's teardown, which would otherwise stop the node. */
-function guarded(lists$: Observable<unknown>, { report }: SeedContext): Observable<unknown> {
-  return new Observable((subscriber) => {
-    // A subscriber of its own, so that the error arrives here.
-    const subscription = lists$.subscribe({
-      next: (list) => subscriber.next(list),
-      error: (cause: unknown) => subscriber.error(cause),
-      complete: () => subscriber.complete(),
-    })
-    return () => {
-      try {
-        subscription.unsubscribe()
-      } catch (cause) {
-        report({ kind: 'seeds', message: `the teardown of the stream of "seeds" threw: ${reasonOf(cause)}` })
-      }
-    }
-  })
 }

@@ -6,21 +6,17 @@ import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
 import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
-import { isReserved } from './namespace.js'
-import type { Update } from './types.js'
+import type { UnknownValues, Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './schema.js'
 
-/** A value of a peer that passes validation, or the diagnostic to report instead. */
-export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }
+/** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */
+export const isReserved = (key: string): boolean => key.startsWith('\0')
 
-/** The update and the diagnostic that result from an update of the core. */
-export interface TypedUpdate<V extends object> {
-  readonly update?: Update<V>
-  readonly refused?: Diagnostic | undefined
-}
+/** A value that passes validation, or the diagnostic to report instead. */
+type Reading = { readonly value?: unknown; readonly refused?: Diagnostic }
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
-export class TypedValues<V extends object> {
+export class TypedValues {
   /** By key; `undefined` without a schema. */
   readonly #codecs: ReadonlyMap<string, ValueCodec> | undefined
 
@@ -31,40 +27,35 @@ export class TypedValues<V extends object> {
 
   /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */
   encode(key: string, value: unknown): { readonly json: Json; readonly bytes: number } {
-    this.checkKey(key)
-    const json = this.#toJson(key, value)
+    const json = this.#toJson(this.checked(key), value)
     const bytes = entryBytes(key, json)
-    if (bytes > this.config.maxEntryBytes) {
-      const limit = this.config.maxEntryBytes
-      throw new ValueError(
-        `cannot publish ${show(key)}: it takes ${bytes} bytes, more than maxEntryBytes = ${limit}; ` +
-          'publish a reference to it, or raise the limit on all nodes',
-        { limit: { name: 'maxEntryBytes', max: limit } },
-      )
-    }
-    return { json, bytes }
+    const max = this.config.settings.maxEntryBytes
+    if (bytes <= max) return { json, bytes }
+    throw new ValueError(
+      `cannot publish ${show(key)}: it takes ${bytes} bytes, more than maxEntryBytes = ${max}; ` +
+        'publish a reference to it, or raise the limit on all nodes',
+      { limit: { name: 'maxEntryBytes', max } },
+    )
   }
 
-  /** Throws unless the key may be used. */
-  checkKey(key: unknown): asserts key is string {
+  /** Returns a key that may be used, and throws for any other. */
+  checked(key: unknown): string {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${typeof key}`)
-    const { maxKeyBytes } = this.config
     if (this.#codecs?.has(key) === false && !isReserved(key)) {
       const known = [...this.#codecs.keys()].map(show).join(', ')
       throw new UnknownKeyError(
         `the key ${show(key)} is not in the schema (it has ${known}); add it there or fix the name`,
       )
     }
-    if (!fitsBytes(key, maxKeyBytes)) {
-      throw new ValueError(
-        `a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${maxKeyBytes} are allowed`,
-        { limit: { name: 'maxKeyBytes', max: maxKeyBytes } },
-      )
-    }
+    const max = this.config.maxKeyBytes
+    if (fitsBytes(key, max)) return key
+    const message = `a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${max} are allowed`
+    throw new ValueError(message, { limit: { name: 'maxKeyBytes', max } })
   }
 
   /** Decodes a published value. The result is frozen, because it is the value that this node passes on to others. */
-  read(peer: PeerName, key: string, held: Json): Reading {
+  read(peer: PeerName, key: string, held: Json | undefined): Reading {
+    if (held === undefined) return {}
     const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }
     const codec = this.#codecs.get(key)
@@ -80,27 +71,20 @@ export class TypedValues<V extends object> {
     }
   }
 
-  /** Like `read`, but returns `undefined` for an invalid value. */
-  valueOf(peer: PeerName, key: string, json: Json): unknown {
-    const reading = this.read(peer, key, json)
-    return 'value' in reading ? reading.value : undefined
-  }
-
   /** Applies the schema to an update of the core. */
-  update(core: CoreUpdate): TypedUpdate<V> {
-    const { peer, key, kind, value, previous: before } = core
-    const previous = before === undefined ? undefined : this.valueOf(peer, key, before)
-    const reading = kind === 'set' ? this.read(peer, key, value as Json) : undefined
-    if (reading !== undefined && 'value' in reading) {
-      const isUnchanged = reading.value === value && previous === before
-      return { update: (isUnchanged ? core : { ...core, value: reading.value, previous }) as unknown as Update<V> }
+  update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Diagnostic | undefined } {
+    const { peer, key, kind } = core
+    const previous = this.read(peer, key, core.previous).value
+    const { value, refused } = this.read(peer, key, core.value)
+    if (kind === 'set' && refused === undefined) {
+      const isUnchanged = value === core.value && previous === core.previous
+      return { update: (isUnchanged ? core : { ...core, value, previous }) as Update<UnknownValues> }
     }
-    const refused = reading?.refused
     // the application never saw an invalid value, so it does not see its removal
     if (previous === undefined) return { refused }
     // an invalid value that replaces a valid one appears as a deletion
-    const gone = { ...core, kind: kind === 'set' ? 'deleted' : kind, value: undefined, previous, expiresAt: undefined }
-    return { refused, update: gone as unknown as Update<V> }
+    const gone = { kind: kind === 'set' ? 'deleted' : kind, value: undefined, expiresAt: undefined } as const
+    return { refused, update: { ...core, ...gone, previous } }
   }
 
   /** Every step can run code of the application: its codec, or a getter of the value. */

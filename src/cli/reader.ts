@@ -1,7 +1,7 @@
 import { concatMap, EMPTY, filter, from, map, Observable, take, takeWhile, timeout } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
-import { NodeFigures, figuresService } from '../api/node-figures.js'
+import { NodeFigures, figuresService } from '../api/traffic.js'
 import type { AnyValues, Gossip, Json, Peer } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import { entriesOf, valueAt } from '../shared-map/store.js'

@@ -12,7 +12,7 @@ import {
   take,
   tap,
 } from 'rxjs'
-import { toolRole } from '../api/ownership.js'
+import { toolRole } from '../api/members.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/hash.js'

@@ -4,9 +4,6 @@ export const isWildcard = (host: string): boolean => wildcards.has(canonical(hos
 /** Whether the host stands for the local machine, like `127.0.0.1`. */
 export const isLoopback = (host: string): boolean => loopback.test(canonical(host))
 
-/** Whether the host looks like an unset variable in a template string, like `undefined`. */
-export const isUnset = (host: string): boolean => host === 'undefined' || host === 'null'
-
 const wildcards: ReadonlySet<string> = new Set(['', '0.0.0.0', '[::]', '[::ffff:0:0]'])
 const loopback = /^127(\.\d+){3}$|^\[::1\]$|^\[::ffff:7f..:|^(.+\.)?localhost\.?$/
 

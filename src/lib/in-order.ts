@@ -14,7 +14,7 @@ export class TaskQueue {
   #isBusy = false
 
   /** @param failed Gets the error of a task. The later tasks still run. */
-  constructor(private readonly failed: (cause: unknown) => void) {}
+  constructor(readonly failed: (cause: unknown) => void) {}
 
   get isBusy(): boolean {
     return this.#isBusy

@@ -1,7 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { SchedulerLike } from 'rxjs'
 import { refuseTooSmallMessages } from '../api/checks.js'
-import { identityOf } from '../api/driver.js'
+import { identityOf } from '../api/local-address.js'
 import type { AllOptions, SeedList } from '../api/options/options.js'
 import { parseOptions } from '../api/options/parse.js'
 import { isDialable } from '../core/lib/address.js'

@@ -3,11 +3,10 @@ import type { Right } from 'fp-ts/lib/Either.js'
 import { filter, map, merge, type Observable, skip, withLatestFrom } from 'rxjs'
 import type { Config } from '../../src/api/options/config.js'
 import { parseOptions } from '../../src/api/options/parse.js'
-import { States } from '../../src/api/states.js'
 import { Streams } from '../../src/api/streams.js'
 import { TypedValues } from '../../src/api/typed-values.js'
 import type { Effect } from '../../src/core/state/journal.js'
-import type { AnyValues, Gossip, Peer } from '../../src/index.js'
+import type { Gossip, Peer } from '../../src/index.js'
 import { TaskQueue } from '../../src/lib/in-order.js'
 import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
@@ -64,10 +63,10 @@ describe('the state streams emit before the events of the same step', () => {
 
 test.each(['restarted', 'forgotten'] as const)('a step emits no update of a peer before its event "%s"', (kind) => {
   const { right: config } = parseOptions({ cluster: 'test' }) as Right<Config>
-  const streams = new Streams(new States(new TaskQueue(jest.fn())), new TypedValues<AnyValues>(config), () => undefined)
+  const streams = new Streams(new TaskQueue(jest.fn()), new TypedValues(config), () => undefined)
   const update = (peer: string, key: string) =>
     ({ kind: 'update', update: { peer, key, kind: 'set', value: 1 } }) as Effect
-  const seen = record(streams.events$('updates'), ({ key }) => key)
+  const seen = record(streams.updates$, ({ key }) => key)
   const removal = { kind: 'membership', event: { kind, peer: 'b' } } as Effect
   streams.emit([update('b', 'old'), update('c', 'other'), removal, update('b', 'new')])
   expect(seen).toEqual(['other', 'new'])

@@ -1,4 +1,4 @@
-import { problemInput } from '../../src/api/problem-input.js'
+import { problemInput } from '../../src/api/driver.js'
 import type { TransportProblem } from '../../src/network/transport/transport.js'
 
 const problem = (kind: TransportProblem['kind'], refused = false): TransportProblem => ({

@@ -2,107 +2,84 @@ import { isIP, isIPv6 } from 'node:net'
 import * as E from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import { isObservable, type Observable } from 'rxjs'
-import {
-  type Address,
-  formatAddress,
-  isAddress,
-  isDialable,
-  parseAddress,
-  type SeedAddress,
-} from '../../core/lib/address.js'
+import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } from '../../core/lib/address.js'
 import type { SrvName } from '../../lib/srv.js'
 import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
-import { isUnset, isWildcard } from '../../lib/hosts.js'
+import { isWildcard } from '../../lib/hosts.js'
 import type { AllOptions } from './options.js'
 
-/** Where others reach a node; without a port it is the one that was bound. */
-export interface Advertised {
-  readonly host: string
-  readonly port: number | undefined
-}
-
-/** Loopback, so that a node listens on a network only if the application asks for it. */
-const defaultHost = '127.0.0.1'
-
 /** The options `host`, `advertise` and `seeds`. */
-export interface Addresses extends Seeding {
+export interface Addresses {
   /** The address to listen on, without a port. */
   readonly host: string
-  readonly advertise: Advertised | undefined
-}
-
-/** Reads the addresses in the options, or returns the error message for the first invalid one. */
-export const parseAddresses = ({
-  host = defaultHost,
-  advertise,
-  seeds,
-}: Partial<AllOptions>): E.Either<string, Addresses> =>
-  pipe(
-    E.Do,
-    E.apS('host', parseHost(host)),
-    E.apS('advertise', parseAdvertise(advertise)),
-    E.apS('seeding', parseSeedsOption(seeds)),
-    E.map(({ seeding, ...own }) => ({ ...own, ...seeding })),
-  )
-
-const parseHost = (host: string): E.Either<string, string> =>
-  isBindable({ host, port: 0 })
-    ? refuseUnset('host', host, host)
-    : E.left(
-        `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`,
-      )
-
-const parseAdvertise = (text: string | undefined): E.Either<string, Advertised | undefined> => {
-  if (text === undefined) return E.right(undefined)
-  return pipe(
-    advertisedIn(text),
-    E.fromNullable(
-      `option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(text)}`,
-    ),
-    E.filterOrElse(
-      ({ host }) => !isWildcard(host),
-      () =>
-        `option "advertise" must be an address or a name of this machine that others can dial, not ${show(text)}: ` +
-        'a wildcard means every interface, so peers would dial themselves',
-    ),
-    E.tap(({ host }) => refuseUnset('advertise', text, host)),
-  )
-}
-
-/** `undefined:9000` is a valid address, but always a mistake. */
-const refuseUnset = (option: string, given: unknown, host: string): E.Either<string, string> =>
-  isUnset(host)
-    ? E.left(
-        `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`,
-      )
-    : E.right(host)
-
-/** Gives lists of seeds while the node runs. The lists are not checked yet. */
-export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
-
-/** Where a node gets its seeds. */
-export interface Seeding {
+  /** Where others reach the node. Without a port, it is the one that was bound. */
+  readonly advertise: { readonly host: string; readonly port: number | undefined } | undefined
   /** The fixed seeds. Empty if there is a source. */
   readonly seeds: readonly SeedAddress[]
   readonly seedSource: SeedSource | undefined
 }
 
-const parseSeedsOption = (seeds: AllOptions['seeds'] = []): E.Either<string, Seeding> => {
-  if (isObservable(seeds) || typeof seeds === 'function') return E.right({ seeds: [], seedSource: seeds })
-  const [only, ...others] = textsOf(seeds) ?? []
-  if (!isSrv(only) || others.length > 0) {
-    return pipe(
-      parseSeeds(seeds),
-      E.map((fixed) => ({ seeds: fixed, seedSource: undefined })),
-    )
-  }
-  return pipe(
-    parseSrv(only),
-    E.fromNullable(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`),
-    E.tap(({ name }) => refuseUnset('seeds', only, name)),
-    E.map((seedSource) => ({ seeds: [], seedSource })),
+/** Gives lists of seeds while the node runs. The lists are not checked yet. */
+export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
+
+/** A `Left` holds the error message. */
+type Parsed<T> = E.Either<string, T>
+
+/** Loopback, so that a node listens on a network only if the application asks for it. */
+const defaultHost = '127.0.0.1'
+
+export const parseAddresses = ({ host = defaultHost, advertise, seeds }: Partial<AllOptions>): Parsed<Addresses> =>
+  pipe(
+    E.Do,
+    E.apS('host', parseHost(host)),
+    E.apS('advertise', parseAdvertise(advertise)),
+    E.apS('seedSource', parseSeedSource(seeds)),
+    E.bind('seeds', ({ seedSource }) => parseSeeds(seedSource === undefined && seeds !== undefined ? seeds : [])),
   )
+
+const parseHost = (host: string): Parsed<string> => {
+  if (isBindable(host)) return unlessUnset('host', host, host, host)
+  return E.left(
+    `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`,
+  )
+}
+
+const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']> => {
+  if (text === undefined) return E.right(undefined)
+  // Kubernetes writes an IPv6 address into POD_IP without brackets.
+  const { host, port } = isIPv6(text)
+    ? { host: text, port: 0 }
+    : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
+  if (host === undefined || !isBindable(host)) {
+    return E.left(`option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(text)}`)
+  }
+  if (!isWildcard(host)) return unlessUnset('advertise', text, host, { host, port: port || undefined })
+  return E.left(
+    `option "advertise" must be an address or a name of this machine that others can dial, not ${show(text)}: ` +
+      'a wildcard means every interface, so peers would dial themselves',
+  )
+}
+
+/** A host may contain a colon only if it is an IPv6 address. */
+const isBindable = (host: string): boolean => isAddress({ host, port: 0 }) && (!host.includes(':') || isIPv6(host))
+
+/** `undefined:9000` is a valid address, but always a mistake: an unset variable in a template string. */
+const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T): Parsed<T> => {
+  if (host !== 'undefined' && host !== 'null') return E.right(parsed)
+  return E.left(
+    `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`,
+  )
+}
+
+/** `undefined` for fixed seeds. */
+const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefined> => {
+  if (isObservable(seeds) || typeof seeds === 'function') return E.right(seeds)
+  const [only, ...others] = textsOf(seeds) ?? []
+  if (!isSrv(only) || others.length > 0) return E.right(undefined)
+  const srv = parseSrv(only)
+  if (srv !== undefined) return unlessUnset('seeds', only, srv.name, srv)
+  return E.left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
 }
 
 /** `srv:9000` is a host with a port. */
@@ -126,7 +103,7 @@ const textsOf = (list: unknown): readonly unknown[] | undefined => {
 }
 
 /** The addresses in a `SeedList`, or the error message for an invalid one. */
-export const parseSeeds = (list: unknown): E.Either<string, readonly SeedAddress[]> =>
+export const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
   pipe(
     textsOf(list),
     E.fromNullable(
@@ -137,16 +114,12 @@ export const parseSeeds = (list: unknown): E.Either<string, readonly SeedAddress
     E.map((seeds) => seeds.flat()),
   )
 
-const parseSeed = (text: unknown): E.Either<string, readonly SeedAddress[]> => {
+const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
   if (isSrv(text)) return E.left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
   const addresses = typeof text === 'string' ? addressesIn(text) : []
-  return pipe(
-    addresses[0],
-    E.fromNullable(
-      `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`,
-    ),
-    E.tap(({ host }) => refuseUnset('seeds', text, host)),
-    E.as(addresses),
+  if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
+  return E.left(
+    `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`,
   )
 }
 
@@ -158,16 +131,3 @@ const addressesIn = (text: string): readonly SeedAddress[] => {
   if (lastPort === undefined) return [address]
   return (portsOf(`${address.port}-${lastPort}`) ?? []).map((port) => ({ ...address, port, isInRange: true }))
 }
-
-const advertisedIn = (text: string): Advertised | undefined => {
-  if (isIPv6(text)) return { host: text, port: undefined } // as Kubernetes writes it into POD_IP
-  const whole = parseAddress(text)
-  if (whole !== undefined) return isBindable(whole) ? { host: whole.host, port: whole.port || undefined } : undefined
-  const host = /^\[(.*)\]$/.exec(text)?.[1]
-  if (host !== undefined) return isIPv6(host) ? { host, port: undefined } : undefined
-  return !text.includes(':') && isAddress({ host: text, port: 0 }) ? { host: text, port: undefined } : undefined
-}
-
-/** A host may contain a colon only if it is an IPv6 address. */
-const isBindable = (address: Address): boolean =>
-  isAddress(address) && (!address.host.includes(':') || isIPv6(address.host))

@@ -13,9 +13,6 @@ import { type Config, configOf, derivedSettings, fixedSettings, type FlatOptions
 import type { AllOptions, Limits, Tuning } from './options.js'
 import { parseAddresses } from './addresses.js'
 
-/** Longest cluster and peer name, in UTF-16 units. */
-export const maxNameLength = 255
-
 const text = (maxLength: number): t.Mixed =>
   where(
     `a text of 1 to ${maxLength} characters without control characters`,
@@ -26,9 +23,9 @@ const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
 /** The valid values of each option at the top level. */
-export const optionCodecs = {
-  cluster: text(maxNameLength),
-  name: text(maxNameLength),
+const optionCodecs = {
+  cluster: text(255),
+  name: text(255),
   host: text(253),
   port: where(portsDescription, (input) => portsOf(input) !== undefined),
   advertise: text(261),
@@ -51,7 +48,7 @@ export const optionCodecs = {
 } satisfies Record<keyof AllOptions, t.Mixed>
 
 /** The valid values of each option in `limits` and `tuning`. */
-export const groupCodecs = {
+const groupCodecs = {
   limits: {
     maxMessageBytes: wholeNumberIn(1024, wireLimits.maxMessageBytes),
     maxEntryBytes: wholeNumberIn(64, wireLimits.maxEntryBytes),
@@ -101,7 +98,8 @@ export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): 
     E.tap(() => checkKeys(options.encryptionKeys)),
     E.tap(({ schema }) => checkSchema(schema)),
     E.flatMap(parseAddresses),
-    E.flatMap((addresses) => checkEntrySize(configOf(options, addresses, overrides))),
+    E.map((addresses) => configOf(options, addresses, overrides)),
+    E.tap(checkEntrySize),
   )
 
 /** Lets `given` override `base`, option by option, also within `limits` and `tuning`. */
@@ -151,27 +149,23 @@ const adviceFor = (name: string): string => {
   return similar === undefined ? '' : `; did you mean "${similar}"?`
 }
 
-const checkEntrySize = (config: Config): E.Either<string, Config> => {
-  const maxBytes = Math.floor(config.settings.maxMessageBytes / 4)
-  if (config.maxEntryBytes <= maxBytes) return E.right(config)
+const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config): Check => {
+  const maxBytes = Math.floor(maxMessageBytes / 4)
+  if (maxEntryBytes <= maxBytes) return passed
   return E.left(
-    `option "limits.maxEntryBytes" (${config.maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,
+    `option "limits.maxEntryBytes" (${maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,
   )
 }
 
 const checkSchema = (schema: Schema = {}): Check => {
-  const bad = Object.entries(schema).find(([, codec]) => !isCodec(codec))
-  if (bad === undefined) return passed
-  const [key, codec] = bad
+  const [key, codec] = Object.entries(schema).find(([, codec]) => !isCodec(codec)) ?? []
+  if (key === undefined) return passed
   return E.left(
     `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`,
   )
 }
 
-const checkKeys = (keys: unknown): Check =>
-  keys === undefined || isObservable(keys)
-    ? passed
-    : pipe(
-        readKeys(keys),
-        E.mapLeft((fault) => `option "encryptionKeys" ${fault}`),
-      )
+const checkKeys = (keys: unknown): Check => {
+  if (keys === undefined || isObservable(keys)) return passed
+  return E.mapLeft((fault: string) => `option "encryptionKeys" ${fault}`)(readKeys(keys))
+}

@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline'
 import { merge, takeUntil } from 'rxjs'
-import { toolRole } from '../../api/ownership.js'
+import { toolRole } from '../../api/members.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { createGossip, type Gossip } from '../../index.js'
 import { clusterCommand, type ClusterFlags, nodeOptions } from '../cluster.js'

@@ -1,4 +1,4 @@
-import { toolRole } from '../../api/ownership.js'
+import { toolRole } from '../../api/members.js'
 import type { Gossip } from '../../index.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'

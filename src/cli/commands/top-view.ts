@@ -1,4 +1,4 @@
-import type { NodeFigures } from '../../api/node-figures.js'
+import type { NodeFigures } from '../../api/traffic.js'
 import type { MembershipEvent } from '../../index.js'
 import type { Shards } from '../../integrations/metrics/shards.js'
 import type { JobStatus } from '../../jobs/index.js'

@@ -1,6 +1,6 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import { firstValueFrom, of } from 'rxjs'
-import { admitted, isNamed } from '../../../src/api/security/admission.js'
+import { admitted, isNamed } from '../../../src/api/admission.js'
 import type { Admit } from '../../../src/api/options/options.js'
 import type { Received } from '../../../src/network/transport/transport.js'
 import { rumor } from '../../core/support/scene.js'

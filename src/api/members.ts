@@ -1,0 +1,85 @@
+import type { Observable } from 'rxjs'
+import { BoundedMap } from '../core/lib/bounded-map.js'
+import type { Instant } from '../core/lib/clock.js'
+import type { GossipNode } from '../core/node.js'
+import { isDraining, isReady, isStarting, type PeerState, rolesOf } from '../core/state/maps/peer-state.js'
+import type { PeerName } from '../core/state/messages/message.js'
+import { ValueError } from '../lib/errors.js'
+import { show } from '../lib/show.js'
+import type { Peer, ValuesOptions } from './types.js'
+
+/** The peers that `membership$` has announced. */
+export const peersOf = (node: GossipNode, now: Instant): Peer[] =>
+  [...node.peers.all()].filter(({ announced }) => announced).map((peer) => viewOf(peer, now, peer.lastFailure))
+
+/** All nodes including this one unless it is an observer, in the order of their names. */
+export const membersOf = (node: GossipNode, now: Instant): Peer[] =>
+  [...peersOf(node, now), ...(node.isObserver ? [] : [viewOf(node.own, now)])].sort(byName)
+
+const viewOf = (state: PeerState, { monotonicMs, wallMs }: Instant, lastFailure?: Peer['lastFailure']): Peer => {
+  const { name, address, generation, status, statusSinceMs } = state
+  const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
+  const work = { roles: rolesOf(state), isReady: isReady(state), isDraining: status === 'alive' && isDraining(state) }
+  return { name, address, generation, status, since, ...work, ...(lastFailure && { lastFailure }) }
+}
+
+export const byName = (one: { name: PeerName }, other: { name: PeerName }): number => (one.name < other.name ? -1 : 1)
+
+/** The state of this node, or of an announced peer. */
+export const stateOf = (node: GossipNode | undefined, member: PeerName): PeerState | undefined => {
+  if (member === node?.name) return node.own
+  const replica = node?.peers.get(member)
+  return replica?.announced === true ? replica : undefined
+}
+
+/** The test for the members that count in `values$`. Throws for options that only JavaScript lets through. */
+export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) => boolean) => {
+  const { role, includeDraining = true, includeStarting = true, ...others } = { ...options }
+  const hasFlags = typeof includeDraining === 'boolean' && typeof includeStarting === 'boolean'
+  if (typeof options !== 'object' || typeof (role ?? '') !== 'string' || !hasFlags || Object.keys(others).length > 0) {
+    throw new ValueError(`values$ takes the options { role, includeDraining, includeStarting }, not ${show(options)}`)
+  }
+  return (member) =>
+    (role === undefined || rolesOf(member).includes(role)) &&
+    (includeDraining || !isDraining(member)) &&
+    (includeStarting || !isStarting(member))
+}
+
+/** The role of a member that runs no application code. It owns a key only if the caller asks for this role. */
+export const toolRole = 'tool'
+
+/** The members that may own keys. `Gossip.owner` documents the rules. An application may ask with each request, so the lists are kept. */
+export class Candidates {
+  readonly #byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
+
+  /** @param changes$ Emits when the peers have changed, before the application hears of it. */
+  constructor(changes$: Observable<unknown>) {
+    const clear = (): void => this.#byRole.clear()
+    changes$.subscribe({ next: clear, error: clear })
+  }
+
+  /** @param takesWork Whether this node is a candidate itself. */
+  of(node: GossipNode, takesWork: boolean, role: string | undefined): readonly PeerName[] {
+    let lists = this.#byRole.get(role)
+    if (lists === undefined) {
+      const serving = node.peers.live.filter((peer) => peer.announced && isReady(peer) && serves(peer, role))
+      const peers = serving.map(({ name }) => name)
+      lists = { peers, all: serves(node.own, role) ? [...peers, node.name] : peers }
+      this.#byRole.set(role, lists)
+    }
+    return takesWork ? lists.all : lists.peers
+  }
+}
+
+const serves = (member: PeerState, role: string | undefined): boolean =>
+  role === undefined ? !rolesOf(member).includes(toolRole) : rolesOf(member).includes(role)
+
+/** Returns the role. Throws for arguments that only JavaScript lets through, because they would silently give another owner. */
+export const checkedRole = (key: unknown, options: unknown = {}): string | undefined => {
+  if (typeof key !== 'string') throw new ValueError(`the key of an owner must be a string, not ${show(key)}`)
+  if (typeof options === 'object' && options !== null) {
+    const { role, ...others } = options as { readonly role?: unknown }
+    if ((role === undefined || typeof role === 'string') && Object.keys(others).length === 0) return role
+  }
+  throw new ValueError(`the options of an owner must be like { role: 'worker' }, not ${show(options)}`)
+}

@@ -1,0 +1,121 @@
+import { distinctUntilChanged, filter, firstValueFrom, type Observable, take, takeUntil, takeWhile, timer } from 'rxjs'
+import { firstReportMs, reportIntervalMs } from '../core/joining/joining.js'
+import { formatDuration } from '../core/lib/clock.js'
+import { LifecycleError } from '../lib/errors.js'
+import { messageOf, show } from '../lib/show.js'
+import { endOf$ } from './draining.js'
+import type { Driver } from './driver.js'
+import type { NodeStatus, Work } from './lifecycle-types.js'
+import { changes, type Streams } from './streams.js'
+
+/** A node may skip a status, but never returns to one. */
+const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']
+
+export const isAtLeast = (kind: NodeStatus['kind'], other: NodeStatus['kind']): boolean =>
+  statusOrder.indexOf(kind) >= statusOrder.indexOf(other)
+
+/** The status of a node, and the work that keeps the node from becoming ready. `GossipLifecycle` documents the rules. */
+export class StatusTracker {
+  status: NodeStatus = { kind: 'idle' }
+  /** Unlike the status, this also shows that a node has joined while it drains. */
+  hasJoined = false
+  readonly status$: Observable<NodeStatus>
+  readonly stopped$: Observable<unknown>
+  /** Emits once, also to later subscribers. */
+  readonly joined$: Observable<unknown>
+  /** Work that has failed stays here. Several pieces may have the same name. */
+  readonly #pending = new Set<{ readonly name: string }>()
+  #failure: LifecycleError | undefined
+
+  constructor(
+    private readonly driver: Driver,
+    private readonly streams: Streams,
+  ) {
+    this.status$ = streams.state$([changes.status], () => this.status).pipe(distinctUntilChanged())
+    this.stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+    this.joined$ = streams.state$([changes.status], () => this.hasJoined).pipe(filter(Boolean), take(1))
+  }
+
+  /** Changes the status for the next emission of the streams. `starting` becomes `ready` unless the node waits for work. */
+  note(status: NodeStatus): void {
+    const { kind, waitsFor } = this.status
+    if (!isAtLeast(kind, status.kind)) {
+      this.status = isAtLeast(status.kind, 'ready') ? status : { ...this.status, ...status }
+    }
+    if (this.status.kind === 'starting' && waitsFor === undefined) this.status = { kind: 'ready' }
+    this.hasJoined ||= status.kind === 'starting'
+    this.streams.change(changes.status)
+  }
+
+  /** Changes the status and emits it. Call it from a task of the node's queue. */
+  reach(status: NodeStatus): void {
+    this.note(status)
+    this.streams.emit()
+  }
+
+  async joined(): Promise<void> {
+    await firstValueFrom(this.joined$, { defaultValue: undefined })
+    const { kind, reason } = this.status
+    if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+  }
+
+  async ready(): Promise<void> {
+    const isDecided = ({ kind, reason }: NodeStatus): boolean => reason !== undefined || isAtLeast(kind, 'ready')
+    const { kind, reason } = await firstValueFrom(this.status$.pipe(filter(isDecided)), { defaultValue: this.status })
+    if (kind === 'ready') return
+    throw reason ?? new LifecycleError(`this node ${kind === 'draining' ? 'drains' : 'has been stopped'}`)
+  }
+
+  delayReady(name: string, work: Work): void {
+    const { driver } = this
+    const end$ = endOf$('delayReady', name, work)
+    if (driver.node !== undefined && this.#pending.size === 0) {
+      throw new LifecycleError(
+        `delayReady(${show(name)}) comes too late, because the node runs: call it before start()`,
+      )
+    }
+    const piece = { name }
+    this.#pending.add(piece)
+    this.#showPending()
+    end$.pipe(takeUntil(this.stopped$)).subscribe({
+      error: (cause: unknown) => {
+        const failure = new LifecycleError(`the start of ${show(name)} failed: ${messageOf(cause)}`, { cause })
+        this.#failure ??= failure
+        const message = `${failure.message}; this node stays unready, so correct the cause and restart the process`
+        driver.report({ kind: 'start-failed', message })
+        this.#showPending()
+      },
+      complete: () => {
+        this.#pending.delete(piece)
+        if (this.#pending.size === 0 && driver.node !== undefined) driver.command({ kind: 'starting', isOver: true })
+        this.#showPending()
+      },
+    })
+  }
+
+  /** The node begins to run. If it waits for work, it tells its peers, and reports a long wait. */
+  start(): void {
+    if (this.#pending.size === 0) return
+    this.driver.command({ kind: 'starting', isOver: false })
+    const { scheduler } = this.driver.environment
+    const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(takeWhile(() => this.#pending.size > 0))
+    this.driver.follow(reports$, (count) => {
+      const reason = this.#failure?.message ?? `it waits for ${this.#names.map(show).join(', ')} (delayReady)`
+      const waited = formatDuration(firstReportMs + count * reportIntervalMs)
+      this.driver.report({ kind: 'not-ready', message: `this node is not ready after ${waited}: ${reason}` })
+    })
+  }
+
+  get #names(): readonly string[] {
+    return [...this.#pending].map(({ name }) => name)
+  }
+
+  #showPending(): void {
+    const pending = this.#pending.size > 0 && { waitsFor: this.#names, ...(this.#failure && { reason: this.#failure }) }
+    this.driver.queue.run(() => {
+      if (isAtLeast(this.status.kind, 'ready')) return
+      this.status = { kind: this.status.kind, ...pending }
+      this.reach(this.status)
+    })
+  }
+}
