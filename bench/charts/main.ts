@@ -1,8 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { type Measures, median, type Sample } from '../../src/cli/simulate/measures.js'
-import { runSimulation } from '../../src/cli/simulate/run.js'
-import { defaultSetup } from '../../src/cli/simulate/setup.js'
+import { defaultSetup, type Measures, quantile, runSimulation } from '../../src/cli/simulation.js'
 import { kilobytes, markdown, medianAndMax, paragraphs, progress, type Run, whole } from '../lib/report.js'
 import { axes, type Axis, type Box, colors, curve, legend, linearAxis, logAxis, roundSteps } from './chart.js'
 import { drawing, type Svg } from './svg.js'
@@ -10,7 +8,7 @@ import { drawing, type Svg } from './svg.js'
 /** Relative to `docs/`. */
 const figure = 'images/scale.svg'
 const title = 'Median times by cluster size and packet loss'
-const setup = { ...defaultSetup, idleMs: 30_000, writes: 9, newcomers: 3, crashes: 3 }
+const setup = { ...defaultSetup, durationS: 30, writes: 9, newcomers: 3, crashes: 3 }
 
 interface Result {
   readonly nodes: number
@@ -21,8 +19,8 @@ interface Result {
 export const run: Run = async ({ quick, runs, write }) => {
   const measure = async (nodes: number, lossPercent: number): Promise<Result> => {
     progress(`${nodes} nodes, ${lossPercent} % loss`)
-    const link = { ...setup.link, loss: lossPercent / 100 }
-    return { nodes, lossPercent, measures: await nextTurn(runSimulation({ ...setup, nodes, link, repeats: runs })) }
+    const loss = lossPercent / 100
+    return { nodes, lossPercent, measures: await nextTurn(runSimulation({ ...setup, nodes, loss, repeats: runs })) }
   }
   const bySize: Result[] = []
   for (const nodes of quick ? [5, 10] : [10, 30, 100, 300]) bySize.push(await measure(nodes, 1))
@@ -33,8 +31,8 @@ export const run: Run = async ({ quick, runs, write }) => {
   return paragraphs(
     `![${title}](../${figure})`,
     `Each row has ${setup.writes * runs} writes, ${setup.newcomers * runs} new nodes and up to ${setup.crashes * runs} crashes. ` +
-      `The latency is ${setup.link.latencyMs} ms, with ${setup.link.jitterMs} ms of jitter. Times are medians, with the longest in brackets. ` +
-      `Traffic is per node. Idle traffic covers the first ${setup.idleMs / 1000} s after all nodes know each other.`,
+      `The latency is ${setup.latencyMs} ms, with ${setup.jitterMs} ms of jitter. Times are medians, with the longest in brackets. ` +
+      `Traffic is per node. Idle traffic covers the first ${setup.durationS} s after all nodes know each other.`,
     markdown(
       ['nodes', 'loss', 'all have a write', 'all know a new node', 'traffic per write', 'idle traffic per second'],
       [...bySize, ...byLoss].map(rowOf),
@@ -42,15 +40,13 @@ export const run: Run = async ({ quick, runs, write }) => {
   )
 }
 
-const showTimes = (samples: readonly Sample[]): string => medianAndMax(samples.map((ms) => ms ?? Infinity))
-
 const rowOf = ({ nodes, lossPercent, measures }: Result): string[] => [
   whole(nodes),
   `${lossPercent} %`,
-  showTimes(measures.writeAllMs),
-  showTimes(measures.newPeerAllMs),
-  kilobytes(measures.rumorBytes / measures.rumorNodeWrites),
-  kilobytes(measures.idleBytes / measures.idleNodeSeconds),
+  medianAndMax(measures.times.writeAllMs),
+  medianAndMax(measures.times.newPeerAllMs),
+  kilobytes(measures.rumorBytesPerNodeAndWrite),
+  kilobytes(measures.idle.bytesPerNodeSecond),
 ]
 
 const curves = [
@@ -61,9 +57,9 @@ const curves = [
 ] as const
 
 /** The median in seconds. The list is empty after a timeout. */
-const secondsOf = (samples: readonly Sample[]): number[] => {
-  const ms = median(samples)
-  return ms === undefined ? [] : [Math.max(1, ms) / 1000]
+const secondsOf = (samples: readonly number[]): number[] => {
+  const ms = quantile(samples, 0.5)
+  return ms === Infinity ? [] : [Math.max(1, ms) / 1000]
 }
 
 /** Two charts with the same time axis. */
@@ -71,14 +67,16 @@ const plot = (bySize: readonly Result[], byLoss: readonly Result[]): Svg => {
   const left: Box = { left: 70, top: 70, right: 560, bottom: 390 }
   const right: Box = { ...left, left: 670, right: 1160 }
   const steps = roundSteps(
-    [...bySize, ...byLoss].flatMap(({ measures }) => curves.flatMap(({ measure }) => secondsOf(measures[measure]))),
+    [...bySize, ...byLoss].flatMap(({ measures }) =>
+      curves.flatMap(({ measure }) => secondsOf(measures.times[measure])),
+    ),
   )
   const y = logAxis(steps, left.bottom, left.top, steps)
   const draw = (box: Box, x: Axis, results: readonly Result[], varied: 'nodes' | 'lossPercent'): Svg[] => {
     const series = curves.map(({ measure, ...style }) => ({
       ...style,
       points: results.flatMap((result) =>
-        secondsOf(result.measures[measure]).map((time) => ({ x: x.place(result[varied]), y: y.place(time) })),
+        secondsOf(result.measures.times[measure]).map((time) => ({ x: x.place(result[varied]), y: y.place(time) })),
       ),
     }))
     return [...series.flatMap(curve), ...legend(box, series)]

@@ -1,6 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { runSimulation } from '../../src/cli/simulate/run.js'
-import { defaultSetup } from '../../src/cli/simulate/setup.js'
+import { defaultSetup, runSimulation } from '../../src/cli/simulation.js'
 import { markdown, paragraphs, progress, type Run, seconds, sum, whole } from '../lib/report.js'
 import { Scenarios } from './scenarios.js'
 
@@ -42,18 +41,18 @@ const falseFailures = async (sizes: readonly number[], runs: number): Promise<st
 }
 
 const partitions = async (sizes: readonly number[]): Promise<string> => {
-  const setup = { ...defaultSetup, idleMs: 20_000, splitMs: 40_000, writes: 0, newcomers: 0, crashes: 0 }
+  const setup = { ...defaultSetup, durationS: 20, splitS: 40, writes: 0, newcomers: 0, crashes: 0 }
   const rows: string[][] = []
   for (const nodes of sizes) {
     progress(`partitions of ${nodes} nodes`)
     for (const splitShare of [0.5, 0.1]) {
-      const { splitAllMs, healAllMs, falseFailures } = await nextTurn(runSimulation({ ...setup, nodes, splitShare }))
-      const times = [...splitAllMs, ...healAllMs].map((ms) => seconds(ms ?? Infinity))
-      rows.push([whole(nodes), whole(nodes * splitShare), ...times, whole(falseFailures)])
+      const { times, falseFailures } = await nextTurn(runSimulation({ ...setup, nodes, splitShare }))
+      const shown = [...times.splitAllMs, ...times.healAllMs].map((ms) => seconds(ms))
+      rows.push([whole(nodes), whole(nodes * splitShare), ...shown, whole(falseFailures)])
     }
   }
   return paragraphs(
-    `**Partitions.** The network splits for ${setup.splitMs / 1000} s. Each row is one run.`,
+    `**Partitions.** The network splits for ${setup.splitS} s. Each row is one run.`,
     markdown(['nodes', 'smaller side', 'all report the other side', 'all recover afterwards', 'false failures'], rows),
   )
 }

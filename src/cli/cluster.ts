@@ -6,9 +6,11 @@ import {
   firstValueFrom,
   merge,
   type Observable,
+  of,
   startWith,
   Subject,
   switchMap,
+  takeUntil,
   tap,
   timer,
 } from 'rxjs'
@@ -17,7 +19,7 @@ import { createGossip, nssocketTransport } from '../index.js'
 import type { Address, Diagnostic, Gossip, PeerName, Transport } from '../index.js'
 import { wireLimits } from '../network/wire/bytes.js'
 import type { Message } from '../protocol/index.js'
-import { collect, readSecret, UsageError, whenAborted } from './command.js'
+import { collect, type CommandEnvironment, readSecret, UsageError, whenAborted } from './command.js'
 
 /** The flags with which a command finds a cluster. */
 export interface ClusterFlags {
@@ -56,14 +58,15 @@ const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
 /**
- * Calls `use` with a node that observes the cluster and already knows its members. Stops the node afterwards.
+ * Calls `use` with a node that observes the cluster and already knows its members. Prints the lines that it returns, until they end
+ * or the signal aborts, and then stops the node.
  *
  * Throws an error with the most helpful reason if the cluster is not found.
  */
 export const observe = async (
   flags: ClusterFlags & { readonly why?: string },
-  signal: AbortSignal,
-  use: (gossip: Gossip, source: Source) => Promise<void> | void,
+  { stdout, signal }: CommandEnvironment,
+  use: (gossip: Gossip, source: Source) => string | Observable<string>,
 ): Promise<void> => {
   const { seeds, ...options } = nodeOptions(flags)
   if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
@@ -97,7 +100,9 @@ export const observe = async (
     if (gossip.status.kind !== 'ready') {
       throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
     }
-    await use(gossip, source)
+    const lines = use(gossip, source)
+    const lines$ = typeof lines === 'string' ? of(lines) : lines.pipe(takeUntil(whenAborted(signal)))
+    await lines$.forEach((line) => void stdout.write(`${line}\n`))
   } finally {
     await gossip.stop()
   }

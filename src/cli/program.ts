@@ -4,9 +4,8 @@ import { generateKey } from '../network/security/keyring.js'
 import { type AddCommand, type CommandEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
-import { get, members, watch, why } from './commands/inspect.js'
-import { map } from './commands/map.js'
-import { owner } from './commands/owner.js'
+import { get, owner, sharedMap, why } from './commands/inspect.js'
+import { members, watch } from './commands/members.js'
 import { simulate } from './commands/simulate.js'
 import { top } from './commands/top.js'
 
@@ -22,7 +21,15 @@ const key: AddCommand = (program, { stdout }) =>
     .action(() => void stdout.write(`${generateKey()}\n`))
 
 const commandGroups = {
-  'Look into a running cluster, from any machine that reaches a node:': [members, watch, get, map, owner, why, top],
+  'Look into a running cluster, from any machine that reaches a node:': [
+    members,
+    watch,
+    get,
+    sharedMap,
+    owner,
+    why,
+    top,
+  ],
   'Change a cluster:': [set, remove, leave, agent],
   'Prepare a cluster:': [key, simulate],
 }

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { Command } from 'commander'
 import { parseAllDocuments } from 'yaml'
 import { parseFlags } from '../../bench/main.js'
-import { setupOf } from '../../src/cli/commands/simulate.js'
+import { optionsOf } from '../../src/cli/commands/simulate.js'
 import { createProgram } from '../../src/cli/program.js'
 import { parseFlags as parseDrillFlags } from '../drill/drill.js'
 import { parseFlags as parseHistoriesFlags } from '../histories/flags.js'
@@ -17,7 +17,7 @@ const parseCommandLine = (args: readonly string[]): void => {
   const program = createProgram({ version: '', stdout: silent, stderr: silent, signal: AbortSignal.abort() })
   for (const command of program.commands) {
     command.action(() => {
-      if (command.name() === 'simulate') setupOf(command.opts())
+      if (command.name() === 'simulate') optionsOf(command.opts<{ option?: string[] }>().option)
     })
   }
   program.parse(args, { from: 'user' })

@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import type { Json } from '../../index.js'
 import {
   type AddCommand,
   type CommandEnvironment,
@@ -14,6 +15,8 @@ const timeoutMs = 15_000
 interface AdminFlags {
   readonly admin: string
   readonly token?: string
+  readonly map?: string
+  readonly ttlMs?: number
 }
 
 /** Adds a command that calls the inspector of a node. */
@@ -22,10 +25,6 @@ const adminCommand = (program: Command, nameAndArguments: string): Command =>
     .command(nameAndArguments)
     .requiredOption('--admin <url>', "address of the node's inspector (required)")
     .option('--token <file>', 'file with its token (default: $INSPECTOR_TOKEN)')
-
-interface WriteFlags extends AdminFlags {
-  readonly map?: string
-}
 
 const writeCommand = (program: Command, nameAndArguments: string): Command =>
   adminCommand(program, nameAndArguments).option(
@@ -39,24 +38,20 @@ export const set: AddCommand = (program, environment) =>
     .description('Lets a node write a value, given as JSON or text. The node checks it against its schema.')
     .option('--ttl-ms <ms>', 'let the value expire after this time', integerIn(1, Number.MAX_SAFE_INTEGER))
     .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:9100')
-    .action(async (assignment: string, { ttlMs, ...flags }: WriteFlags & { readonly ttlMs?: number }) => {
-      const [key, value] = parseAssignment(assignment)
-      const query = ttlMs === undefined ? '' : `?ttlMs=${ttlMs}`
-      printHolders(await call(flags, 'PUT', pathOf(key, flags) + query, JSON.stringify(value)), environment)
-    })
+    .action((assignment: string, flags: AdminFlags) => write(flags, environment, ...parseAssignment(assignment)))
 
 export const remove: AddCommand = (program, environment) =>
   writeCommand(program, 'delete <key>')
     .summary('delete a value of a node or of a shared map, through an inspector')
     .description('Lets a node delete a value. It is no error if there is none.')
-    .action(async (key: string, flags: WriteFlags) => {
-      printHolders(await call(flags, 'DELETE', pathOf(key, flags), null), environment)
-    })
+    .action((key: string, flags: AdminFlags) => write(flags, environment, key))
 
-const pathOf = (key: string, { map }: WriteFlags): string =>
-  (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
-
-const printHolders = (peers: number | undefined, { stdout, stderr }: CommandEnvironment): void => {
+/** Without a value, deletes the key. */
+const write = async (flags: AdminFlags, { stdout, stderr }: CommandEnvironment, key: string, value?: Json) => {
+  const { map, ttlMs } = flags
+  const path = (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
+  const query = ttlMs === undefined ? '' : `?ttlMs=${ttlMs}`
+  const peers = await (value === undefined ? call(flags, 'DELETE', path) : call(flags, 'PUT', path + query, value))
   if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
   else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)
 }
@@ -65,12 +60,10 @@ export const leave: AddCommand = (program) =>
   adminCommand(program, 'leave')
     .summary('let a node leave, through its inspector')
     .description('Lets a node leave its cluster. To join again, its process must restart.')
-    .action(async (flags: AdminFlags) => {
-      await call(flags, 'POST', 'leave', null)
-    })
+    .action(async (flags: AdminFlags) => void (await call(flags, 'POST', 'leave')))
 
 /** After a write to a shared map, returns how many peers hold it. */
-const call = async ({ admin, token }: AdminFlags, method: string, path: string, body: string | null) => {
+const call = async ({ admin, token }: AdminFlags, method: string, path: string, value?: Json) => {
   if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
     throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:9100')
   }
@@ -79,7 +72,7 @@ const call = async ({ admin, token }: AdminFlags, method: string, path: string, 
   if (!/^[!-~]+$/.test(secret)) throw new UsageError('the token must be one line of ASCII characters without spaces')
   const response = await fetch(`${admin.replace(/\/$/, '')}/${path}`, {
     method,
-    body,
+    body: value === undefined ? null : JSON.stringify(value),
     headers: { authorization: `Bearer ${secret}` },
     redirect: 'manual',
     signal: AbortSignal.timeout(timeoutMs),

@@ -38,7 +38,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
       for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))
       const events = merge(gossip.updates$, gossip.membership$)
         .pipe(takeUntil(whenAborted(signal)))
-        .forEach((event) => void stdout.write(`${flags.json ? JSON.stringify(event) : lineOf(event, new Date())}\n`))
+        .forEach((event) => void stdout.write(`${flags.json ? JSON.stringify(event) : lineOf(event)}\n`))
       await gossip.start()
       if (!flags.json) stdout.write(`${gossip.name} listens on ${formatAddress(gossip.address)}\n`)
       if (flags.stdin && stdin !== undefined) publishLines(gossip, stdin, stderr)

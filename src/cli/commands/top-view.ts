@@ -5,7 +5,7 @@ import type { JobStatus } from '../../jobs/index.js'
 import { formatAge, formatCount, formatDuration, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
 import { replyTimeoutMs, type Source } from '../cluster.js'
 import { keyText, lineOf, type Table, tableOf } from '../text.js'
-import { type Member, memberColumns, valuesColumn } from './inspect.js'
+import { type Member, memberColumns, valuesColumn } from './members.js'
 
 /** `share` is the text of its share of the keys, if it owns any. */
 export type TopMember = Member & { readonly share: string | undefined; readonly shards: Shards }
@@ -72,7 +72,7 @@ export class TopView {
   add(event: MembershipEvent): void {
     this.#figures.delete(event.peer)
     if (event.kind === 'forgotten') return
-    this.#events = [[styleOf(event.kind), lineOf(event, new Date())], ...this.#events.slice(0, maxEvents - 1)]
+    this.#events = [[styleOf(event.kind), lineOf(event)], ...this.#events.slice(0, maxEvents - 1)]
   }
 
   /** `undefined` if the member has not answered. */

@@ -11,20 +11,20 @@ import {
   merge,
   mergeMap,
   Observable,
-  takeUntil,
+  startWith,
   takeWhile,
   tap,
   timer,
 } from 'rxjs'
+import { perform } from '../../core/lib/operators.js'
 import type { Gossip } from '../../index.js'
 import { shardsOf } from '../../integrations/metrics/shards.js'
 import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatShare } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
-import { type AddCommand, whenAborted } from '../command.js'
-import { type FilterFlags, memberFilter, withFilters } from '../filters.js'
+import type { AddCommand } from '../command.js'
 import { Reader } from '../reader.js'
-import { membersOf } from './inspect.js'
+import { type FilterFlags, memberFilter, membersOf, withFilters } from './members.js'
 import { type TopMember, TopView } from './top-view.js'
 
 const refreshMs = 500
@@ -49,24 +49,22 @@ A column appears when it has something to show. The command asks each member on 
   OWNS     its share of the keys of gossip.owner; with --role, of that role
   SHARDS   the shards of entities that it owns`
 
-export const top: AddCommand = (program, { stdin, stdout, signal }) =>
+export const top: AddCommand = (program, environment) =>
   withFilters(clusterCommand(program, 'top'))
     .summary('show a live view of the cluster')
     .description(description)
     .action(async (flags: ClusterFlags & FilterFlags) => {
-      const isSelected = memberFilter(flags)
-      if (stdout.isTTY !== true) {
-        throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
-      }
+      const [{ stdin, stdout }, isSelected] = [environment, memberFilter(flags)]
+      if (!stdout.isTTY) throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
       const size = () => ({ width: stdout.columns ?? 80, height: stdout.rows ?? 24 })
       if (size().width < minColumns || size().height < minRows) {
         throw new Error(`"top" needs a terminal of at least ${minColumns} columns and ${minRows} rows`)
       }
-      await observe(flags, signal, async (gossip, source) => {
+      await observe(flags, environment, (gossip, source) => {
         const view = new TopView(flags.cluster, source, !process.env.NO_COLOR)
         const draw = (): void => {
           const owners = new Set(gossip.owners('', { role: flags.role }))
-          const members = membersOf(gossip, isSelected, Date.now()).map((member): TopMember => {
+          const members = membersOf(gossip, isSelected).map((member): TopMember => {
             const share = owners.has(member.name) ? formatShare(owners.size) : undefined
             return { ...member, share, shards: member.status === 'alive' ? shardsOf(gossip, member.name) : {} }
           })
@@ -74,7 +72,8 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
           stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
         }
         const presses$: Observable<string> = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
-        const changes$ = merge(
+        stdout.write(enterScreen)
+        return merge(
           presses$.pipe(tap((key) => view.scroll(key))),
           gossip.membership$.pipe(tap((event) => view.add(event))),
           askMembers$(gossip, new Reader(gossip, source), view),
@@ -83,15 +82,10 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
         ).pipe(
           takeWhile((change) => change !== 'q'),
           auditTime(collectMs),
-          takeUntil(whenAborted(signal)),
+          startWith(undefined),
+          perform(draw),
+          finalize(() => stdout.write(leaveScreen)),
         )
-        stdout.write(enterScreen)
-        try {
-          draw()
-          await changes$.forEach(draw)
-        } finally {
-          stdout.write(leaveScreen)
-        }
       })
     })
 

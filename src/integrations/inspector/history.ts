@@ -7,8 +7,17 @@ import type { Jobs } from '../../jobs/index.js'
 import { isLoopback, isWildcard } from '../../lib/hosts.js'
 import { shardsOf } from '../metrics/shards.js'
 import { EventLog, JobLog } from './logs.js'
-import type { ByPeer, Changes, HistoryMessage, NodeView, Sample } from './message.js'
-import { addCounts, addSample, emptySeries, highest } from './message.js'
+import {
+  addCounts,
+  addSample,
+  type ByPeer,
+  type Changes,
+  emptySeries,
+  highest,
+  type HistoryMessage,
+  type NodeView,
+  type Sample,
+} from './message.js'
 
 const sampleIntervalMs = 1000
 

@@ -56,9 +56,11 @@ test('simulate passes its flags on to the simulation, the network and the nodes'
   )
   expect(JSON.parse(out)).toMatchObject({
     setup: {
-      idleMs: 5000,
-      splitMs: 1000,
-      link: { latencyMs: 20, jitterMs: 2, loss: 0.05 },
+      durationS: 5,
+      splitS: 1,
+      latencyMs: 20,
+      jitterMs: 2,
+      loss: 0.05,
       options: { tuning: { fanout: 2, suspectPhi: 4 } },
     },
   })

@@ -1,0 +1,152 @@
+import { type Command, Option } from 'commander'
+import { debounceTime, filter, map, merge, type Observable, startWith, takeUntil } from 'rxjs'
+import { formatAddress } from '../../core/lib/address.js'
+import { formatDuration } from '../../core/lib/clock.js'
+import { type Json, jsonEqual } from '../../core/lib/json.js'
+import { generationStartMs } from '../../core/state/generation.js'
+import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../index.js'
+import { memberStates, stateOf } from '../../lib/words.js'
+import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
+import { type AddCommand, collect, parseAssignment, whenAborted } from '../command.js'
+import { jsonText, keyText, lineOf, type Table, tableOf, valueText } from '../text.js'
+
+type Flags = ClusterFlags & FilterFlags & { readonly json?: boolean }
+
+export const members: AddCommand = (program, environment) =>
+  withFilters(clusterCommand(program, 'members'))
+    .summary('print the members')
+    .description(
+      'Prints the members of a running cluster as the seed sees them. The command does not join the cluster: no application sees it.',
+    )
+    .option('--values', 'print the values of each member, too')
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --role worker --status alive --json | jq -r '.[].address'`,
+    )
+    .action((flags: Flags & { readonly values?: boolean }) => {
+      const isSelected = memberFilter(flags)
+      return observe(flags, environment, (gossip) => {
+        const list = membersOf(gossip, isSelected)
+        if (flags.json) return jsonText(list)
+        return tableOf(list, { ...memberColumns, ...(flags.values && valuesColumn) }).join('\n')
+      })
+    })
+
+export const watch: AddCommand = (program, environment) =>
+  withIdentityFilters(clusterCommand(program, 'watch [keys...]'))
+    .summary('print updates and membership changes as they happen')
+    .description(
+      'Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second. With keys, it prints ' +
+        'only their updates; * stands for any text.',
+    )
+    .option('--json', 'print one JSON object per line')
+    .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
+    .action((keys: readonly string[], flags: Flags) => {
+      const [isSelected, keyTests] = [memberFilter(flags), keys.map(matching)]
+      return observe(flags, environment, (gossip, source) => {
+        const { length } = membersOf(gossip, isSelected)
+        environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${source.name}\n`)
+        source.replies$
+          .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(environment.signal)))
+          .subscribe(() => void environment.stderr.write('no node answers; still trying\n'))
+        return selectedEvents(gossip, isSelected).pipe(
+          filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
+          map((event) => (flags.json ? JSON.stringify({ ...event, ...noEvidence }) : lineOf(event))),
+        )
+      })
+    })
+
+/** An observer has no evidence of its own for a failure: `why` asks for it. */
+const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
+
+/** The updates and membership changes of the selected members. */
+function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<UnknownValues> | MembershipEvent> {
+  // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
+  const members = new Map(gossip.members)
+  return merge(gossip.updates$, gossip.membership$).pipe(
+    filter((event) => {
+      if (!('key' in event)) for (const [name, member] of gossip.members) members.set(name, member)
+      const member = members.get(event.peer)
+      if (event.kind === 'forgotten') members.delete(event.peer)
+      return member !== undefined && isSelected(member, gossip)
+    }),
+  )
+}
+
+/** The flags that select members. A member must fit all of them. */
+export interface FilterFlags {
+  readonly name?: string
+  readonly role?: string
+  readonly status?: string
+  readonly where?: readonly string[]
+}
+
+/** Adds the filters for what stays the same while a member runs. */
+const withIdentityFilters = (command: Command): Command =>
+  command
+    .option('--name <pattern>', 'only members with this name; * stands for any text')
+    .option('--role <role>', 'only members with this role')
+
+export const withFilters = (command: Command): Command =>
+  withIdentityFilters(command)
+    .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
+    .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
+
+/** Returns a test for texts. In the pattern, `*` stands for any text. */
+const matching = (pattern: string): ((text: string) => boolean) => {
+  const parts = pattern.split('*').map((part) => part.replace(/\W/g, '\\$&'))
+  const expression = new RegExp(`^${parts.join('.*')}$`, 's')
+  return (text) => expression.test(text)
+}
+
+/** Whether the flags select a member of this node. */
+type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
+
+/** Throws a `UsageError` for an invalid flag, so call it before the command connects. `alive` is starting, ready or draining. */
+export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
+  const hasName = matching(name)
+  const wanted = where.map(parseAssignment)
+  return (member, gossip) =>
+    hasName(member.name) &&
+    (role === undefined || member.roles.includes(role)) &&
+    (status === undefined || status === member.status || status === stateOf(member)) &&
+    wanted.every(([key, value]) => {
+      const actual = gossip.value(member.name, key)
+      return actual !== undefined && jsonEqual(actual as Json, value)
+    })
+}
+
+export type Member = ReturnType<typeof membersOf>[number]
+
+/** The selected members as the commands print them. */
+export const membersOf = (gossip: Gossip, isSelected: MemberFilter) =>
+  [...gossip.members.values()]
+    .filter((member) => isSelected(member, gossip))
+    .map(({ name, address, status, isReady, isDraining, roles, since, generation }) => ({
+      name,
+      address: formatAddress(address),
+      status,
+      isReady,
+      isDraining,
+      roles,
+      /** Until now, or until the member failed or left. */
+      uptimeMs: Math.max(0, (status === 'alive' ? Date.now() : since) - generationStartMs(generation)),
+      values: Object.fromEntries(gossip.entries(name)),
+    }))
+
+export const memberColumns = {
+  NAME: ({ name }) => name,
+  ADDRESS: ({ address }) => address,
+  STATUS: stateOf,
+  ROLES: ({ roles }) => roles.map(keyText).join(','),
+  UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
+} satisfies Table<Member>
+
+export const valuesColumn: Table<Member> = {
+  VALUES: ({ values }) =>
+    Object.entries(values)
+      .map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
+      .sort()
+      .join(' '),
+}
