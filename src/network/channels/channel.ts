@@ -91,6 +91,9 @@ export interface Connections {
   readonly secure$?: ((link: Link, isDialler: boolean) => Observable<Link>) | undefined
 }
 
+/** The limit for a frame of a connection before the other end is authenticated. */
+export const maxHandshakeBytes = 16 * 1024
+
 /** The events of a link that has no owner yet. */
 export const ignored: ChannelEvents = { received: () => undefined, drained: () => undefined, closed: () => undefined }
 

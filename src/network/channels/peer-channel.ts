@@ -14,15 +14,9 @@ import {
   type FrameConnection,
   ignored,
   type Link,
-} from './channel.js'
-import {
   maxHandshakeBytes,
-  readRefusal,
-  recordOverheadBytes,
-  Records,
-  Refusal,
-  refusalRecord,
-} from '../security/records.js'
+} from './channel.js'
+import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
 
 /** Like `ChannelOptions`. The relay needs more of a channel than other services do. */
 export interface Service extends Omit<ChannelOptions, 'accept'> {
@@ -56,7 +50,7 @@ const Hello = t.type({
 })
 type Hello = t.TypeOf<typeof Hello>
 
-export const maxHandshakeMs = 30_000
+const maxHandshakeMs = 30_000
 
 /** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. A relay and TLS need 15 round trips. */
 export const handshakeTimeoutMs = ({ roundTripMs }: ChannelContext): number =>
@@ -84,11 +78,7 @@ export class PeerChannel implements Channel, Link {
   /** @param dialled Left out at the end that accepts. */
   constructor(
     private readonly context: ChannelContext,
-    readonly dialled?: {
-      readonly peer: PeerName
-      readonly service: Service
-      readonly events: DialledChannelEvents
-    },
+    readonly dialled?: { readonly peer: PeerName; readonly service: Service; readonly events: DialledChannelEvents },
   ) {
     this.peer = dialled?.peer ?? ''
     this.service = dialled?.service
@@ -125,31 +115,26 @@ export class PeerChannel implements Channel, Link {
       }
       connection.events.received(first)
     }
-    const answered$ = connect$(Buffer.concat(this.#records.saltRecord))
+    const answered$ = connect$(this.#records.saltRecord)
     this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(reasonOf(cause)) }))
     return this
   }
 
   readonly setPaused = (isPaused: boolean): void => this.#connection?.setPaused(isPaused)
 
-  /** Like `end`, and tells the service. */
-  interrupt(detail: string): void {
-    if (this.#stage === 'closed') return
-    this.end()
-    this.#emitClosed(detail)
-  }
-
   readonly write = (frame: Buffer): boolean => this.#stage === 'open' && this.#send(this.#records.wrap(frame))
 
   readonly end = (fault?: string): void => {
-    if (!this.#markClosed()) return
-    if (fault !== undefined) this.#refuse(fault)
-    this.#connection?.end()
+    if (fault !== undefined && this.#stage !== 'closed') this.#refuse(fault)
+    this.#close('end')
   }
 
-  readonly destroy = (): void => {
-    if (this.#markClosed()) this.#connection?.destroy()
-  }
+  /** Like `end`, and tells the service. */
+  readonly interrupt = (detail: string): void => this.#close('end', detail)
+
+  readonly destroy = (): void => this.#close('destroy')
+
+  readonly #fail = (detail: string): void => this.#close('destroy', detail)
 
   #receive(record: Buffer, connection: FrameConnection): void {
     this.#count('received', record.length)
@@ -163,7 +148,7 @@ export class PeerChannel implements Channel, Link {
     if (record.length > maxBytes) throw new Refusal('refused-message', `a record is longer than ${maxBytes} bytes`)
     if (this.#stage === 'salt') return this.#receiveSalt(record)
     const frame = this.#records.unwrap(record)
-    if (this.#stage === 'hello') return this.#receiveHello(readHello(frame), connection)
+    if (this.#stage === 'hello') return this.#receiveHello(readJson(Hello, frame, 'the hello'), connection)
     // A certificate can expire, and `admit` can change its answer.
     this.#admit(this.peer, connection)
     this.events.received(frame)
@@ -172,7 +157,7 @@ export class PeerChannel implements Channel, Link {
   #receiveSalt(record: Buffer): void {
     this.#records.readSalt(record)
     this.#stage = 'hello'
-    if (this.dialled === undefined) this.#send(this.#records.saltRecord)
+    if (this.dialled === undefined) this.#send([this.#records.saltRecord])
     else this.#sendHello()
   }
 
@@ -209,14 +194,9 @@ export class PeerChannel implements Channel, Link {
   }
 
   #sendHello(): void {
-    const { cluster, name } = this.context
-    const hello: Hello = {
-      cluster,
-      from: name,
-      to: this.peer,
-      service: this.service?.service ?? null,
-      versions: [...protocolVersions],
-    }
+    const { cluster, name: from } = this.context
+    const service = this.service?.service ?? null
+    const hello: Hello = { cluster, from, to: this.peer, service, versions: [...protocolVersions] }
     this.#send(this.#records.wrap(Buffer.from(JSON.stringify(hello))))
   }
 
@@ -242,39 +222,29 @@ export class PeerChannel implements Channel, Link {
       if (this.#stage !== 'closed') handle()
     } catch (cause) {
       const detail = cause instanceof Refusal ? cause.message : messageOf(cause)
-      const wasOpen = this.#markClosed()
       this.#refuse(cause instanceof Refusal ? cause : detail)
-      this.#connection?.end()
-      if (wasOpen) this.#emitClosed(detail)
+      this.interrupt(detail)
     }
   }
 
   /** The text of any other fault may quote a frame, so the peer does not get it. */
   #refuse(fault: Refusal | string): void {
     const isRefusal = fault instanceof Refusal
-    this.#send(refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics"))
+    this.#send([refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics")])
     this.#report(isRefusal ? fault.kind : 'refused-message', isRefusal ? fault.message : fault)
   }
 
-  readonly #fail = (detail: string): void => {
-    if (this.#stage === 'closed') return
-    this.destroy()
-    this.#emitClosed(detail)
-  }
-
-  #emitClosed(detail: string): void {
+  /** With a `detail`, the service gets the event `closed`. */
+  #close(how: 'end' | 'destroy', detail?: string): void {
+    this.#stage = 'closed'
+    this.#opening.unsubscribe()
+    if (!this.context.channels.delete(this)) return
+    this.#connection?.[how]()
     try {
-      this.events.closed(detail)
+      if (detail !== undefined) this.events.closed(detail)
     } catch (cause) {
       this.#report('transport', messageOf(cause))
     }
-  }
-
-  /** Returns `false` if the channel was closed before. */
-  #markClosed(): boolean {
-    this.#stage = 'closed'
-    this.#opening.unsubscribe()
-    return this.context.channels.delete(this)
   }
 
   #report(kind: Diagnostic['kind'], detail: string): void {
@@ -284,8 +254,9 @@ export class PeerChannel implements Channel, Link {
   }
 }
 
-const readHello = (frame: Buffer): Hello => {
-  const hello: unknown = JSON.parse(frame.toString())
-  if (Hello.is(hello)) return hello
-  throw new Refusal('refused-message', 'the hello is malformed')
+/** Throws unless the frame is JSON of this shape. */
+export const readJson = <T>(shape: t.Type<T>, frame: Buffer, subject: string): T => {
+  const value: unknown = JSON.parse(frame.toString())
+  if (shape.is(value)) return value
+  throw new Refusal('refused-message', `${subject} is malformed`)
 }

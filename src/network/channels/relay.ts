@@ -24,7 +24,7 @@ import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { messageOf } from '../../lib/show.js'
 import { answer$, attempt$, type ChannelEvents, type FrameConnection, ignored } from './channel.js'
-import { handshakeTimeoutMs, PeerChannel, type Service } from './peer-channel.js'
+import { handshakeTimeoutMs, PeerChannel, readJson, type Service } from './peer-channel.js'
 import { Routes, type RoutingContext, type Tunnels } from './routes.js'
 import { maxChunkBytes, tunnel$ } from './tunnel.js'
 
@@ -41,11 +41,7 @@ type Signal = t.TypeOf<typeof Signal>
 
 const frameOf = (signal: Signal): Buffer => Buffer.from(JSON.stringify(signal))
 
-const readSignal = (frame: Buffer): Signal => {
-  const signal: unknown = JSON.parse(frame.toString())
-  if (Signal.is(signal)) return signal
-  throw new Error('a frame of the relay is malformed')
-}
+const readSignal = (frame: Buffer): Signal => readJson(Signal, frame, 'a frame of the relay')
 
 /** Each tunnel through this node takes two sockets, and a few chunks of memory. */
 export const maxForwarded = 512

@@ -208,8 +208,7 @@ export class Routes {
   #retest$(route: Route): Observable<unknown> {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    const salt = Buffer.concat(new Records(undefined, 'channel', true).saltRecord)
-    return this.#inTime$(this.#answer$(at, salt)).pipe(
+    return this.#inTime$(this.#answer$(at, new Records(undefined, 'channel', true).saltRecord)).pipe(
       tap(([connection]) => {
         connection.end()
         route.ended.next()

@@ -3,15 +3,13 @@ import type { Observable } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import { BindError } from '../../lib/errors.js'
 import { reasonOf } from '../../lib/show.js'
-import { maxHandshakeBytes } from '../security/records.js'
 import type { Connection, Handler } from '../transport/tcp/connection.js'
 import { binaryFrame, binaryHeaderBytes, isBinary } from '../transport/tcp/frame.js'
 import { nssocketDefaults } from '../transport/tcp/options.js'
 import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
 import type { Secured, Tls } from '../transport/tcp/tls.js'
 import type { TransportProblem } from '../transport/transport.js'
-import { attempt$, type Connections, type FrameConnection, ignored, type Link } from './channel.js'
-import { maxHandshakeMs } from './peer-channel.js'
+import { attempt$, type Connections, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './channel.js'
 import { writeChunks } from './tunnel.js'
 
 /** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */
@@ -33,7 +31,7 @@ export const tcpConnections = (bound: Address, report: (problem: TransportProble
       if (shared === undefined) await port.listen(bound).catch(explain)
       return async () => {
         stopServing()
-        if (shared === undefined) await port.close(nssocketDefaults.flushMs)
+        if (shared === undefined) await port.close()
       }
     },
     dial$: (to) =>
@@ -124,16 +122,9 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
         release()
         stream.destroySoon()
       }
+      const { remote, setPaused } = link
       const write = (chunk: Buffer): boolean => stream.write(chunk)
-      const inner: Link = {
-        remote: link.remote,
-        certificate,
-        events: ignored,
-        write,
-        setPaused: link.setPaused,
-        end,
-        destroy,
-      }
+      const inner: Link = { remote, certificate, events: ignored, write, setPaused, end, destroy }
       stream
         .on('data', (chunk: Buffer) => {
           try {
@@ -148,7 +139,7 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
         .on('close', () => inner.events.closed(detail))
       succeed(inner)
     }
-    const handshake = isDialler ? tls.connect(raw, maxHandshakeMs) : tls.acceptTunnel(raw)
+    const handshake = isDialler ? tls.connect(raw) : tls.acceptTunnel(raw)
     handshake.then(secured, (cause: unknown) => fail(reasonOf(cause)))
     return destroy
   })

@@ -1,26 +1,16 @@
-import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import { createHash, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 
 /** The size of an AES-256 key, before base64. */
-export const keyBytes = 32
+const keyBytes = 32
 
 /** Names a key without revealing it: 8 hexadecimal digits of its hash. */
 export type KeyId = string
 
-/** Bytes of a key's id on the wire. */
-export const keyIdBytes = 4
-
-/** The random bytes that each end of a connection contributes to a secret. */
-export const saltBytes = 16
-
 /** Each use has its own secrets, so bytes that were encrypted for one fail authentication in all others. */
 export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 
-/**
- * A key that all nodes of a cluster share.
- *
- * The secret stays in a `KeyObject`: printing or serializing this object does not reveal it.
- */
+/** A key that all nodes of a cluster share. Printing or serializing this object does not reveal it. */
 export class ClusterKey {
   readonly #secret: KeyObject
   /** The id as a record carries it. */
@@ -60,8 +50,7 @@ export const readKey = (text: string): ClusterKey | undefined => {
 /** Stands in a list of keys for messages that are not encrypted. */
 export const plain = 'plain'
 
-/** One entry of the option `encryptionKeys`. */
-export type ListedKey = ClusterKey | typeof plain
+type ListedKey = ClusterKey | typeof plain
 
 /** A node encrypts with the first key, and accepts messages under all of them. */
 export type KeyList = readonly [ListedKey, ...ListedKey[]]
@@ -75,26 +64,20 @@ const howToMakeOne = 'make one with "npx grapevine-rx key"'
 export const readKeys = (input: unknown): Either<string, KeyList> => {
   if (!Array.isArray(input)) return left(`must be a list of keys, not ${typeof input}; ${howToMakeOne}`)
   const keys: ListedKey[] = []
-  for (const [index, entry] of (input as readonly unknown[]).entries()) {
-    const key = readEntry(entry)
-    if (isLeft(key)) return left(`has no valid key at index ${index}: ${key.left}`)
-    keys.push(key.right)
+  for (const entry of input as readonly unknown[]) {
+    const key = entry === plain ? plain : typeof entry === 'string' && readKey(entry)
+    if (!key) return left(`has no valid key at index ${keys.length}: ${faultOf(entry)}`)
+    keys.push(key)
   }
   const [first, ...others] = keys
   if (first === undefined) return left(`is empty; ${howToMakeOne}, or use ["plain"] to send unencrypted messages`)
   return right([first, ...others])
 }
 
-const readEntry = (entry: unknown): Either<string, ListedKey> => {
-  if (entry === plain) return right(plain)
-  if (typeof entry !== 'string') {
-    const hint = entry === undefined ? '; is the environment variable set?' : ''
-    return left(`a key is a string, not ${entry === null ? 'null' : typeof entry}${hint}`)
-  }
-  const key = readKey(entry)
-  if (key !== undefined) return right(key)
-  const length = entry.trim().length
-  return left(`a key is ${keyBytes} random bytes in base64 (44 characters), not ${length} characters; ${howToMakeOne}`)
+const faultOf = (entry: unknown): string => {
+  if (entry === undefined) return 'a key is a string, not undefined; is the environment variable set?'
+  if (typeof entry !== 'string') return `a key is a string, not ${entry === null ? 'null' : typeof entry}`
+  return `a key is ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
 }
 
 /** The keys that a node uses at the moment. */

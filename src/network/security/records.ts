@@ -1,19 +1,12 @@
 import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
-import {
-  type ClusterKey,
-  idOf,
-  type KeyId,
-  keyIdBytes,
-  type Keyring,
-  plain,
-  saltBytes,
-  type SecretUse,
-} from './keyring.js'
+import { type ClusterKey, idOf, type KeyId, type Keyring, plain, type SecretUse } from './keyring.js'
 
 /** The first byte of each record. */
 const kinds = { salt: 0, plain: 1, sealed: 2, refusal: 3 } as const
 
 const algorithm = 'aes-256-gcm'
+const saltBytes = 16
+const keyIdBytes = 4
 const nonceBytes = 12
 const tagBytes = 16
 const sealedHeaderBytes = 1 + keyIdBytes
@@ -23,9 +16,6 @@ const maxReasonLength = 500
 
 /** The most that a record adds to its frame. */
 export const recordOverheadBytes = sealedHeaderBytes + tagBytes
-
-/** The limit for a record before the other end is authenticated. */
-export const maxHandshakeBytes = 16 * 1024
 
 /** Why this node closes a connection. The peer gets the message unencrypted, so it must not quote a frame. */
 export class Refusal extends Error {
@@ -48,10 +38,8 @@ export const otherKey = (keyring: Keyring | undefined, received: KeyId): Refusal
 /** No JSON text starts with the first byte of a record. */
 export const isRecord = (frame: Uint8Array): boolean => (frame[0] ?? Infinity) <= kinds.refusal
 
-export const refusalRecord = (reason: string): Buffer[] => [
-  Buffer.of(kinds.refusal),
-  Buffer.from(reason.slice(0, maxReasonLength)),
-]
+export const refusalRecord = (reason: string): Buffer =>
+  Buffer.concat([Buffer.of(kinds.refusal), Buffer.from(reason.slice(0, maxReasonLength))])
 
 /** The reason, if the record is a refusal. Anybody can forge one, so this removes control characters. */
 export const readRefusal = (record: Buffer): string | undefined =>
@@ -91,7 +79,7 @@ class Direction {
  * record uses the current key, so a connection stays open through a rotation.
  */
 export class Records {
-  readonly #ownSalt = randomBytes(saltBytes)
+  readonly saltRecord = Buffer.concat([Buffer.of(kinds.salt), randomBytes(saltBytes)])
   /** The dialler's salt and then the acceptor's, in hexadecimal digits. */
   // Stryker disable next-line StringLiteral: `readSalt` replaces it before the first use
   #salts = ''
@@ -107,15 +95,11 @@ export class Records {
     this.#receiving = new Direction(`${protocol} ${isDialler ? 'acceptor' : 'dialler'}`)
   }
 
-  get saltRecord(): Buffer[] {
-    return [Buffer.of(kinds.salt), this.#ownSalt]
-  }
-
   /** Reads the other end's first record. Call it before `wrap` and `unwrap`. Throws a `Refusal`. */
   readSalt(record: Buffer): void {
     if (record[0] !== kinds.salt || record.length <= saltBytes)
       throw new Refusal('refused-message', 'the first record is not a salt')
-    const [own, other] = [this.#ownSalt.toString('hex'), record.toString('hex', 1, 1 + saltBytes)]
+    const [own, other] = [this.saltRecord.toString('hex', 1), record.toString('hex', 1, 1 + saltBytes)]
     this.#salts = this.isDialler ? own + other : other + own
   }
 
@@ -140,10 +124,9 @@ export class Records {
     const keyId = record.toString('hex', 1, sealedHeaderBytes)
     const key = this.keyring?.find(keyId)
     if (key === undefined) throw otherKey(this.keyring, keyId)
+    const secret = this.#receiving.secretOf(key, this.#salts)
     // Stryker disable next-line ObjectLiteral: the tag is always cut to this length; the option is a second guard
-    const decipher = createDecipheriv(algorithm, this.#receiving.secretOf(key, this.#salts), nonce, {
-      authTagLength: tagBytes,
-    })
+    const decipher = createDecipheriv(algorithm, secret, nonce, { authTagLength: tagBytes })
     const frame = decipher.setAuthTag(record.subarray(-tagBytes)).update(record.subarray(sealedHeaderBytes, -tagBytes))
     try {
       decipher.final()

@@ -1,18 +1,10 @@
-import { type Either, isLeft, left, right, tryCatch } from 'fp-ts/lib/Either.js'
+import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.js'
 import type { Message } from '../../core/state/messages/message.js'
 import { type Keyring, plain } from './keyring.js'
 import { asBuffer } from '../../lib/as-buffer.js'
-import {
-  isRecord,
-  otherKey,
-  readRefusal,
-  recordOverheadBytes,
-  Records,
-  type Refusal,
-  refusalRecord,
-} from './records.js'
+import { isRecord, otherKey, readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from './records.js'
 
 /** Turns the messages of a node into frames and back, and encrypts them if the node has keys. */
 export interface Sessions {
@@ -106,11 +98,8 @@ class GossipSession implements Session {
   receive(frame: Encoded): void {
     if (this.#stage === 'closed') return
     this.context.count('received', Buffer.byteLength(frame))
-    const text =
-      typeof frame === 'string' || !isRecord(frame) ? this.#readPlain(frame) : this.#readRecord(asBuffer(frame))
-    if (isLeft(text)) return this.#refuse(text.left)
-    if (text.right === undefined) return
-    const content = this.context.codec.decode(text.right)
+    const content = this.#read(frame)
+    if (content === undefined) return
     if (isLeft(content)) return this.#refuse(content.left)
     this.#toleratedInARow = 0
     this.connection.received(content)
@@ -128,7 +117,7 @@ class GossipSession implements Session {
   #startHandshake(): Records {
     if (this.#records === undefined) {
       this.#records = new Records(this.context.keyring, 'gossip', this.connection.dialled !== undefined)
-      this.#write(Buffer.concat(this.#records.saltRecord))
+      this.#write(this.#records.saltRecord)
     }
     return this.#records
   }
@@ -149,21 +138,34 @@ class GossipSession implements Session {
     writeRecord(text)
   }
 
-  #readPlain(text: Encoded): Either<WireError, Encoded> {
-    const { keyring } = this.context
-    return keyring?.acceptsPlain === false ? left(wireErrorOf(otherKey(keyring, plain))) : right(text)
+  /** Returns `undefined` for a record of the handshake. */
+  #read(frame: Encoded): Either<WireError, Message> | undefined {
+    const record = typeof frame !== 'string' && isRecord(frame) ? asBuffer(frame) : undefined
+    // A stranger must not choose the text of a diagnostic, so only the acceptor sends refusals.
+    const reason = record && this.connection.dialled && readRefusal(record)
+    if (reason !== undefined) return left({ kind: 'refused-key', detail: reason })
+    try {
+      const text = record === undefined ? this.#readPlain(frame) : this.#readRecord(record)
+      return text === undefined ? undefined : this.context.codec.decode(text)
+    } catch (cause) {
+      if (!(cause instanceof Refusal)) throw cause
+      return left({ kind: cause.kind === 'other-key' ? cause.kind : 'forged', detail: cause.message })
+    }
   }
 
-  /** Returns the text of a message, or `undefined` for a record of the handshake. */
-  #readRecord(record: Buffer): Either<WireError, Encoded | undefined> {
-    // A stranger must not choose the text of a diagnostic, so only the acceptor sends refusals.
-    const reason = this.connection.dialled === undefined ? undefined : readRefusal(record)
-    if (reason !== undefined) return left({ kind: 'refused-key', detail: reason })
+  #readPlain(text: Encoded): Encoded {
+    if (this.context.keyring?.acceptsPlain === false) throw otherKey(this.context.keyring, plain)
+    return text
+  }
+
+  #readRecord(record: Buffer): string | undefined {
     const records = this.#startHandshake()
-    return tryCatch(
-      () => (this.#hasBothSalts ? this.#withoutAddress(records.unwrap(record)) : this.#takeSalt(records, record)),
-      (cause) => wireErrorOf(cause as Refusal),
-    )
+    if (!this.#hasBothSalts) return this.#takeSalt(records, record)
+    const text = records.unwrap(record).toString()
+    if (!text.startsWith(addressMark)) return text
+    // Addresses are reused during a deploy, so a connection for another node is not worth a diagnostic.
+    if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
+    return undefined
   }
 
   #takeSalt(records: Records, record: Buffer): undefined {
@@ -174,17 +176,8 @@ class GossipSession implements Session {
     if (this.#stage === 'ending') this.#close()
   }
 
-  /** Addresses are reused during a deploy, so a connection for another node is not worth a diagnostic. */
-  #withoutAddress(content: Buffer): string | undefined {
-    const text = content.toString()
-    if (!text.startsWith(addressMark)) return text
-    if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
-    return undefined
-  }
-
   #refuse(error: WireError): void {
-    if (error.kind === 'other-key' && this.connection.dialled === undefined)
-      this.#write(Buffer.concat(refusalRecord(error.detail)))
+    if (error.kind === 'other-key' && this.connection.dialled === undefined) this.#write(refusalRecord(error.detail))
     // The node sends its own refusal during this call, before the connection closes.
     this.connection.received(left(error))
     if (!tolerated.includes(error.kind) || ++this.#toleratedInARow > maxTolerated) this.#close()
@@ -201,8 +194,3 @@ class GossipSession implements Session {
     this.connection.close()
   }
 }
-
-const wireErrorOf = ({ kind, message }: Refusal): WireError => ({
-  kind: kind === 'other-key' ? kind : 'forged',
-  detail: message,
-})

@@ -6,8 +6,6 @@ import * as t from 'io-ts'
 // The combinators of io-ts allocate a path for each value, and a message may hold thousands of values. These add the path only to an
 // error, and stop at the first one. Otherwise the errors could take far more memory than the input.
 
-const convertsNothing = (codec: t.Mixed): boolean => codec.encode === t.identity
-
 const noPath: t.Context = []
 
 /** The error of a part, as an error of the whole. */
@@ -16,60 +14,47 @@ const within = (context: t.Context, key: string | number, type: t.Mixed, { left:
     errors.map((error) => ({ ...error, context: [...context, { key: String(key), type }, ...error.context] })),
   )
 
+/** A codec for a value with parts. It has no type guard, so keep it out of `t.union`. */
+const compound = <A>(
+  name: string,
+  validate: t.Validate<unknown, A>,
+  encode: t.Encode<A, unknown>,
+): t.Type<A, unknown> => new t.Type(name, (_): _ is A => false, validate, encode)
+
 /** A value that passes a test. An error reads "expected `name`". */
 export const guard = <A>(name: string, test: (input: unknown) => boolean): t.Type<A> => {
   const is = test as t.Is<A>
-  return new t.Type(
-    name,
-    is,
-    (input, context) => (is(input) ? t.success(input) : t.failure(input, context)),
-    t.identity,
-  )
+  return new t.Type(name, is, (input, path) => (is(input) ? t.success(input) : t.failure(input, path)), t.identity)
 }
 
 /** A property, or a part at the end of a tuple, that may be left out. */
-export const optional = <A, O>(codec: t.Type<A, O>): t.Type<A | undefined, O | undefined> =>
-  new t.Type<A | undefined, O | undefined>(
-    codec.name,
-    (input): input is A | undefined => input === undefined || codec.is(input),
-    (input, context) => (input === undefined ? t.success(undefined) : codec.validate(input, context)),
-    convertsNothing(codec)
-      ? (codec.encode as t.Encode<A | undefined, O>)
-      : (value) => (value === undefined ? undefined : codec.encode(value)),
+export const optional = <A>({ name, is, validate, encode }: t.Type<A, unknown>): t.Type<A | undefined, unknown> =>
+  new t.Type<A | undefined, unknown>(
+    name,
+    (input): input is A | undefined => input === undefined || is(input),
+    (input, context) => (input === undefined ? t.success(undefined) : validate(input, context)),
+    encode === t.identity ? t.identity : (value) => (value === undefined ? undefined : encode(value)),
   )
 
-/** Like `t.readonlyArray`. */
-export const list = <A, O>(item: t.Type<A, O>): t.Type<readonly A[], readonly O[]> => {
-  const { is, encode } = t.readonlyArray(item)
-  const validate: t.Validate<unknown, readonly A[]> = (input, context) => {
-    if (!Array.isArray(input)) return t.failure(input, context)
-    const items: A[] = []
-    for (let i = 0; i < input.length; i++) {
-      const result = item.validate(input[i], noPath)
-      if (isLeft(result)) return within(context, i, item, result)
-      items.push(result.right)
-    }
-    return t.success(items)
+/** Decodes the first `count` items of an array. It copies the array only if an item changes. */
+const validateItems = <A>(input: unknown[], count: number, codecAt: (i: number) => t.Mixed, context: t.Context) => {
+  let items = input
+  for (let i = 0; i < count; i++) {
+    const codec = codecAt(i)
+    if (codec.is(input[i])) continue
+    const result = codec.validate(input[i], noPath)
+    if (isLeft(result)) return within(context, i, codec, result)
+    if (items === input && result.right !== input[i]) items = [...input]
+    items[i] = result.right
   }
-  return new t.Type('a list', is, validate, encode)
+  return t.success(items as A)
 }
 
-/** Like `t.type`: it ignores unknown properties. */
-export const object = <Props extends t.Props>(props: Props, name?: string): t.Type<t.TypeOfProps<Props>, unknown> => {
-  const standard = t.type(props, name)
-  const parts = Object.entries(props).map(([key, codec]) => ({ key, codec, converts: !convertsNothing(codec) }))
-  const validate: t.Validate<unknown, t.TypeOfProps<Props>> = (input, context) => {
-    if (!t.UnknownRecord.is(input)) return t.failure(input, context)
-    const values = convertsNothing(standard) ? input : { ...input }
-    for (const { key, codec, converts } of parts) {
-      if (!converts && codec.is(input[key])) continue
-      const result = codec.validate(input[key], noPath)
-      if (isLeft(result)) return within(context, key, codec, result)
-      values[key] = result.right
-    }
-    return t.success(values as t.TypeOfProps<Props>)
-  }
-  return new t.Type(standard.name, standard.is, validate, standard.encode)
+/** Like `t.readonlyArray`. */
+export const list = <A>(item: t.Type<A, unknown>): t.Type<readonly A[], unknown> => {
+  const validate: t.Validate<unknown, readonly A[]> = (input, context) =>
+    Array.isArray(input) ? validateItems(input, input.length, () => item, context) : t.failure(input, context)
+  return compound('a list', validate, t.readonlyArray(item).encode)
 }
 
 /** The values of a tuple's parts. */
@@ -80,57 +65,53 @@ type Values<Parts> = Parts extends readonly [infer First extends t.Mixed, ...inf
   : readonly []
 
 /** Like `t.tuple`, but its last parts may be `optional`, and it refuses additional parts. */
-export const tuple = <const Parts extends readonly t.Mixed[]>(
-  name: string,
-  parts: Parts,
-): t.Type<Values<Parts>, unknown> => {
+export const tuple = <const Parts extends readonly t.Mixed[]>(name: string, parts: Parts) => {
+  const validate: t.Validate<unknown, Values<Parts>> = (input, context) =>
+    Array.isArray(input) && input.length <= parts.length
+      ? validateItems(input, parts.length, (i) => parts[i] as t.Mixed, context)
+      : t.failure(input, context)
   // The types of `t.tuple` end at five parts.
-  const standard = t.tuple(parts as unknown as [t.Mixed]) as unknown as t.Type<Values<Parts>, unknown>
-  const converts = parts.map((part) => !convertsNothing(part))
-  const isPlain = !converts.includes(true)
-  const fits = (input: unknown): input is unknown[] => Array.isArray(input) && input.length <= parts.length
-  const is = (input: unknown): input is Values<Parts> => fits(input) && parts.every((part, i) => part.is(input[i]))
-  const validate: t.Validate<unknown, Values<Parts>> = (input, context) => {
-    if (!fits(input)) return t.failure(input, context)
-    const values = isPlain ? input : [...input]
-    for (let i = 0; i < parts.length; i++) {
-      const part = parts[i] as t.Mixed
-      if (converts[i] === false && part.is(input[i])) continue
-      const result = part.validate(input[i], noPath)
-      if (isLeft(result)) return within(context, i, part, result)
-      values[i] = result.right
-    }
-    return t.success(values as unknown as Values<Parts>)
-  }
-  return new t.Type(name, is, validate, standard.encode)
+  return compound(name, validate, (t.tuple(parts as unknown as [t.Mixed]) as t.Mixed).encode)
 }
 
-/** The result of a conversion whose input has the right shape, but breaks a rule. */
-export class Invalid {
-  constructor(readonly reason: string) {}
+/** Like `t.type`: it ignores unknown properties. */
+export const object = <Props extends t.Props>(props: Props): t.Type<t.TypeOfProps<Props>, unknown> => {
+  const entries = Object.entries(props)
+  const validate: t.Validate<unknown, t.TypeOfProps<Props>> = (input, context) => {
+    if (!t.UnknownRecord.is(input)) return t.failure(input, context)
+    const values = { ...input }
+    for (const [key, codec] of entries) {
+      if (codec.is(input[key])) continue
+      const result = codec.validate(input[key], noPath)
+      if (isLeft(result)) return within(context, key, codec, result)
+      values[key] = result.right
+    }
+    return t.success(values as t.TypeOfProps<Props>)
+  }
+  return compound('an object', validate, t.type(props).encode)
 }
+
+/** A conversion throws this if its input has the right shape, but breaks a rule. */
+export class Invalid extends Error {}
 
 interface Conversion<Wire, A> {
-  readonly decode: (wire: Wire) => NoInfer<A> | Invalid
+  readonly decode: (wire: Wire) => A
   readonly encode: (value: A) => NoInfer<Wire>
 }
 
-/** Converts between a shape on the wire and a type of the core. The result has no type guard, so keep it out of `t.union`. */
-export const converted = <Wire, A>(
-  shape: t.Type<Wire, unknown>,
-  { decode, encode }: Conversion<Wire, A>,
-): t.Type<A, unknown> =>
-  new t.Type<A, unknown>(
-    shape.name,
-    (_): _ is A => false,
-    (input, context) => {
-      const wire = shape.validate(input, context)
-      if (isLeft(wire)) return wire
-      const value = decode(wire.right)
-      return value instanceof Invalid ? t.failure(input, context, value.reason) : t.success(value)
-    },
-    (value) => shape.encode(encode(value)),
-  )
+/** Converts between a shape on the wire and a type of the core. */
+export const converted = <Wire, A>(shape: t.Type<Wire, unknown>, { decode, encode }: Conversion<Wire, A>) => {
+  const validate: t.Validate<unknown, A> = (input, context) => {
+    const wire = shape.validate(input, context)
+    try {
+      return isLeft(wire) ? wire : t.success(decode(wire.right))
+    } catch (cause) {
+      if (cause instanceof Invalid) return t.failure(input, context, cause.message)
+      throw cause
+    }
+  }
+  return compound(shape.name, validate, (value) => shape.encode(encode(value)))
+}
 
 /**
  * The first error as one line for a log. The other errors usually follow from it.

@@ -1,39 +1,18 @@
 import type * as t from 'io-ts'
 import { type Address, formatAddress, parseAddress } from '../../core/lib/address.js'
-import type { Status } from '../../core/state/messages/message.js'
 import { fitsBytes, wireLimits } from './bytes.js'
-import { converted, guard, Invalid } from './combinators.js'
+import { converted, guard } from './combinators.js'
 
 /** A safe integer in a range. `t.Int` accepts 1e300, and one such version would hide all later ones. */
-export const integer = <A extends number = number>(
-  name: string,
-  min = 0,
-  max = Number.MAX_SAFE_INTEGER,
-): t.Type<NoInfer<A>> =>
-  guard(
+export const integer = <A extends number = number>(name: string, min = 0, max = Number.MAX_SAFE_INTEGER) =>
+  guard<NoInfer<A>>(
     name,
-    (input) =>
-      typeof input === 'number' && Number.isInteger(input) && input >= min && input <= max && !Object.is(input, -0),
+    (n) => typeof n === 'number' && Number.isInteger(n) && n >= min && n <= max && !Object.is(n, -0),
   )
 
 export const generation = integer('a generation', 1)
 export const heartbeat = integer('a heartbeat')
 export const version = integer('a version')
-export const durationMs = integer('a duration')
-
-/** Rounds a duration to the whole milliseconds that messages carry. */
-export const wholeMs = (ms: number): number => (ms > 0 ? Math.min(Math.round(ms), Number.MAX_SAFE_INTEGER) : 0)
-
-/** A status travels as its index here. */
-export const statuses = ['alive', 'failed', 'left'] as const satisfies readonly Status[]
-export const statusCode = integer<0 | 1 | 2>('a status of 0 to 2', 0, 2)
-export const statusCodeOf = (status: Status) => statuses.indexOf(status) as t.TypeOf<typeof statusCode>
-
-/** How long ago a peer failed or left, in whole milliseconds; 0 while it is alive. */
-export const ageOf = ({ status, ageMs }: { readonly status: Status; readonly ageMs: number }): number =>
-  status === 'alive' ? 0 : wholeMs(ageMs)
-
-export const ageOfLivePeer = new Invalid('a live peer has an age')
 
 const controlCharacter = /[\p{Cc}\u2028\u2029]/u
 

@@ -310,7 +310,7 @@ describe('if two members cannot dial each other', () => {
   test('a relay cannot answer in place of the peer with its own certificate', async () => {
     const { redial } = await startCut(true)
     const ofRelay = new Tls(await authority.issue('c'))
-    await ofRelay.open({ renewed: () => undefined, notRenewed: () => undefined })
+    await ofRelay.open(() => undefined)
     const acceptAsRelay = ofRelay.acceptTunnel.bind(ofRelay)
     jest.spyOn(Tls.prototype, 'acceptTunnel').mockImplementation(acceptAsRelay)
     expect((await redial()).outcome).toContain('its name is b, and its certificate is for c')

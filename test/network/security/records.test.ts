@@ -1,10 +1,5 @@
-import {
-  maxHandshakeBytes,
-  readRefusal,
-  recordOverheadBytes,
-  Records,
-  refusalRecord,
-} from '../../../src/network/security/records.js'
+import { maxHandshakeBytes } from '../../../src/network/channels/channel.js'
+import { readRefusal, recordOverheadBytes, Records, refusalRecord } from '../../../src/network/security/records.js'
 import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
 
 const key = readKey(generateKey())!
@@ -12,7 +7,7 @@ const frame = Buffer.from('a secret')
 const forged = 'changed, repeated or left out'
 
 const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([key]), 'channel', role === 'dialler')
-const saltOf = ({ saltRecord }: Records): Buffer => Buffer.concat(saltRecord)
+const saltOf = ({ saltRecord }: Records): Buffer => saltRecord
 const nextRecord = (sender: Records): Buffer => Buffer.concat(sender.wrap(frame))
 
 const connected = () => {
@@ -125,7 +120,7 @@ test("an end derives one secret for each key and direction, from the dialler's s
 })
 
 test('a refusal fits into a handshake record, and arrives without control characters', () => {
-  const record = Buffer.concat(refusalRecord('a\nb'.padEnd(100_000, 'c')))
+  const record = refusalRecord('a\nb'.padEnd(100_000, 'c'))
   expect(record.length).toBeLessThan(maxHandshakeBytes)
   expect(readRefusal(record)).toBe('a b'.padEnd(500, 'c'))
   expect(readRefusal(nextRecord(end('dialler')))).toBeUndefined()

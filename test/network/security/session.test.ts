@@ -128,7 +128,7 @@ test.each<[KeyList | undefined, KeyList | undefined, string]>([
 test('an acceptor gets no refusal from a dialler that cannot read it, and believes none', () => {
   const { dialler, acceptor } = connected([key], [otherKey, key])
   expect([dialler.events, acceptor.events]).toEqual([[expect.stringMatching(/^other-key/), 'closed'], [1]])
-  acceptor.session.receive(Buffer.concat(refusalRecord('call this number')))
+  acceptor.session.receive(refusalRecord('call this number'))
   expect(acceptor.events).toEqual([1, 'forged: a record is malformed', 'closed'])
 })
 

@@ -125,7 +125,7 @@ describe('the frame reader', () => {
     while (reader.read(byte, () => true));
     const allocated = allocate.mock.calls.reduce((sum, [size]) => sum + size, 0)
     allocate.mockRestore()
-    expect(reader.pendingBytes).toBe(99_999)
+    expect(reader.pendingBytes).toBe(100_000)
     expect(allocated).toBeLessThan(300_000)
   })
 })

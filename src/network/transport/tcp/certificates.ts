@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto'
-import { createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
+import { createSecureContext, type TLSSocket } from 'node:tls'
 import { ConfigError } from '../../../lib/errors.js'
 
 /** PEM text, or the bytes of a file that holds it. */
@@ -17,41 +17,28 @@ export interface TlsCredentials {
   readonly key: Pem
 }
 
-/** Converts credentials to Node's TLS options. Throws a `ConfigError` that says what is wrong, and never quotes the private key. */
-export const secureOptions = (credentials: TlsCredentials): SecureContextOptions => {
-  const { ca, cert, key } = checked(credentials)
-  const options: SecureContextOptions = {
-    ca: [ca].flat().map(textOf),
-    cert: textOf(cert),
-    key: textOf(key),
-    minVersion: 'TLSv1.3',
-  }
-  attempt('"tls" cannot be used', () => createSecureContext(options))
-  return options
-}
-
-const checked = (credentials: TlsCredentials): TlsCredentials => {
-  if (typeof credentials !== 'object' || (credentials as unknown) === null) {
+/** Prepares credentials for Node. Throws a `ConfigError` that says what is wrong, and never quotes the private key. */
+export const readCredentials = (credentials: TlsCredentials) => {
+  if (typeof credentials !== 'object' || (credentials as unknown) === null)
     throw new ConfigError('option "tls" must be an object with "ca", "cert" and "key", each PEM text')
-  }
   for (const part of ['ca', 'cert', 'key'] as const) {
-    if (((credentials[part] as Pem | null | undefined) ?? '').length === 0) {
+    if (((credentials[part] as Pem | null | undefined) ?? '').length === 0)
       throw new ConfigError(`option "tls" needs "${part}": PEM text, as in readFileSync('${part}.pem')`)
-    }
   }
-  for (const ca of [credentials.ca].flat()) {
-    attempt(notPem('ca'), () => new X509Certificate(textOf(ca)))
-  }
-  const certificate = attempt(notPem('cert'), () => new X509Certificate(textOf(credentials.cert)))
-  const privateKey = attempt('"key" is not a private key in PEM without a passphrase', () =>
-    createPrivateKey(textOf(credentials.key)),
-  )
-  if (certificate.checkPrivateKey(privateKey)) return credentials
-  throw new ConfigError(
-    'option "tls": "key" is not the private key of "cert"; both may have been renewed one after the other',
-  )
+  const { cert, key } = credentials
+  const authorities = [credentials.ca].flat()
+  for (const ca of authorities) attempt(notPem('ca'), () => new X509Certificate(textOf(ca)))
+  const certificate = attempt(notPem('cert'), () => new X509Certificate(textOf(cert)))
+  const privateKey = attempt(notKey, () => createPrivateKey(textOf(key)))
+  if (!certificate.checkPrivateKey(privateKey)) throw new ConfigError(`option "tls": ${otherKey}`)
+  const options = { ca: authorities.map(textOf), cert: textOf(cert), key: textOf(key), minVersion: 'TLSv1.3' } as const
+  // All outbound connections share it, because creating it takes longer than a handshake.
+  const context = attempt('"tls" cannot be used', () => createSecureContext(options))
+  return { options, context, dateFault: dateCheckOf(certificate) }
 }
 
+const notKey = '"key" is not a private key in PEM without a passphrase'
+const otherKey = '"key" is not the private key of "cert"; both may have been renewed one after the other'
 const notPem = (part: string): string =>
   `"${part}" is not a certificate in PEM; pass the content of the file, not its path`
 
@@ -92,7 +79,7 @@ export const readCertificate = (socket: TLSSocket): PeerCertificate => {
 }
 
 /** Returns a function that says why the certificate is not valid at the time of its call. */
-export const dateCheckOf = ({ validFrom, validTo }: X509Certificate): (() => string | undefined) => {
+const dateCheckOf = ({ validFrom, validTo }: X509Certificate): (() => string | undefined) => {
   const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)]
   return () => {
     const nowMs = Date.now()
@@ -112,11 +99,8 @@ const chainFault = ({ authorized, authorizationError }: TLSSocket): string | und
   return `the certificate is not accepted (${code}${hint})`
 }
 
-const nameKinds = ['DNS', 'IP Address', 'URI']
-
 /** Node writes names as `DNS:a, IP Address:10.0.0.1`, and quotes a name as JSON if it contains special characters. */
-const namesIn = (subjectAltName: string | undefined): readonly string[] =>
-  [...(subjectAltName ?? '').matchAll(/(?:^|, )([^:,"]+):("(?:[^"\\]|\\.)*"|[^,"]*)/g)].flatMap(
-    ([, kind = '', name = '']) =>
-      nameKinds.includes(kind) ? [name.startsWith('"') ? (JSON.parse(name) as string) : name] : [],
-  )
+const namesIn = (subjectAltName = ''): readonly string[] =>
+  [...subjectAltName.matchAll(/(?:^|, )([^:,"]+):("(?:[^"\\]|\\.)*"|[^,"]*)/g)]
+    .filter(([, kind]) => kind === 'DNS' || kind === 'IP Address' || kind === 'URI')
+    .map(([, , name = '']) => (name.startsWith('"') ? (JSON.parse(name) as string) : name))

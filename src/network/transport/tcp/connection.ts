@@ -117,9 +117,13 @@ export class Connection implements Watched {
   }
 
   /** Closes after the queued frames are sent. `muted` ignores the frames that still arrive. */
-  end(how: 'listening' | 'muted'): void {
+  end(how: 'listening' | 'muted', lost?: string): void {
     if (how === 'muted') this.#isMuted = true
-    this.#end(undefined)
+    if (this.#stage !== 'open') return
+    this.#stage = 'ending'
+    this.socket.stream.end()
+    this.#dueIn(this.context.options.lingerMs)
+    this.#handler.ended?.(lost)
   }
 
   /** The node stops. */
@@ -129,8 +133,13 @@ export class Connection implements Watched {
   }
 
   /** Closes at once. The kernel still delivers the bytes that it has accepted. */
-  destroy(): void {
-    this.#destroy(undefined)
+  destroy(lost?: string): void {
+    const wasOpen = this.#stage === 'open'
+    this.#stage = 'gone'
+    this.#isMuted = true
+    this.dueMs = Infinity
+    this.socket.stream.destroy()
+    if (wasOpen) this.#handler.ended?.(lost)
   }
 
   /** Closes at once, and drops the bytes that the kernel would otherwise deliver when a partition heals. */
@@ -190,30 +199,13 @@ export class Connection implements Watched {
   #endedByPeer(): void {
     if (this.#stage === 'open' && this.#reader.pendingBytes > 0)
       this.report('stalled', 'the connection ended within a message')
-    this.#end('the other side closed the connection')
+    this.end('listening', 'the other side closed the connection')
   }
 
   #failed({ code, message }: NodeJS.ErrnoException): void {
     const isNormal = disconnectCodes.includes(code) && this.#reader.pendingBytes === 0
     if (this.#stage === 'open' && !isNormal) this.report('socket-error', message)
-    this.#destroy(message)
-  }
-
-  #end(lost: string | undefined): void {
-    if (this.#stage !== 'open') return
-    this.#stage = 'ending'
-    this.socket.stream.end()
-    this.#dueIn(this.context.options.lingerMs)
-    this.#handler.ended?.(lost)
-  }
-
-  #destroy(lost: string | undefined): void {
-    const wasOpen = this.#stage === 'open'
-    this.#stage = 'gone'
-    this.#isMuted = true
-    this.dueMs = Infinity
-    this.socket.stream.destroy()
-    if (wasOpen) this.#handler.ended?.(lost)
+    this.destroy(message)
   }
 
   #dueIn(ms: number): void {

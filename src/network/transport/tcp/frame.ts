@@ -32,66 +32,52 @@ const empty = Buffer.alloc(0)
 export class FrameReader {
   /** Holds the incomplete frame in its first `pendingBytes`. */
   #buffer = empty
-  #pendingBytes = 0
+  /** The bytes since the end of the last frame. */
+  pendingBytes = 0
 
   /** @param maxBytes The limit for a frame. It may change between two frames. */
   constructor(public maxBytes: number) {}
 
-  /** Bytes since the end of the last frame: 0 between frames. */
-  get pendingBytes(): number {
-    return this.#pendingBytes
-  }
-
   /** Passes each complete frame to `onFrame` until that returns `false`. Returns `false` if a frame is too long. */
   read(chunk: Buffer, onFrame: (frame: Buffer) => boolean): boolean {
-    let start = 0
-    while (start < chunk.length) {
-      const end = this.#endIn(chunk, start)
-      if (this.#pendingBytes + end - start > this.maxBytes) return false
-      if (end > chunk.length) this.#keep(chunk, start, chunk.length)
-      else if (!onFrame(this.#upTo(chunk, start, end))) break
+    const searched = this.pendingBytes
+    const bytes = searched === 0 ? chunk : this.#append(chunk)
+    for (let start = 0; start < bytes.length;) {
+      const end = endOfFrame(bytes, start, Math.max(start, searched))
+      if (end - start > this.maxBytes) return false
+      if (end > bytes.length) {
+        if (this.pendingBytes === 0) this.#append(bytes.subarray(start))
+        break
+      }
+      this.#buffer = empty
+      this.pendingBytes = 0
+      if (!onFrame(bytes.subarray(start, end))) break
       start = end
     }
     return true
   }
 
-  /** Where the current frame ends. If the chunk does not show that, the frame has at least one more byte. */
-  #endIn(chunk: Buffer, start: number): number {
-    const pending = this.#pendingBytes
-    if (this.#byte(0, chunk, start) !== binaryMark) {
-      const end = chunk.indexOf(newline, start)
-      return (end === -1 ? chunk.length : end) + 1
-    }
-    if (pending + chunk.length - start < binaryHeaderBytes) return chunk.length + 1
-    let length = 0
-    for (let i = 1; i < binaryHeaderBytes; i++) length = length * 256 + this.#byte(i, chunk, start)
-    return start - pending + binaryHeaderBytes + length
-  }
-
-  /** A byte of the current frame, from the buffer or from the chunk. */
-  #byte(index: number, chunk: Buffer, start: number): number {
-    const pending = this.#pendingBytes
-    return (index < pending ? this.#buffer[index] : chunk[start + index - pending]) as number
-  }
-
-  #upTo(chunk: Buffer, start: number, end: number): Buffer {
-    if (this.#pendingBytes === 0) return end - start === chunk.length ? chunk : chunk.subarray(start, end)
-    this.#keep(chunk, start, end)
-    const frame = this.#buffer.subarray(0, this.#pendingBytes)
-    this.#buffer = empty
-    this.#pendingBytes = 0
-    return frame
-  }
-
-  #keep(chunk: Buffer, start: number, end: number): void {
-    const bytes = this.#pendingBytes + end - start
+  /** Returns all pending bytes. */
+  #append(chunk: Buffer): Buffer {
+    const bytes = this.pendingBytes + chunk.length
     if (bytes > this.#buffer.length) {
       // Doubling the buffer keeps the total cost of copying linear.
       const wider = Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(2 * this.#buffer.length, this.maxBytes)))
-      this.#buffer.copy(wider, 0, 0, this.#pendingBytes)
+      this.#buffer.copy(wider, 0, 0, this.pendingBytes)
       this.#buffer = wider
     }
-    chunk.copy(this.#buffer, this.#pendingBytes, start, end)
-    this.#pendingBytes = bytes
+    chunk.copy(this.#buffer, this.pendingBytes)
+    this.pendingBytes = bytes
+    return this.#buffer.subarray(0, bytes)
   }
+}
+
+/** If the bytes do not show where the frame ends, it has at least one more. A line has no newline before `searched`. */
+const endOfFrame = (bytes: Buffer, start: number, searched: number): number => {
+  if (bytes[start] !== binaryMark) {
+    const end = bytes.indexOf(newline, searched)
+    return (end === -1 ? bytes.length : end) + 1
+  }
+  const headerEnd = start + binaryHeaderBytes
+  return headerEnd > bytes.length ? bytes.length + 1 : headerEnd + bytes.readUInt32BE(start + 1)
 }

@@ -38,24 +38,12 @@ const nssocketOptions: nssocket.NsSocketOptions<Encoded, Either<WireError, Encod
   decode: (line) => [event[0], fromLine(line)],
 }
 
-/** The socket as nssocket sees it. It emits only complete lines within the size limit. Errors and closing stay with `Connection`. */
-class GuardedSocket extends EventEmitter {
-  constructor(private readonly connection: Connection) {
-    super()
-  }
-
-  write(line: Buffer): void {
-    this.connection.write(line)
-  }
-}
-
 /** After so many bytes a connection waits for the next turn of the event loop. Node would read up to 2 MB in one turn. */
 const bytesPerTurn = 65_536
 
 /** Gossip over one connection. An `NsSocket` sends and receives each frame of its session. */
 export class GossipConnection {
-  /** The part of the connection's handler that is the same in both directions. */
-  readonly handler: Pick<Handler, 'maxFrameBytes' | 'received' | 'stop'>
+  readonly handler: Handler
   readonly #session: Session
   #bytesSincePause = 0
 
@@ -66,7 +54,8 @@ export class GossipConnection {
     private readonly emit: (received: Received) => void,
     dialled?: Address,
   ) {
-    const socket = new GuardedSocket(connection)
+    // nssocket sees only complete lines within the size limit. Errors and closing stay with `Connection`.
+    const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => connection.write(line) })
     const lines = new nssocket.NsSocket(socket, nssocketOptions)
     this.#session = sessions.open({
       dialled,
@@ -77,6 +66,7 @@ export class GossipConnection {
     lines.data(event, (frame) => (isRight(frame) ? this.#session.receive(frame.right) : this.#refuse(frame.left)))
     this.handler = {
       maxFrameBytes: maxLineBytes(sessions),
+      idleTimeoutMs: connection.context.options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
       received: (line) => {
         if (isBinary(line) || line.length <= prefix.length) return this.#refuse(notGossip)
         socket.emit('data', line)
@@ -111,7 +101,10 @@ export class GossipConnection {
 
   #take(content: Either<WireError, Message>): void {
     const fault = this.connection.socket.certificate?.fault
-    if (fault !== undefined) return this.#refuse(certificateError(fault))
+    if (fault !== undefined) {
+      const refusal = { reason: 'certificate', expected: 'a valid certificate', received: fault } as const
+      return this.#refuse({ kind: 'not-admitted', detail: fault, refusal })
+    }
     this.#emit(content)
     if (isRight(content)) this.connection.prove()
   }
@@ -126,9 +119,3 @@ export class GossipConnection {
     this.emit({ from: dialled, remote, content, names: certificate?.names, reply: this.send })
   }
 }
-
-const certificateError = (fault: string): WireError => ({
-  kind: 'not-admitted',
-  detail: fault,
-  refusal: { reason: 'certificate', expected: 'a valid certificate', received: fault },
-})

@@ -1,9 +1,10 @@
 import { lookup as systemLookup, Resolver, TIMEOUT, CANCELLED } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
+import { defer, firstValueFrom, fromEvent, takeUntil, throwIfEmpty } from 'rxjs'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import { messageOf } from '../../../lib/show.js'
-import { setIoTimeout } from './timeouts.js'
+import { isSettledIn } from './timeouts.js'
 
 /**
  * Returns all IP addresses of a host name.
@@ -63,11 +64,9 @@ interface HostName {
   /** The result of the last successful lookup. */
   addresses: readonly string[]
   /** The lookup in progress. It never rejects. */
-  lookup: Promise<void> | undefined
-  /** Why the last lookup failed. */
-  error: Error | undefined
-  /** Whether the last lookup failed or is taking too long. */
-  isFailing: boolean
+  lookup?: Promise<void> | undefined
+  /** Set if the last lookup has failed or is taking too long. */
+  error?: Error | undefined
 }
 
 /**
@@ -88,18 +87,14 @@ export class HostNames {
   /** Returns at least one IP address, in the order of the resolver; rejects if none is known in time. `signal` stops waiting. */
   async resolve(host: string, signal?: AbortSignal): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host]
-    const name = this.#nameOf(host)
-    name.lookup ??= this.#enqueue(host, name)
-    if (name.addresses.length > 0) {
-      if (!name.isFailing && !(await isSettledIn(refreshWaitMs, name.lookup, signal))) name.isFailing = true
-      return name.addresses
-    }
-    const { connectTimeoutMs } = this.options
-    const isSettled = await isSettledIn(connectTimeoutMs, name.lookup, signal)
-    if (name.addresses.length > 0) return name.addresses
-    throw isSettled && name.error !== undefined
-      ? name.error
-      : new Error(`${host} did not resolve in ${connectTimeoutMs} ms`)
+    const name: HostName = this.#names.get(host) ?? { addresses: [] }
+    const lookup = this.#refresh(host, name)
+    const isKnown = name.addresses.length > 0
+    if (isKnown && name.error !== undefined) return name.addresses
+    const waitMs = isKnown ? refreshWaitMs : this.options.connectTimeoutMs
+    if (!(await isSettledIn(waitMs, lookup, signal))) name.error = new Error(`${host} did not resolve in ${waitMs} ms`)
+    if (name.addresses.length === 0 && name.error !== undefined) throw name.error
+    return name.addresses
   }
 
   /** Resolves a name in the background, so that it has addresses if DNS fails before its first use. */
@@ -118,63 +113,33 @@ export class HostNames {
   /** Queues one name at a time, so that a message waits for at most one of these lookups. */
   async #prefetchAll(): Promise<void> {
     for (const host of this.#toPrefetch) {
-      const name = this.#nameOf(host)
-      await (name.lookup ??= this.#enqueue(host, name))
+      await this.#refresh(host, this.#names.get(host) ?? { addresses: [] })
       this.#toPrefetch.delete(host)
     }
   }
 
-  #nameOf(host: string): HostName {
-    const known = this.#names.get(host)
-    if (known !== undefined) return known
-    const added = { addresses: [], lookup: undefined, error: undefined, isFailing: false }
-    this.#names.set(host, added)
-    return added
-  }
-
-  #enqueue(host: string, name: HostName): Promise<void> {
-    const lookup = this.#queue.then(() => this.#update(host, name))
-    this.#queue = lookup
-    return lookup
+  /** Queues a lookup, unless the name has one already. */
+  #refresh(host: string, name: HostName): Promise<void> {
+    this.#names.set(host, name)
+    return (name.lookup ??= this.#queue = this.#queue.then(() => this.#update(host, name)))
   }
 
   async #update(host: string, name: HostName): Promise<void> {
+    const { signal } = this.#closing
+    // The application's function may also throw, return no promise, or ignore the signal.
+    const found$ = defer(async () => await this.options.lookup(host, signal)).pipe(
+      takeUntil(fromEvent(signal, 'abort')),
+      throwIfEmpty(() => signal.reason),
+    )
     try {
-      const found = await this.#lookUp(host)
-      const addresses = [...new Set(found)].filter((address) => isIP(address) !== 0)
+      signal.throwIfAborted()
+      const addresses = [...new Set(await firstValueFrom(found$))].filter((address) => isIP(address) !== 0)
       if (addresses.length === 0) throw new Error(`${host} has no address`)
       name.addresses = addresses
-      name.isFailing = false
+      name.error = undefined
     } catch (error) {
       name.error = error instanceof Error ? error : new Error(messageOf(error))
-      name.isFailing = true
     }
     name.lookup = undefined
   }
-
-  #lookUp(host: string): Promise<readonly string[]> {
-    const { signal } = this.#closing
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reject(signal.reason as Error)
-      if (signal.aborted) return abort()
-      signal.addEventListener('abort', abort)
-      const done = (): void => signal.removeEventListener('abort', abort)
-      // The application's function may also throw, or return no promise.
-      const found = new Promise<readonly string[]>((settle) => settle(this.options.lookup(host, signal)))
-      found.finally(done).then(resolve, reject)
-    })
-  }
 }
-
-const isSettledIn = (ms: number, work: Promise<void>, signal?: AbortSignal): Promise<boolean> =>
-  new Promise((resolve) => {
-    const settle = (isSettled: boolean): void => {
-      cancel()
-      signal?.removeEventListener('abort', giveUp)
-      resolve(isSettled)
-    }
-    const giveUp = (): void => settle(false)
-    const cancel = setIoTimeout(ms, giveUp, { keepsAlive: false })
-    signal?.addEventListener('abort', giveUp)
-    void work.then(() => settle(true))
-  })

@@ -22,8 +22,6 @@ export interface NssocketTransportOptions {
   readonly stallTimeoutMs: number
   /** How long a closing connection may take to send its queued messages. Default 1000. */
   readonly lingerMs: number
-  /** How long `close` waits for queued messages. Default 500. */
-  readonly flushMs: number
   /**
    * How many authenticated connections that peers opened may exist at once, for gossip and messages together. At the limit the oldest
    * one closes. Keep it above twice the number of nodes. Default 2048.
@@ -57,7 +55,6 @@ export const nssocketDefaults: NssocketTransportOptions = {
   inboundIdleTimeoutMs: 120_000,
   stallTimeoutMs: 10_000,
   lingerMs: 1_000,
-  flushMs: 500,
   maxInboundConnections: 2048,
   maxUnprovenConnections: 256,
   maxOutboundConnections: 256,
@@ -66,13 +63,10 @@ export const nssocketDefaults: NssocketTransportOptions = {
   random: systemRandom,
 }
 
-const ruleOf = ([option, preset]: [string, unknown]) =>
-  [option, typeof preset === 'function' ? aFunction : wholeNumberIn(option === 'flushMs' ? 0 : 1, maxTimerMs)] as const
-
 /** Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values. */
 export const completeNssocketOptions = (given: Overrides<NssocketTransportOptions>): NssocketTransportOptions => {
-  const rules = Object.fromEntries(Object.entries(nssocketDefaults).map(ruleOf))
-  checkOptions<object>('nssocketTransport', given, { ...rules, tls: anything })
+  const rules = Object.fromEntries(Object.keys(nssocketDefaults).map((name) => [name, wholeNumberIn(1, maxTimerMs)]))
+  checkOptions<object>('nssocketTransport', given, { ...rules, lookup: aFunction, random: aFunction, tls: anything })
   const set = Object.entries(given).filter(([option, value]) => option in nssocketDefaults && value !== undefined)
   return { ...nssocketDefaults, ...Object.fromEntries(set) }
 }

@@ -25,8 +25,8 @@ interface Outbound {
 
 /** The connections that this node opens for gossip. */
 export class Pool {
-  /** One for each address, used for all its messages. In order of use, the longest unused first. */
-  readonly #byAddress = new Map<string, Outbound>()
+  /** One for each address, used for all its messages. `set` keeps them in order of use, the longest unused first. */
+  readonly #byAddress = new BoundedMap<string, Outbound>(Infinity)
   /** Those that take no further messages: used for one exchange with a seed, or closing. */
   readonly #others = new Set<Outbound>()
   readonly #unknown = new UnknownAddresses()
@@ -39,7 +39,7 @@ export class Pool {
 
   send(to: Address, message: Message, route: Route): void {
     const address = formatAddress(to)
-    const outbound = (route === 'any' ? this.#take(address) : undefined) ?? this.#open(to, address, route)
+    const outbound = (route === 'any' ? this.#byAddress.get(address) : undefined) ?? this.#open(to, address, route)
     if (outbound === undefined) return
     if (route === 'any') this.#byAddress.set(address, outbound)
     else this.#others.add(outbound)
@@ -48,23 +48,17 @@ export class Pool {
     else this.#report(address, 'slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
   }
 
-  #take(address: string): Outbound | undefined {
-    const outbound = this.#byAddress.get(address)
-    this.#byAddress.delete(address)
-    return outbound
-  }
-
   #open(to: Address, address: string, route: Route): Outbound | undefined {
-    if (!isDialable(to)) this.#report(address, 'unreachable', 'not an address that can be dialled')
-    else if (!this.#unknown.tryAcquire(address)) this.#report(address, 'not-sent', tooManyUnknown)
-    else if (this.#makeRoom()) return this.#dial(to, { address, route, waiting: [] })
-    else
-      this.#report(
-        address,
-        'not-sent',
-        `all ${this.port.options.maxOutboundConnections} connections are in use; the message is lost`,
-      )
-    return undefined
+    if (!isDialable(to)) return this.#report(address, 'unreachable', 'not an address that can be dialled')
+    const lose = (why: string): undefined => this.#report(address, 'not-sent', `${why}; the message is lost`)
+    if (!this.#unknown.tryAcquire(address)) return lose(`more than ${perSecond} unknown addresses a second`)
+    if (!this.#makeRoom()) return lose(`all ${this.port.options.maxOutboundConnections} connections are in use`)
+    const outbound: Outbound = { address, route, waiting: [] }
+    this.port.dial(to, {
+      connected: (connection) => this.#connected(outbound, connection, to),
+      failed: (failure) => this.#failed(outbound, failure),
+    })
+    return outbound
   }
 
   /** At the limit this destroys an idle connection. A graceful close would not free its socket in time. */
@@ -73,14 +67,6 @@ export class Pool {
     const idle = [...this.#others, ...this.#byAddress.values()].find(({ gossip }) => gossip?.isDrained)
     idle?.gossip?.connection.destroy()
     return idle !== undefined && this.#others.delete(idle)
-  }
-
-  #dial(to: Address, outbound: Outbound): Outbound {
-    this.port.dial(to, {
-      connected: (connection) => this.#connected(outbound, connection, to),
-      failed: (failure) => this.#failed(outbound, failure),
-    })
-    return outbound
   }
 
   #connected(outbound: Outbound, connection: Connection, to: Address): void {
@@ -92,7 +78,6 @@ export class Pool {
     const gossip = new GossipConnection(connection, this.sessions, emit, to)
     connection.use({
       ...gossip.handler,
-      idleTimeoutMs: this.port.options.idleTimeoutMs,
       isKept: () => [...this.#byAddress.values()].slice(-maxIdle).includes(outbound),
       ended: (lost) => {
         if (lost !== undefined) connection.report('disconnected', lost)
@@ -120,7 +105,7 @@ export class Pool {
     this.#others.add(outbound)
   }
 
-  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): void {
+  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): undefined {
     this.port.report({ kind, address, outbound: true, refused, detail })
   }
 }
@@ -162,6 +147,3 @@ export class UnknownAddresses {
     this.#allowedUntilMs.set(address, Infinity)
   }
 }
-
-/** The report for a message that this limit stopped. */
-export const tooManyUnknown = `more than ${perSecond} unknown addresses a second; the message is lost`

@@ -1,4 +1,5 @@
-import { isLeft } from 'fp-ts/lib/Either.js'
+import { isLeft, left } from 'fp-ts/lib/Either.js'
+import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { inEmptyContext } from '../../../lib/async-context.js'
@@ -6,7 +7,7 @@ import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
 import { HostNames } from './host-names.js'
-import { setIoTimeout, Watchdog } from './timeouts.js'
+import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
 import type { TransportProblem } from '../transport.js'
 import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
 import { dial, type DialFailure, ignoreError } from './dial.js'
@@ -42,14 +43,15 @@ export const boundPorts = new WeakMap<Address, TcpPort>()
  * Gossip, channels and the protocol of npm `grapevine` 1.x share its name lookups, certificates, keep-alive, limits and reports. Each
  * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
  */
-export class TcpPort {
-  readonly names: HostNames
+export class TcpPort implements ConnectionContext {
   readonly #connections = new Set<Connection>()
+  readonly watchdog = new Watchdog(this.#connections)
+  readonly limits: InboundLimits
+  readonly names: HostNames
   readonly #dials = new Set<AbortController>()
-  readonly #context: ConnectionContext
   #protocols: readonly Protocol[] = []
   readonly #server = createServer({ noDelay: true }, (socket) => this.#secure(socket))
-  #binding: Promise<Address> | undefined
+  #binding: Promise<unknown> = Promise.resolve()
   #stage: 'open' | 'closing' | 'closed' = 'open'
   /** Continues `close` after the last connection has closed. */
   #emptied: (() => void) | undefined
@@ -60,18 +62,13 @@ export class TcpPort {
     readonly tls?: Tls,
   ) {
     this.names = new HostNames(options)
-    const limits = new InboundLimits(options, this.#reportInbound)
-    this.#context = { options, report, limits, watchdog: new Watchdog(this.#connections) }
+    this.limits = new InboundLimits(options, this.#reportInbound)
   }
 
   /** Resolves to the bound address. After a `BindError` it can be called again. */
   async listen(bind: Address): Promise<Address> {
-    if (this.tls !== undefined) await this.#followCredentials(this.tls)
-    if (this.#stage !== 'open') throw new BindError(`closed before ${formatAddress(bind)} was bound`)
-    this.#binding = this.#bind(bind)
-    const bound = await this.#binding
-    boundPorts.set(bound, this)
-    return bound
+    if (this.tls !== undefined) await this.tls.open((fault) => this.#renew(fault))
+    return (this.#binding = this.#bind(bind))
   }
 
   /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
@@ -80,17 +77,17 @@ export class TcpPort {
     return () => (this.#protocols = this.#protocols.filter((other) => other !== protocol))
   }
 
-  /** Opens a connection. The returned function cancels the attempt, which then fails as `cancelled`. */
+  /** Opens a connection. Until it is connected, the returned function may cancel the attempt, which then fails as `cancelled`. */
   dial(to: Address, { connected, failed }: DialEvents): () => void {
     const attempt = new AbortController()
     this.#dials.add(attempt)
     if (this.#stage === 'closed') attempt.abort()
     const connect = async (): Promise<void> => {
-      const result = await dial(to, this.names, this.options, attempt.signal, this.tls)
-      if (attempt.signal.aborted) {
-        if (!isLeft(result)) result.right.stream.destroy()
-        failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
-      } else if (isLeft(result)) failed(result.left)
+      const result = await dial(to, this.names, this.options, attempt.signal, this.tls).catch((cause: unknown) =>
+        left<DialFailure>({ kind: 'not-sent', refused: false, detail: messageOf(cause) }),
+      )
+      if (attempt.signal.aborted) failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
+      else if (isLeft(result)) failed(result.left)
       else this.#add(result.right, connected)
       this.#dials.delete(attempt)
       this.#checkEmpty()
@@ -106,7 +103,7 @@ export class TcpPort {
   }
 
   /** Frees the port and closes all connections gracefully. Destroys those that are still open after `flushMs`. */
-  async close(flushMs: number): Promise<void> {
+  async close(flushMs = 500): Promise<void> {
     this.#stage = 'closing'
     this.tls?.close()
     for (const connection of this.#connections) connection.stop()
@@ -114,56 +111,44 @@ export class TcpPort {
     const emptied = new Promise<void>((resolve) => (this.#emptied = resolve))
     // A protocol may still dial in this turn, to send its last frames.
     setImmediate(() => this.#checkEmpty())
-    await Promise.all([this.#unbind(flushMs), emptied])
+    // A server that is closed while it resolves its host name still starts to listen.
+    await isSettledIn(flushMs, this.#binding)
+    if (this.#server.listening) await once(this.#server.close(), 'close')
+    await emptied
     cancelTimeout()
     this.#destroyAll()
     this.names.close()
   }
 
-  #bind(bind: Address): Promise<Address> {
-    const server = this.#server.removeAllListeners('error').removeAllListeners('listening') // those of a failed attempt
-    return new Promise((resolve, reject) => {
-      server.on('error', (error) => {
-        reject(bindError(bind, error))
-        if (server.listening) this.#reportInbound(formatAddress(bind), 'socket-error', error.message)
-      })
-      server.on('listening', () => {
-        if (this.#stage === 'open') return resolve({ host: bind.host, port: (server.address() as AddressInfo).port })
-        server.close()
-        reject(new BindError(`closed before ${formatAddress(bind)} was bound; make a new transport to listen again`))
-      })
+  async #bind({ host, port }: Address): Promise<Address> {
+    const address = formatAddress({ host, port })
+    try {
       // Without `exclusive`, the workers of node:cluster would share the port.
-      server.listen({ host: bind.host, port: bind.port, exclusive: true })
-    })
+      if (this.#stage === 'open') await once(this.#server.listen({ host, port, exclusive: true }), 'listening')
+    } catch (cause) {
+      throw bindError({ host, port }, cause as Error)
+    }
+    if (this.#stage !== 'open') {
+      this.#server.close()
+      throw new BindError(`closed before ${address} was bound; make a new transport to listen again`)
+    }
+    this.#server.on('error', ({ message }) => this.#reportInbound(address, 'socket-error', message))
+    const bound = { host, port: (this.#server.address() as AddressInfo).port }
+    boundPorts.set(bound, this)
+    return bound
   }
 
-  /** Resolves when the port is free, or after `waitMs` if the system is still binding it. */
-  async #unbind(waitMs: number): Promise<void> {
-    this.#server.unref()
-    let timer: NodeJS.Timeout | undefined
-    const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
-    // A server that is closed while it resolves its host name still starts to listen.
-    await Promise.race([this.#binding, timeout]).catch(() => undefined)
-    clearTimeout(timer)
-    if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve))
-  }
-
-  #followCredentials(tls: Tls): Promise<void> {
-    return tls.open({
-      // A connection keeps the credentials that it began with, so each protocol has to dial again.
-      renewed: () => {
-        for (const connection of this.#connections) connection.end('listening')
-      },
-      notRenewed: (detail) =>
-        this.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail }),
-    })
+  /** A connection keeps the credentials that it began with, so each protocol has to dial again. */
+  #renew(fault: string | undefined): void {
+    if (fault === undefined) for (const connection of this.#connections) connection.end('listening')
+    else this.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail: fault })
   }
 
   /** Accepts a socket, after the TLS handshake if the node has certificates. */
   #secure(tcp: Socket): void {
     const { tls } = this
     const remote = remoteOf(tcp)
-    this.#context.limits.add(tcp.on('error', ignoreError))
+    this.limits.add(tcp.on('error', ignoreError))
     if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
     tls.accept(tcp).then(
       (secured) => this.#accept({ tcp, remote, ...secured }),
@@ -198,7 +183,7 @@ export class TcpPort {
   }
 
   #add(socket: Established, start: (connection: Connection) => void): void {
-    const connection = new Connection(socket, this.#context)
+    const connection = new Connection(socket, this)
     this.#connections.add(connection)
     socket.stream.on('close', () => {
       this.#connections.delete(connection)

@@ -16,6 +16,18 @@ export const setIoTimeout = (ms: number, onTimeout: () => void, { keepsAlive = t
   }
 }
 
+/** Whether the work succeeds or fails within this time. `signal` stops waiting. The timer never keeps the process alive. */
+export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSignal): Promise<boolean> =>
+  new Promise((resolve) => {
+    const settle = (isSettled: boolean) => (): void => {
+      cancelTimeout()
+      resolve(isSettled)
+    }
+    const cancelTimeout = setIoTimeout(ms, settle(false), { keepsAlive: false })
+    signal?.addEventListener('abort', settle(false))
+    work.then(settle(true), settle(true))
+  })
+
 /** A connection with a deadline. */
 export interface Watched {
   /** On the clock of `performance.now()`; `Infinity` for never. */

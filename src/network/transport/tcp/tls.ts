@@ -1,25 +1,10 @@
-import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import {
-  connect,
-  createSecureContext,
-  createServer,
-  type SecureContext,
-  type SecureContextOptions,
-  type TLSSocket,
-} from 'node:tls'
+import { connect, createServer, type TLSSocket } from 'node:tls'
 import { isObservable, type Observable, of, Subscription } from 'rxjs'
 import { BindError, ConfigError } from '../../../lib/errors.js'
-import { setIoTimeout } from './timeouts.js'
+import { type PeerCertificate, readCertificate, readCredentials, type TlsCredentials } from './certificates.js'
 import { remoteOf } from './inbound-limits.js'
-import {
-  dateCheckOf,
-  type PeerCertificate,
-  readCertificate,
-  secureOptions,
-  type TlsCredentials,
-} from './certificates.js'
 
 /** An encrypted connection. The caller checks the certificate. */
 export interface Secured {
@@ -27,16 +12,7 @@ export interface Secured {
   readonly certificate: PeerCertificate
 }
 
-/** What a port does when its credentials change. */
-export interface RenewalEvents {
-  /** New connections use the new credentials. */
-  readonly renewed: () => void
-  /** The credentials from before stay in use. */
-  readonly notRenewed: (why: string) => void
-}
-
-/** The machine accepted the connection, but its process did not answer. The process may only be paused. */
-export class HandshakeTimeout extends Error {}
+const securedOf = (stream: TLSSocket): Secured => ({ stream, certificate: readCertificate(stream) })
 
 const handshakeError = (why = 'the other side ended the TLS handshake'): Error =>
   new Error(`${why} (does that node use certificates of the same authority?)`)
@@ -52,16 +28,13 @@ export class Tls {
   /** It does not listen itself. */
   readonly #server = createServer(serverOptions)
   readonly #accepting = new Map<string, { readonly tcp: Socket; readonly resolve: (stream: TLSSocket) => void }>()
-  /** Shared by all outbound connections, because creating it takes longer than a handshake. */
-  #clientContext: SecureContext | undefined
-  #options: SecureContextOptions | undefined
-  #checkDates: (() => string | undefined) | undefined
+  #own: ReturnType<typeof readCredentials> | undefined
   #opening: Promise<void> | undefined
   readonly #subscription = new Subscription()
 
   /** Throws a `ConfigError` for invalid credentials, unless they come from a stream. */
   constructor(private readonly credentials: TlsCredentials | Observable<TlsCredentials>) {
-    if (!isObservable(credentials)) secureOptions(credentials)
+    if (!isObservable(credentials)) readCredentials(credentials)
     this.#server.on('tlsClientError', (_, stream) => stream.destroy())
     this.#server.on('secureConnection', (stream) => {
       const accepting = this.#accepting.get(idOf(stream))
@@ -73,28 +46,28 @@ export class Tls {
 
   /** Why this node's own certificate is not valid now. */
   get ownFault(): string | undefined {
-    return this.#checkDates?.()
+    return this.#own?.dateFault()
   }
 
-  /** Resolves with the first credentials, and follows later ones. Rejects if the first are not valid, or at `close`. */
-  open({ renewed, notRenewed }: RenewalEvents): Promise<void> {
+  /**
+   * Resolves with the first credentials, and follows later ones. Rejects if the first are not valid, or at `close`.
+   *
+   * @param changed Called for each later value. With a fault, the credentials from before stay in use.
+   */
+  open(changed: (fault?: string) => void): Promise<void> {
     return (this.#opening ??= new Promise((resolve, reject) => {
-      const fail = (cause: ConfigError): void => {
-        if (this.#clientContext === undefined) reject(cause)
-        else notRenewed(cause.message)
-      }
+      const fail = (cause: ConfigError): void => (this.#own === undefined ? reject(cause) : changed(cause.message))
       const supplied$ = isObservable(this.credentials) ? this.credentials : of(this.credentials)
       const following = supplied$.subscribe({
         next: (credentials) => {
+          const isRenewal = this.#own !== undefined
           try {
-            if (this.#use(secureOptions(credentials))) renewed()
+            this.#own = readCredentials(credentials)
+            this.#server.setSecureContext(this.#own.options)
+            if (isRenewal) changed()
             resolve()
           } catch (cause) {
-            fail(
-              cause instanceof ConfigError
-                ? cause
-                : new ConfigError('option "tls" emitted a value that cannot be read'),
-            )
+            fail(cause instanceof ConfigError ? cause : new ConfigError('option "tls" emitted an unreadable value'))
           }
         },
         // The stream's error may quote the private key.
@@ -107,45 +80,37 @@ export class Tls {
   }
 
   /** Makes the server's handshake. The limits for unproven connections end one that takes too long. */
-  async accept(tcp: Socket): Promise<Secured> {
+  accept(tcp: Socket): Promise<Secured> {
     const id = idOf(tcp)
-    const stream = await new Promise<TLSSocket>((resolve, reject) => {
+    return new Promise<TLSSocket>((resolve, reject) => {
       this.#accepting.set(id, { tcp, resolve })
-      tcp.once('close', () => {
-        if (this.#accepting.delete(id)) reject(handshakeError('the TLS handshake failed'))
-      })
+      tcp.once('close', () => this.#accepting.delete(id) && reject(handshakeError('the TLS handshake failed')))
       this.#server.emit('connection', tcp)
-    })
-    return { stream, certificate: readCertificate(stream) }
+    }).then(securedOf)
   }
 
   /** Makes the server's handshake in a tunnel. That has no addresses for `idOf`, so it gets a server of its own. */
   acceptTunnel(tunnel: Duplex): Promise<Secured> {
     return new Promise((resolve, reject) => {
-      createServer({ ...serverOptions, ...this.#options })
-        .on('secureConnection', (stream) => resolve({ stream, certificate: readCertificate(stream) }))
+      createServer({ ...serverOptions, ...this.#own?.options })
+        .on('secureConnection', (stream) => resolve(securedOf(stream)))
         .on('tlsClientError', ({ message }) => reject(handshakeError(message)))
         .emit('connection', tunnel)
     })
   }
 
-  /** Makes the client's handshake. If it rejects, the caller destroys the socket. */
-  async connect(tcp: Duplex, timeoutMs: number): Promise<Secured> {
+  /** Makes the client's handshake. The caller limits its time, and destroys the socket if it fails. */
+  async connect(socket: Duplex): Promise<Secured> {
     // Without a context of its own, Node would trust the public authorities.
-    if (this.#clientContext === undefined) throw new Error('the option "tls" has not emitted credentials yet')
+    if (this.#own === undefined) throw new Error('the option "tls" has not emitted credentials yet')
     // The name of the peer is checked with each of its messages: addresses may change, names may not.
     const checks = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
-    const stream = connect({ socket: tcp, secureContext: this.#clientContext, ...checks })
-    const cancelTimeout = setIoTimeout(timeoutMs, () =>
-      stream.destroy(new HandshakeTimeout(`no TLS handshake in ${timeoutMs} ms`)),
-    )
+    const stream = connect({ socket, secureContext: this.#own.context, ...checks })
     await new Promise((resolve, reject) => {
-      stream.on('error', (cause: Error) =>
-        reject(cause instanceof HandshakeTimeout ? cause : handshakeError(cause.message)),
-      )
+      stream.on('error', ({ message }: Error) => reject(handshakeError(message)))
       stream.once('close', () => reject(handshakeError())).once('secureConnect', resolve)
-    }).finally(cancelTimeout)
-    return { stream, certificate: readCertificate(stream) }
+    })
+    return securedOf(stream)
   }
 
   /** Ends the server's handshakes, and stops following the credentials. */
@@ -157,15 +122,5 @@ export class Tls {
     } catch {
       // The teardown of the application's stream has thrown. The port must close all the same.
     }
-  }
-
-  /** Returns whether this is a renewal. */
-  #use(options: SecureContextOptions): boolean {
-    const isRenewal = this.#clientContext !== undefined
-    this.#checkDates = dateCheckOf(new X509Certificate(options.cert as string))
-    this.#options = options
-    this.#clientContext = createSecureContext(options)
-    this.#server.setSecureContext(options)
-    return isRenewal
   }
 }
