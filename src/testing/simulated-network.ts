@@ -3,7 +3,7 @@ import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/
 import { pickOne } from '../core/lib/random.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
-import { attempt$, type Connections, type FrameConnection, ignored } from '../network/channels/channel.js'
+import { attempt$, type Connections, type FrameConnection, ignored } from '../network/channels/connections.js'
 import { maxIdle } from '../network/transport/tcp/pool.js'
 import type { Received, Route, Sessions, Transport, TransportProblem } from '../network/transport/transport.js'
 import { Links } from './link.js'

@@ -5,23 +5,12 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
-import {
-  type Answered,
-  type Channel,
-  type ChannelEvents,
-  type ChannelOptions,
-  type DialledChannelEvents,
-  type FrameConnection,
-  ignored,
-  type Link,
-  maxHandshakeBytes,
-} from './channel.js'
+import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
+import { type Answered, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './connections.js'
 import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
 
-/** Like `ChannelOptions`. The relay needs more of a channel than other services do. */
-export interface Service extends Omit<ChannelOptions, 'accept'> {
-  readonly accept: (channel: PeerChannel) => ChannelEvents
-}
+/** The relay needs more of a channel than other services do. */
+export type Service = ChannelOptions<PeerChannel>
 
 /** What all channels of a node share. */
 export interface ChannelContext {
@@ -72,6 +61,7 @@ export class PeerChannel implements Channel, Link {
   readonly #records: Records
   /** The timeout of the handshake, and the attempt to connect. */
   readonly #opening = new Subscription()
+  #maxRecordBytes = maxHandshakeBytes
   #stage: 'salt' | 'hello' | 'open' | 'closed' = 'salt'
   #connection: FrameConnection | undefined
 
@@ -181,16 +171,10 @@ export class PeerChannel implements Channel, Link {
       return dialled === undefined ? this.end() : this.#fail(`${from} has not opened "${dialled.service.service}"`)
     this.#stage = 'open'
     this.#opening.unsubscribe()
+    this.#maxRecordBytes = this.service.maxFrameBytes + recordOverheadBytes
     connection.prove(this.#maxRecordBytes)
     if (dialled === undefined) this.events = this.service.accept(this)
     else dialled.events.opened()
-  }
-
-  get #maxRecordBytes(): number {
-    const { service } = this
-    return this.#stage === 'open' && service !== undefined
-      ? service.maxFrameBytes + recordOverheadBytes
-      : maxHandshakeBytes
   }
 
   #sendHello(): void {

@@ -23,9 +23,10 @@ import {
 import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { messageOf } from '../../lib/show.js'
-import { answer$, attempt$, type ChannelEvents, type FrameConnection, ignored } from './channel.js'
-import { handshakeTimeoutMs, PeerChannel, readJson, type Service } from './peer-channel.js'
-import { Routes, type RoutingContext, type Tunnels } from './routes.js'
+import type { ChannelEvents } from './channel.js'
+import { answer$, attempt$, type FrameConnection, ignored } from './connections.js'
+import { PeerChannel, readJson, type Service } from './peer-channel.js'
+import { inTime$, Routes, type RoutingContext, type Tunnels } from './routes.js'
 import { maxChunkBytes, tunnel$ } from './tunnel.js'
 
 /** The frames before a tunnel begins. Later versions may add properties. */
@@ -141,10 +142,7 @@ export class Relay implements Service, Tunnels {
 
   /** A carrier to a live peer: its offer, or else a new one. */
   #carrier$(peer: PeerName): Observable<PeerChannel> {
-    return merge(this.#takeOffer$(peer), this.#dial$(peer).pipe(catchError(() => EMPTY))).pipe(
-      take(1),
-      timeout({ first: handshakeTimeoutMs(this.context), scheduler: this.context.scheduler }),
-    )
+    return inTime$(this.context, merge(this.#takeOffer$(peer), this.#dial$(peer).pipe(catchError(() => EMPTY))))
   }
 
   #offersOf(peer: PeerName): PeerChannel[] {
@@ -214,25 +212,22 @@ export class Relay implements Service, Tunnels {
     if (this.#forwarded.size >= maxForwarded) throw new Error(`this node relays ${maxForwarded} tunnels already`)
     if (this.context.addressOf(to) === undefined) return source.end()
     this.#forwarded.add(source)
-    let target: PeerChannel | undefined
-    const end = (): void => {
+    const forwarding = new Subscription(() => {
       this.#forwarded.delete(source)
-      dialling.unsubscribe()
       source.end()
-      target?.end()
-    }
+    })
+    const end = (): void => forwarding.unsubscribe()
     source.events = { ...ignored, closed: end }
     const join = (from: PeerChannel, onto: PeerChannel): void => {
       onto.write(frameOf({ kind: 'open', remote: from.remote }))
       const received = (chunk: Buffer): void => (onto.write(chunk) ? undefined : from.setPaused(true))
       from.events = { received, drained: () => onto.setPaused(false), closed: end }
     }
-    const dialling = new Subscription()
-    const next = (opened: PeerChannel): void => {
-      target = opened
+    const next = (target: PeerChannel): void => {
+      forwarding.add(() => target.end())
       join(source, target)
       join(target, source)
     }
-    dialling.add(this.#carrier$(to).subscribe({ next, error: end }))
+    forwarding.add(this.#carrier$(to).subscribe({ next, error: end }))
   }
 }

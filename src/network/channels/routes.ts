@@ -25,7 +25,7 @@ import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
 import { Records } from '../security/records.js'
-import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
+import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
@@ -56,6 +56,13 @@ const relayIntervalMs = 500
 const maxRelaysPerAttempt = 4
 /** The time between two tests of a direct link that has failed. */
 const retestMs = 5000
+
+/** The first result of the attempts, or an error after the time for a handshake. */
+export const inTime$ = <T>(context: ChannelContext, attempts$: Observable<T>): Observable<T> => {
+  const late$ = throwError(() => new Error('no answer'))
+  const { scheduler } = context
+  return attempts$.pipe(timeout({ first: handshakeTimeoutMs(context), with: () => late$, scheduler }), take(1))
+}
 
 /** Lasts from an attempt to dial a live peer until the peer answers directly, or is gone. That usually takes milliseconds. */
 interface Route {
@@ -192,7 +199,7 @@ export class Routes {
   #search$(route: Route): Observable<unknown> {
     return this.#headStart$().pipe(
       filter(() => route.via.value === undefined),
-      mergeMap(() => this.#inTime$(this.#tunnels$(route))),
+      mergeMap(() => inTime$(this.context, this.#tunnels$(route))),
       tap((tunnel) => {
         tunnel.events = { ...ignored, closed: () => (route.found = undefined) }
         route.found = tunnel
@@ -208,7 +215,7 @@ export class Routes {
   #retest$(route: Route): Observable<unknown> {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    return this.#inTime$(this.#answer$(at, new Records(undefined, 'channel', true).saltRecord)).pipe(
+    return inTime$(this.context, this.#answer$(at, new Records(undefined, 'channel', true).saltRecord)).pipe(
       tap(([connection]) => {
         connection.end()
         route.ended.next()
@@ -220,15 +227,6 @@ export class Routes {
 
   #answer$(at: Address, salt: Buffer): Observable<Answered> {
     return this.context.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
-  }
-
-  #inTime$<T>(attempts$: Observable<T>): Observable<T> {
-    const { context } = this
-    const late$ = throwError(() => new Error('no answer'))
-    return attempts$.pipe(
-      timeout({ first: handshakeTimeoutMs(context), with: () => late$, scheduler: context.scheduler }),
-      take(1),
-    )
   }
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */

@@ -9,7 +9,14 @@ import { nssocketDefaults } from '../transport/tcp/options.js'
 import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
 import type { Secured, Tls } from '../transport/tcp/tls.js'
 import type { TransportProblem } from '../transport/transport.js'
-import { attempt$, type Connections, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './channel.js'
+import {
+  attempt$,
+  type Connections,
+  type FrameConnection,
+  ignored,
+  type Link,
+  maxHandshakeBytes,
+} from './connections.js'
 import { writeChunks } from './tunnel.js'
 
 /** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */

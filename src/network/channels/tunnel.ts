@@ -1,7 +1,7 @@
 import { map, type Observable, of } from 'rxjs'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { binaryFrame, binaryHeaderBytes, FrameReader, isBinary } from '../transport/tcp/frame.js'
-import { type Connections, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './channel.js'
+import { type Connections, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './connections.js'
 
 /** A relay holds a few chunks for each tunnel, however long the frames inside are. */
 export const maxChunkBytes = 64 * 1024

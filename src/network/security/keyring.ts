@@ -13,15 +13,14 @@ export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 /** A key that all nodes of a cluster share. Printing or serializing this object does not reveal it. */
 export class ClusterKey {
   readonly #secret: KeyObject
+  readonly id: KeyId
   /** The id as a record carries it. */
   readonly idBytes: Buffer
 
-  constructor(
-    secret: Buffer,
-    readonly id: KeyId = createHash('sha256').update('grapevine-rx key id\n').update(secret).digest('hex').slice(0, 8),
-  ) {
+  constructor(secret: Buffer) {
     this.#secret = createSecretKey(secret)
-    this.idBytes = Buffer.from(id, 'hex')
+    this.id = createHash('sha256').update('grapevine-rx key id\n').update(secret).digest('hex').slice(0, 8)
+    this.idBytes = Buffer.from(this.id, 'hex')
   }
 
   /**

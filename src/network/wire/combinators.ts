@@ -15,11 +15,8 @@ const within = (context: t.Context, key: string | number, type: t.Mixed, { left:
   )
 
 /** A codec for a value with parts. It has no type guard, so keep it out of `t.union`. */
-const compound = <A>(
-  name: string,
-  validate: t.Validate<unknown, A>,
-  encode: t.Encode<A, unknown>,
-): t.Type<A, unknown> => new t.Type(name, (_): _ is A => false, validate, encode)
+const compound = <A>(name: string, validate: t.Validate<unknown, A>, encode: t.Encode<A, unknown>) =>
+  new t.Type(name, (_): _ is A => false, validate, encode)
 
 /** A value that passes a test. An error reads "expected `name`". */
 export const guard = <A>(name: string, test: (input: unknown) => boolean): t.Type<A> => {

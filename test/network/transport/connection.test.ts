@@ -1,9 +1,8 @@
 import { Socket } from 'node:net'
-import { Connection } from '../../../src/network/transport/tcp/connection.js'
+import { Connection, Watchdog } from '../../../src/network/transport/tcp/connection.js'
 import { GossipConnection } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
-import { Watchdog } from '../../../src/network/transport/tcp/timeouts.js'
 import { testSessions } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 

@@ -1,11 +1,12 @@
 import type { Socket } from 'node:net'
+import { toSlot } from '../../../lib/schedulers.js'
 import { messageOf } from '../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
 import { FrameReader } from './frame.js'
 import type { InboundLimits } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
 import type { PeerCertificate } from './certificates.js'
-import type { Watchdog, Watched } from './timeouts.js'
+import { setIoTimeout } from './timeouts.js'
 
 /** A connected socket, after its TLS handshake if there is one. */
 export interface Established {
@@ -62,7 +63,7 @@ const disconnectCodes: readonly unknown[] = ['ECONNRESET', 'EPIPE', 'ETIMEDOUT']
  * It is first `open`, then `ending`, then `gone`. While it is ending it sends what is queued, and still receives unless it
  * is muted.
  */
-export class Connection implements Watched {
+export class Connection {
   readonly #reader = new FrameReader(0)
   #handler: Handler = { maxFrameBytes: 0, idleTimeoutMs: Infinity, received: () => undefined }
   #stage: 'open' | 'ending' | 'gone' = 'open'
@@ -71,6 +72,7 @@ export class Connection implements Watched {
   #awaitsAnswer = false
   /** When the incomplete frame reaches this size, its stall timeout starts again. */
   #nextProgressBytes = 0
+  /** When the watchdog calls `overdue`, on the clock of `performance.now()`. */
   dueMs = Infinity
 
   /** The creator calls `use` in the same turn. */
@@ -211,5 +213,34 @@ export class Connection implements Watched {
   #dueIn(ms: number): void {
     this.dueMs = performance.now() + ms
     this.context.watchdog.expect(this.dueMs)
+  }
+}
+
+/**
+ * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
+ * before all others resets the timer. The timer never keeps the process alive.
+ */
+export class Watchdog {
+  #cancelTimeout: (() => void) | undefined
+  #wakesAtMs = Infinity
+
+  constructor(private readonly connections: Iterable<Connection>) {}
+
+  /** Registers a new deadline. */
+  expect(dueMs: number): void {
+    if (dueMs >= this.#wakesAtMs) return
+    this.#cancelTimeout?.()
+    this.#wakesAtMs = dueMs
+    const ms = toSlot(Math.ceil(dueMs - performance.now()))
+    this.#cancelTimeout = setIoTimeout(ms, () => this.#check(), { keepsAlive: false })
+  }
+
+  #check(): void {
+    this.#wakesAtMs = Infinity
+    const nowMs = performance.now()
+    for (const connection of this.connections) if (connection.dueMs <= nowMs) connection.overdue()
+    let nextMs = Infinity
+    for (const { dueMs } of this.connections) nextMs = Math.min(nextMs, dueMs)
+    this.expect(nextMs)
   }
 }

@@ -1,8 +1,8 @@
 import { left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress, isDialable } from '../../../core/lib/address.js'
+import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Message } from '../../../core/state/messages/message.js'
 import type { Received, Route, Sessions, TransportProblem } from '../transport.js'
-import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Connection } from './connection.js'
 import type { DialFailure } from './dial.js'
 import { GossipConnection } from './gossip-connection.js'
@@ -110,10 +110,8 @@ export class Pool {
   }
 }
 
-/** How many unknown addresses a node may contact at once. Joining a large cluster takes about 20. */
+/** How many unknown addresses a node may contact at once, and how many more each second. Joining a large cluster takes about 20. */
 const burst = 64
-
-/** How many more it may contact each second. */
 const perSecond = 16
 
 /** An unknown address counts once in this time. */

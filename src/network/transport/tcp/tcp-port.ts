@@ -6,14 +6,14 @@ import { inEmptyContext } from '../../../lib/async-context.js'
 import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
-import { HostNames } from './host-names.js'
-import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
 import type { TransportProblem } from '../transport.js'
-import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
+import { Connection, type ConnectionContext, type Established, type Handler, Watchdog } from './connection.js'
 import { dial, type DialFailure, ignoreError } from './dial.js'
 import { isBinary } from './frame.js'
+import { HostNames } from './host-names.js'
 import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
+import { isSettledIn, setIoTimeout } from './timeouts.js'
 import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
@@ -150,13 +150,11 @@ export class TcpPort implements ConnectionContext {
     const remote = remoteOf(tcp)
     this.limits.add(tcp.on('error', ignoreError))
     if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
-    tls.accept(tcp).then(
-      (secured) => this.#accept({ tcp, remote, ...secured }),
-      (cause: unknown) => {
-        tcp.destroy()
-        this.#reportInbound(remote, 'socket-error', (cause as Error).message)
-      },
-    )
+    const refuse = (cause: unknown): void => {
+      tcp.destroy()
+      this.#reportInbound(remote, 'socket-error', (cause as Error).message)
+    }
+    tls.accept(tcp).then((secured) => this.#accept({ tcp, remote, ...secured }), refuse)
     // A client that refuses this node's certificate only closes the connection.
     if (tls.ownFault !== undefined) this.#reportInbound(remote, 'credentials', `on this node ${tls.ownFault}`)
   }
