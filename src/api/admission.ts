@@ -6,7 +6,7 @@ import { parseAddress } from '../core/lib/address.js'
 import type { WireError } from '../core/state/messages/codec.js'
 import type { Received } from '../network/transport/transport.js'
 import type { PeerName } from '../core/state/messages/message.js'
-import { canonicalIp } from '../network/transport/ip.js'
+import { canonicalIp } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
 import type { Admit, Applicant } from './options/options.js'
 

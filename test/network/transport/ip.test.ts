@@ -1,4 +1,4 @@
-import { canonicalIp } from '../../../src/network/transport/ip.js'
+import { canonicalIp } from '../../../src/lib/hosts.js'
 
 test.each([
   ['0:0:0:0:0:0:0:1', '::1'],

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net'
 import { formatAddress, hostOf } from '../../../core/lib/address.js'
 import { setIoTimeout } from './timeouts.js'
-import { withoutMapping } from '../ip.js'
+import { withoutMapping } from '../../../lib/hosts.js'
 import type { TransportProblem } from '../transport.js'
 import type { NssocketTransportOptions } from './options.js'
 
