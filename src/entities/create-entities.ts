@@ -1,28 +1,17 @@
-import { AsyncSubject, auditTime, Subscription, takeUntil, tap, timer } from 'rxjs'
-import { anyValue, isCodec, type Schema, type TypeOf, valueCodecOf } from '../api/schema.js'
+import { AsyncSubject, auditTime, merge, Subscription, switchMap, takeUntil, tap, timer } from 'rxjs'
+import type { Schema, TypeOf } from '../api/schema.js'
 import { RateLimiter } from '../core/lib/pacing.js'
-import { ConfigError, type Gossip } from '../index.js'
-import {
-  aFlag,
-  aFunction,
-  anything,
-  aText,
-  checkNode,
-  checkOptions,
-  checkValue,
-  numberIn,
-  textLike,
-  where,
-} from '../lib/arguments.js'
-import { reasonOf, show } from '../lib/show.js'
+import type { Gossip } from '../index.js'
+import { checkNode, checkValue, textLike } from '../lib/arguments.js'
+import { show } from '../lib/show.js'
 import { maxEnvelopeBytes } from '../messages/delivery/envelope.js'
 import { createMessages } from '../messages/index.js'
 import { Bundles } from './bundles.js'
-import type { AnyOptions, EntitiesContext, Settings } from './context.js'
+import { type AnyOptions, type EntitiesContext, readOptions } from './context.js'
 import { Dispatcher } from './dispatcher.js'
-import { Holder } from './holder.js'
 import { Placement } from './placement.js'
-import { textOf } from './protocol.js'
+import { Holder } from './shard.js'
+import { placeShard$ } from './takeover.js'
 import type { Entities, EntitiesOptions } from './types.js'
 
 /**
@@ -76,11 +65,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
 
   const closed = new AsyncSubject<void>()
   const subscriptions = new Subscription()
-  const start = (): void => {
-    subscriptions.add(placement.follow$().subscribe())
-    subscriptions.add(holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => publishCounts(holder.counts)))
-    subscriptions.add(holder.place$().subscribe())
-  }
+  const work$ = () => merge(placement.follow$(), ...holder.shards.map((shard) => placeShard$(shard, context)))
   const end = (): void => {
     subscriptions.unsubscribe()
     if (holder.hasEntities)
@@ -91,7 +76,8 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     closed.next()
     closed.complete()
   }
-  subscriptions.add(keys.membersKnown$.subscribe(start))
+  subscriptions.add(keys.membersKnown$.pipe(switchMap(work$)).subscribe())
+  subscriptions.add(holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => publishCounts(holder.counts)))
   subscriptions.add(gossip.delayLeave(`the handover of the entities ${show(type)}`, handover$, { isHandover: true }))
   subscriptions.add(gossip.status$.subscribe({ complete: end }))
 
@@ -109,31 +95,5 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     ready: () => messages.ready(),
     close,
     [Symbol.asyncDispose]: close,
-  }
-}
-
-/** Fills in the defaults. Throws a `ConfigError` that names the option. */
-const readOptions = (options: AnyOptions): Settings => {
-  checkOptions('createEntities', options, {
-    initial: anything,
-    reduce: anything,
-    schema: where('an io-ts codec or a Standard Schema validator', isCodec),
-    role: aText,
-    load: aFunction,
-    save: aFunction,
-    idleMs: numberIn(1),
-    timeoutMs: numberIn(1, 300_000),
-    patienceMs: numberIn(1),
-    waitForBackup: aFlag,
-  })
-  const { initial, reduce, schema, load, save, timeoutMs = 30_000, patienceMs = 60_000, waitForBackup = true } = options
-  const { idleMs = save === undefined ? Infinity : 300_000 } = options
-  checkValue('option "reduce"', reduce, aFunction)
-  if (save !== undefined) checkValue('with "save", option "load"', load, aFunction)
-  const codec = schema === undefined ? anyValue : valueCodecOf(schema)
-  try {
-    return { initialText: textOf(initial), reduce, codec, idleMs, load, save, timeoutMs, patienceMs, waitForBackup }
-  } catch (cause) {
-    throw new ConfigError(`option "initial" is invalid: ${reasonOf(cause)}`, { cause })
   }
 }

@@ -14,8 +14,8 @@ import {
 import { paced } from '../core/lib/operators.js'
 import { reasonOf, show } from '../lib/show.js'
 import type { EntitiesContext } from './context.js'
-import { EntityError } from './types.js'
 import { nameOf, type Result, shardCount, shardOf, textOf } from './protocol.js'
+import { EntityError } from './types.js'
 
 interface Command {
   readonly id: string
