@@ -1,12 +1,11 @@
 import { delay, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
 import { anyValue, isCodec, type TypeOf, valueCodecOf } from '../api/schema.js'
-import type { Gossip, Json, PeerName, Schema } from '../index.js'
+import type { Gossip, Json, Schema } from '../index.js'
 import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import { LifecycleError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
+import { followPeers$, inSlices$, Session } from './members.js'
 import { keyOf, Topics } from './topics.js'
-import { Members } from './members.js'
-import { followPeers$ } from './peers.js'
 import type { Presence, PresenceOptions, Tracked } from './types.js'
 
 const maxGraceMs = 86_400_000
@@ -41,19 +40,22 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   const { schema, graceMs = 0 } = options
   const codec = schema === undefined ? anyValue : valueCodecOf(schema)
   const topics = new Topics(keys.scheduler)
-  const members = new Members(topics, codec, keys)
+  const context = { keys, topics, codec }
   /** The keys of this node, with those in their grace. */
   const ownKeys = new Set<string>()
   const graceBegins = new Subject<string>()
   /** `undefined` before the start. */
-  let name: PeerName | undefined
+  let session: Session | undefined
   let serial = 0
   let isClosed = false
   let closing: Promise<void> | undefined
 
-  const hasGrace = (): boolean => graceMs > 0 && name !== undefined
+  const hasGrace = (): boolean => graceMs > 0 && session !== undefined
   /** Reads the value back, so that this node lists exactly the JSON that its peers get. */
-  const listOwn = (key: string): void => (name === undefined ? undefined : members.update(name, key, keys.get(key)))
+  const listOwn = (key: string): void => {
+    session?.write(key, keys.get(key))
+    topics.emit()
+  }
   const remove = (key: string): void => {
     ownKeys.delete(key)
     keys.delete(key)
@@ -92,23 +94,20 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     isClosed = true
     topics.complete()
     following.unsubscribe()
-    return (closing ??= members.inSlices$(ownKeys, release).forEach(() => inUse.delete(gossip)))
+    return (closing ??= inSlices$(context, ownKeys, release).forEach(() => inUse.delete(gossip)))
   }
 
   // Lists the entries from before the start, when the node may have had no name.
   const started$ = gossip.members$.pipe(
     filter(({ size }) => size > 0),
     take(1),
-    mergeMap(() => {
-      name = gossip.name
-      members.begin(name).isCurrent = true
-      return members.inSlices$(ownKeys, listOwn)
-    }),
+    tap(() => (session = new Session(context, gossip.name, true))),
+    mergeMap(() => inSlices$(context, ownKeys, listOwn)),
   )
   const ready$ = gossip.status$.pipe(
     filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
     take(1),
-    mergeMap(() => followPeers$(gossip, members, graceMs)),
+    mergeMap(() => followPeers$(gossip, context, graceMs)),
     tap(() => topics.releaseLists()),
   )
   // A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward.

@@ -1,112 +1,183 @@
-import { finalize, type Observable, takeLast, tap } from 'rxjs'
+import {
+  combineLatest,
+  concat,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  finalize,
+  ignoreElements,
+  merge,
+  mergeMap,
+  NEVER,
+  type Observable,
+  of,
+  shareReplay,
+  switchMap,
+  take,
+  takeLast,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
 import type { ValueCodec } from '../api/schema.js'
 import { jsonEqual } from '../core/lib/json.js'
-import type { Json, Namespace, PeerName } from '../index.js'
-import { reasonOf, show } from '../lib/show.js'
+import type { Gossip, Json, Namespace, PeerName } from '../index.js'
+import { messageOf, reasonOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import type { Listed, Topics } from './topics.js'
 
-/** The time from one membership event of a live member to the next. */
-interface Session<M> {
-  readonly peer: PeerName
-  /** By key, with those of earlier sessions that are in their grace. */
-  readonly entries: Map<string, Held<M>>
-  /** Whether new entries may join. Listed ones change and leave at any time. */
-  isCurrent: boolean
-  hasReportedInvalidEntry: boolean
+/** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
+const maxLagMs = 20_000
+
+export interface PresenceContext {
+  readonly keys: Namespace
+  readonly topics: Topics
+  readonly codec: ValueCodec
 }
 
-/** An entry, and the latest session that has found it. */
-interface Held<M> extends Listed<M> {
+interface Held extends Listed {
   /** The metadata before the schema decodes it. */
   readonly json: Json
-  member: Session<M>
+  /** The latest session that has found the entry. */
+  member: Session
 }
 
-/** Turns the keys of this node and of its peers into the entries of the topics. */
-export class Members<M> {
-  /** The latest session of each member. */
-  readonly #sessions = new Map<PeerName, Session<M>>()
+/** Turns the keys of a live member into entries of the topics, from one of its membership events to the next. */
+export class Session {
+  #hasReportedInvalidEntry = false
 
+  /**
+   * @param isCurrent Whether new entries may join. Listed ones change and leave at any time.
+   * @param entries By key, with those of earlier sessions that are in their grace.
+   */
   constructor(
-    private readonly topics: Topics<M>,
-    private readonly codec: ValueCodec,
-    private readonly keys: Pick<Namespace, 'value' | 'scan' | 'report' | 'scheduler'>,
+    private readonly context: PresenceContext,
+    readonly peer: PeerName,
+    public isCurrent: boolean,
+    readonly entries = new Map<string, Held>(),
   ) {}
 
-  begin(peer: PeerName): Session<M> {
-    const entries = this.#sessions.get(peer)?.entries ?? (new Map() as Session<M>['entries'])
-    const session = { peer, entries, isCurrent: false, hasReportedInvalidEntry: false }
-    this.#sessions.set(peer, session)
-    return session
-  }
-
-  /** Lists the current entries of a peer. Emits at the end. */
-  read$(session: Session<M>): Observable<unknown> {
-    return this.inSlices$(this.keys.scan(session.peer), ([key, json]) => this.#write(session, key, json))
-  }
-
-  /** Removes the entries that no later session has found again. Emits at the end. */
-  end$(session: Session<M>): Observable<unknown> {
-    const { peer, entries } = session
-    return this.inSlices$(entries.values(), ({ key, member }) => {
-      if (member === session) this.#write(session, key, undefined)
-    }).pipe(tap(() => this.#sessions.get(peer) === session && this.#sessions.delete(peer)))
-  }
-
-  /** A key has a new value, or none. */
-  update(peer: PeerName, key: string, json: Json | undefined): void {
-    const session = this.#sessions.get(peer)
-    if (session !== undefined) this.#write(session, key, json)
-    this.topics.emit()
-  }
-
-  /** A key of a peer has changed. This reads its current value, because `read$` may have seen the result of later changes already. */
-  refresh(peer: PeerName, key: string): void {
-    const session = this.#sessions.get(peer)
-    if (session === undefined || !(session.isCurrent || session.entries.has(key))) return
-    this.update(peer, key, this.keys.value(peer, key))
-  }
-
-  /** Makes one change for each item, in slices. `list$` waits for the last one. Emits at the end. */
-  inSlices$<T>(items: Iterable<T>, change: (item: T) => void): Observable<unknown> {
-    const next = (slice: readonly T[]): void => {
-      for (const item of slice) change(item)
-      this.topics.emit()
-    }
-    return slices$(items, this.keys.scheduler).pipe(
-      tap({ subscribe: () => this.topics.holdLists(), next }),
-      takeLast(1),
-      finalize(() => this.topics.releaseLists()),
-    )
-  }
-
-  #write(session: Session<M>, key: string, json: Json | undefined): void {
-    const before = session.entries.get(key)
-    if (before === undefined && !session.isCurrent) return
-    if (before !== undefined && session.isCurrent) before.member = session
+  /** A key has a new value, or none. The caller then lets the topics emit. */
+  write(key: string, json: Json | undefined): void {
+    const { topics, codec } = this.context
+    const before = this.entries.get(key)
+    if (before === undefined && !this.isCurrent) return
+    if (before !== undefined && this.isCurrent) before.member = this
     if (json !== undefined) {
       if (before !== undefined && jsonEqual(before.json, json)) return
       try {
-        const entry = { key, meta: this.codec.decode(json) as M, member: before?.member ?? session, json }
-        this.topics.put(entry)
-        return void session.entries.set(key, entry)
+        const entry = { key, meta: codec.decode(json), member: before?.member ?? this, json }
+        topics.put(entry)
+        return void this.entries.set(key, entry)
       } catch (cause) {
-        this.#reportInvalid(session, key, cause)
+        this.#reportInvalid(key, cause)
       }
     }
-    session.entries.delete(key)
-    if (before !== undefined) this.topics.remove(before)
+    this.entries.delete(key)
+    if (before !== undefined) topics.remove(before)
   }
 
-  #reportInvalid(session: Session<M>, key: string, cause: unknown): void {
-    const { peer } = session
-    if (session.hasReportedInvalidEntry) return
-    session.hasReportedInvalidEntry = true
+  #reportInvalid(key: string, cause: unknown): void {
+    if (this.#hasReportedInvalidEntry) return
+    this.#hasReportedInvalidEntry = true
+    const { keys } = this.context
     const message =
-      `${peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
+      `${this.peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
       'use compatible schemas on all nodes'
     // Not at once: a subscriber of the diagnostic would see the topics in the middle of a change.
-    this.keys.scheduler.schedule(() => this.keys.report({ kind: 'value-refused', message, peer }))
+    keys.scheduler.schedule(() => keys.report({ kind: 'value-refused', message, peer: this.peer }))
   }
+}
+
+/** Makes one change for each item, in slices. `list$` waits for the last one. Emits at the end. */
+export const inSlices$ = <T>(
+  { topics, keys }: PresenceContext,
+  items: Iterable<T>,
+  change: (item: T) => unknown,
+): Observable<unknown> => {
+  const next = (slice: readonly T[]): void => {
+    for (const item of slice) change(item)
+    topics.emit()
+  }
+  return slices$(items, keys.scheduler).pipe(
+    tap({ subscribe: () => topics.holdLists(), next }),
+    takeLast(1),
+    finalize(() => topics.releaseLists()),
+  )
+}
+
+/**
+ * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
+ *
+ * Emits once, when the lists are complete. A new node cannot get the entries of a peer that went before it joined. So each node that
+ * still lists such entries publishes a flag, and the new node waits for these flags to expire.
+ */
+export const followPeers$ = (gossip: Gossip, context: PresenceContext, graceMs: number): Observable<unknown> => {
+  const { keys, topics } = context
+  const flags = gossip.namespace('presence:grace')
+  /** The latest session of each peer. */
+  const sessions = new Map<PeerName, Session>()
+  const grace$ = graceMs === 0 ? of(0) : timer(graceMs, keys.scheduler)
+  const raiseFlag = (): void => {
+    try {
+      flags.set('', true, { ttlMs: graceMs })
+    } catch (cause) {
+      keys.report({ kind: 'sink', message: `new nodes will not wait for the grace of presence: ${messageOf(cause)}` })
+    }
+  }
+
+  /** Follows a peer until its next membership event, and lists it after `start$`. Emits whenever the lists need not wait for it. */
+  const follow$ = (peer: PeerName, start$: Observable<unknown> = of(0)): Observable<unknown> => {
+    const session = new Session(context, peer, false, sessions.get(peer)?.entries)
+    sessions.set(peer, session)
+    const read$ = () => inSlices$(context, keys.scan(peer), ([key, json]) => session.write(key, json))
+    const listed$ = start$.pipe(
+      switchMap(() => keys.isCurrent$(peer)),
+      tap((isCurrent) => (session.isCurrent = isCurrent)),
+      switchMap((isCurrent) => (isCurrent ? read$() : EMPTY)),
+    )
+    const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
+    const lagging$ = keys.isCurrent$(peer).pipe(
+      switchMap((isCurrent) => (isCurrent ? EMPTY : timer(maxLagMs, keys.scheduler))),
+      tap(() => keys.report({ kind: 'replication-lag', message, peer })),
+    )
+    const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
+    const removeUnlessFound = ({ key, member }: Held) => member === session && session.write(key, undefined)
+    const gone$ = defer(() => {
+      session.isCurrent = false
+      if (graceMs > 0 && session.entries.size > 0) raiseFlag()
+      return grace$.pipe(
+        mergeMap(() => inSlices$(context, session.entries.values(), removeUnlessFound)),
+        tap(() => sessions.get(peer) === session && sessions.delete(peer)),
+      )
+    })
+    return concat(merge(listed$, lagging$).pipe(takeUntil(nextEvent$)), gone$)
+  }
+
+  // This reads the current value, because a scan may have seen the result of later changes already.
+  const updates$ = keys.updates$.pipe(
+    tap(({ peer, key }) => {
+      sessions.get(peer)?.write(key, keys.value(peer, key))
+      topics.emit()
+    }),
+  )
+  const newcomers$ = keys.membership$.pipe(
+    filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
+    mergeMap(({ peer }) => follow$(peer)),
+  )
+  const noFlags$ = flags.values$('').pipe(filter(({ size }) => size === 0))
+  return defer(() => {
+    const alive = [...gossip.peers.values()].filter(({ status }) => status === 'alive')
+    // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
+    const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
+    const start$ = merge(allCurrent$, grace$, timer(maxLagMs, keys.scheduler)).pipe(
+      take(1),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    )
+    const complete$ = combineLatest([of(0), ...alive.map(({ name }) => follow$(name, start$))]).pipe(
+      exhaustMap(() => concat(merge(noFlags$, grace$).pipe(take(1)), NEVER)),
+    )
+    return merge(merge(updates$, newcomers$).pipe(ignoreElements()), complete$)
+  })
 }

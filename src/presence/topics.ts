@@ -1,18 +1,18 @@
-import { concatMap, defer, filter, merge, mergeAll, type Observable, of, type SchedulerLike, skip, Subject } from 'rxjs'
+import { concatMap, defer, filter, merge, mergeAll, type Observable, type SchedulerLike, Subject } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { filterMap } from '../core/lib/operators.js'
+import type { PeerName } from '../index.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
-import { SortedMap } from '../lib/sorted-map.js'
 import { List, type PresenceList } from '../lib/presence-list.js'
 import { slices$ } from '../lib/slices.js'
-import type { PeerName } from '../index.js'
+import { SortedMap } from '../lib/sorted-map.js'
 import type { PresenceChange, PresenceEntry } from './types.js'
 
 /** An entry as a node keeps it. Each node has all entries of the cluster, so it stores nothing that follows from the key. */
-export interface Listed<M> {
+export interface Listed {
   readonly key: string
-  readonly meta: M
+  readonly meta: unknown
   readonly member: { readonly peer: PeerName }
 }
 
@@ -38,38 +38,39 @@ const parseKey = (key: string): { readonly topic: string; readonly id: string } 
 }
 
 /** The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace. */
-const refOf = ({ member, key }: Listed<unknown>): string => `${member.peer}/${key}`
+const refOf = ({ member, key }: Listed): string => `${member.peer}/${key}`
 
 /** An entry as the application sees it. */
-const entryOf = <M>(listed: Listed<M>): PresenceEntry<M> => {
+const entryOf = (listed: Listed): PresenceEntry<unknown> => {
   const { topic, id } = parseKey(listed.key)
   return { topic, id, ref: refOf(listed), peer: listed.member.peer, meta: listed.meta }
 }
 
+type Change = PresenceChange<unknown>
+
 /** The entries of one id, by ref. Most ids have one entry, which needs no map. */
-type OfId<M> = Listed<M> | SortedMap<Listed<M>>
+type OfId = Listed | SortedMap<Listed>
 
 /** The entries of one topic, by id. */
-type Entries<M> = SortedMap<OfId<M>>
+type Entries = SortedMap<OfId>
 
 /** Changes of one topic that happened together, and the entries after them. */
-interface Batch<M> {
+interface Batch {
   readonly topic: string
   readonly sequence: number
-  readonly entries: Entries<M>
-  /** A generator stands for the current entries, which may be many. */
-  readonly changes: PresenceChange<M>[] | Generator<PresenceChange<M>>
+  readonly entries: Entries
+  readonly changes: readonly Change[]
   /** Whether `list$` may show the entries. */
   readonly isComplete: boolean
 }
 
 /** The index of all entries by topic, and its streams. `put` and `remove` change the index at once, and `emit` tells subscribers. */
-export class Topics<M> {
-  readonly #entries = new Map<string, Entries<M>>()
+export class Topics {
+  readonly #entries = new Map<string, Entries>()
   /** The changes since the last `emit`, for the topics that have a subscriber. */
-  readonly #pending = new Map<string, PresenceChange<M>[]>()
-  readonly #batches = new Subject<readonly Batch<M>[]>()
-  readonly #subscribers = new KeyedSubject<Batch<M>>()
+  readonly #pending = new Map<string, Change[]>()
+  readonly #batches = new Subject<readonly Batch[]>()
+  readonly #subscribers = new KeyedSubject<Batch>()
   /** The number of the latest `emit`. */
   #sequence = 0
   /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
@@ -83,27 +84,26 @@ export class Topics<M> {
     })
   }
 
-  list(topic: string): PresenceList<M> {
+  list(topic: string): PresenceList<unknown> {
     return new List(this.#entriesOf(topic), metasOf)
   }
 
-  list$(topic: string): Observable<PresenceList<M>> {
+  list$(topic: string): Observable<PresenceList<unknown>> {
     return this.#batches$(topic).pipe(
       filterMap(({ entries, isComplete }) => (isComplete ? new List(entries, metasOf) : undefined)),
     )
   }
 
-  changes$(topic: string, skipCurrent: boolean): Observable<PresenceChange<M>> {
+  changes$(topic: string, skipCurrent: boolean): Observable<Change> {
     return this.#batches$(topic).pipe(
-      skip(Number(skipCurrent)),
-      concatMap(({ changes }) =>
-        Array.isArray(changes) ? changes : slices$(changes, this.scheduler).pipe(mergeAll()),
+      concatMap(({ entries, changes }, index) =>
+        index > 0 || skipCurrent ? changes : slices$(joinsOf(entries), this.scheduler).pipe(mergeAll()),
       ),
     )
   }
 
   /** Adds an entry, or replaces the one with the same ref. Throws if its key is malformed. */
-  put(entry: Listed<M>): void {
+  put(entry: Listed): void {
     const { topic, id } = parseKey(entry.key)
     const entries = this.#entriesOf(topic)
     const ofId = entries.get(id)
@@ -118,11 +118,11 @@ export class Topics<M> {
   }
 
   /** The entry must be listed. */
-  remove(entry: Listed<M>): void {
+  remove(entry: Listed): void {
     const { topic, id } = parseKey(entry.key)
     const entries = this.#entriesOf(topic)
     const ofId = entries.get(id)
-    const others = ofId instanceof SortedMap ? ofId.without(refOf(entry)) : SortedMap.empty<Listed<M>>()
+    const others = ofId instanceof SortedMap ? ofId.without(refOf(entry)) : SortedMap.empty<Listed>()
     const isLast = others.size === 0
     const rest = isLast ? entries.without(id) : entries.with(id, others)
     if (rest.size === 0) this.#entries.delete(topic)
@@ -154,38 +154,38 @@ export class Topics<M> {
     this.#batches.complete()
   }
 
-  /** The current entries as one batch of joins, then all later batches. */
-  #batches$(topic: string): Observable<Batch<M>> {
+  /** The current entries as a batch without changes, then all later batches. */
+  #batches$(topic: string): Observable<Batch> {
     return defer(() => {
-      const current = this.#batchOf(topic, joinsOf(this.#entriesOf(topic)))
+      const current = this.#batchOf(topic, [])
       // Earlier batches may still wait for their delivery. The current entries contain them already.
       const later$ = this.#subscribers.of$(topic).pipe(filter(({ sequence }) => sequence > current.sequence))
-      return merge(later$, of(current)).pipe(inOrder())
+      return merge(later$, [current]).pipe(inOrder())
     })
   }
 
-  #batchOf(topic: string, changes: Batch<M>['changes']): Batch<M> {
+  #batchOf(topic: string, changes: readonly Change[]): Batch {
     const isComplete = this.#held.reasons === 0
     if (!isComplete) this.#held.topics.add(topic)
     return { topic, sequence: this.#sequence, entries: this.#entriesOf(topic), changes, isComplete }
   }
 
-  #entriesOf(topic: string): Entries<M> {
+  #entriesOf(topic: string): Entries {
     return this.#entries.get(topic) ?? SortedMap.empty()
   }
 
-  #pendingOf(topic: string): PresenceChange<M>[] | undefined {
+  #pendingOf(topic: string): Change[] | undefined {
     if (this.#subscribers.isObserved(topic) && !this.#pending.has(topic)) this.#pending.set(topic, [])
     return this.#pending.get(topic)
   }
 }
 
-const byRef = <M>(ofId: OfId<M>): SortedMap<Listed<M>> =>
-  ofId instanceof SortedMap ? ofId : SortedMap.empty<Listed<M>>().with(refOf(ofId), ofId)
+const byRef = (ofId: OfId): SortedMap<Listed> =>
+  ofId instanceof SortedMap ? ofId : SortedMap.empty<Listed>().with(refOf(ofId), ofId)
 
-const entriesOf = <M>(ofId: OfId<M>): Iterable<Listed<M>> => (ofId instanceof SortedMap ? ofId.values() : [ofId])
+const entriesOf = (ofId: OfId): Iterable<Listed> => (ofId instanceof SortedMap ? ofId.values() : [ofId])
 
-function* joinsOf<M>(entries: Entries<M>): Generator<PresenceChange<M>> {
+function* joinsOf(entries: Entries): Generator<Change> {
   for (const ofId of entries.values()) {
     let isFirst = true
     for (const entry of entriesOf(ofId)) {
@@ -195,4 +195,4 @@ function* joinsOf<M>(entries: Entries<M>): Generator<PresenceChange<M>> {
   }
 }
 
-const metasOf = <M>(ofId: OfId<M>): M[] => Array.from(entriesOf(ofId), ({ meta }) => meta)
+const metasOf = (ofId: OfId): unknown[] => Array.from(entriesOf(ofId), ({ meta }) => meta)
