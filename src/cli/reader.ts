@@ -6,7 +6,7 @@ import type { AnyValues, Gossip, Json, Peer } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import { entriesOf, valueAt } from '../shared-map/store.js'
 import { idKey, spaceOf } from '../shared-map/holders.js'
-import { readerService } from '../shared-map/replica.js'
+import { readerService } from '../shared-map/exchange.js'
 import type { Source } from './cluster.js'
 
 /** How many holders of a shared map are tried. */

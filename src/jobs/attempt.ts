@@ -1,3 +1,6 @@
+// What follows a claim. The node asks every live holder of the records, and each answers with the best claim that it knows. So of two
+// rivals at least one learns of the other, and all nodes order claims alike. This needs no bound on latency. It is no consensus, though:
+// each side of a partition confirms its own claim.
 import {
   catchError,
   concat,
@@ -21,17 +24,13 @@ import {
   timer,
 } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
-import { messageOf, stackOf } from '../lib/show.js'
 import { isThenable } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
+import { messageOf, stackOf } from '../lib/show.js'
 import { clockToleranceMs } from './cluster-clock.js'
 import type { Job } from './job.js'
 import type { RunRecord } from './records.js'
 import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
-
-// What follows a claim. The node asks every live holder of the records, and each answers with the best claim that it knows. So of two
-// rivals at least one learns of the other, and all nodes order claims alike. This needs no bound on latency. It is no consensus, though:
-// each side of a partition confirms its own claim.
 
 /** A run that starts later than this is reported. */
 const lateAfterMs = 5000

@@ -13,17 +13,7 @@ import {
   timer,
 } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
-import {
-  aFlag,
-  aFunction,
-  aText,
-  checkNode,
-  checkOptions,
-  checkValue,
-  maxTimerMs,
-  numberIn,
-  where,
-} from '../lib/arguments.js'
+import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
@@ -70,7 +60,8 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   let closed: Promise<void> | undefined
 
   const register = (name: string, work: JobWork, options: OnceOptions, timetable?: Timetable): Job => {
-    checkValue('the name of a job', name, aName)
+    if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes)
+      throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, timetable)
@@ -169,5 +160,5 @@ const pauseAfter$ = (job: Job, cause: unknown) => {
 }
 
 const jobsPerTurn = 50
-const aName = where('a string of 1 to 200 bytes', (name) => aText.is(name) && Buffer.byteLength(String(name)) <= 200)
+const maxNameBytes = 200
 const jobRules = { role: aText, lock: aFunction, maxAttempts: numberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

@@ -11,8 +11,8 @@ import {
   throwIfEmpty,
   timeout,
 } from 'rxjs'
-import { isCodec, type TypeOf } from '../api/schema.js'
 import { expiresInMs } from '../api/own-values.js'
+import { isCodec, type TypeOf } from '../api/schema.js'
 import { copyJson } from '../core/lib/json.js'
 import type { AnyValues, Gossip, InputsOf, Json, Schema, ValuesOf } from '../index.js'
 import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'

@@ -14,15 +14,27 @@ import {
   ignoreElements,
   map,
   mergeMap,
-  type Observable,
+  Observable,
   tap,
 } from 'rxjs'
-import type { PeerName } from '../index.js'
+import { openChannels } from '../api/channels.js'
+import type { GossipInstance } from '../api/gossip.js'
+import { type AnyValues, ConfigError, type PeerName } from '../index.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
-import { bucketCount, bucketOf, buckets, entriesCodec, type Entry, type Store, takeSlice, valueAt } from './store.js'
 import type { Holder, Holders, MapContext } from './holders.js'
+import {
+  bucketCount,
+  bucketOf,
+  buckets,
+  entriesCodec,
+  type Entry,
+  type Store,
+  takeSlice,
+  textOf,
+  valueAt,
+} from './store.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
@@ -225,4 +237,29 @@ function* entriesFor(store: Store, { wanted, from }: Topics['pull']['request']):
     const entries = store.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
     yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
   }
+}
+
+export const readerService = (name: string): string => `map-reader:${name}`
+
+/**
+ * Lets an observer read the store, while the result is subscribed to. No member can connect to an observer, so it cannot use messages.
+ * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
+ */
+export const serveReaders$ = ({ gossip, name, store }: MapContext): Observable<never> => {
+  const node = gossip as unknown as GossipInstance<AnyValues>
+  if (node.config.settings.isObserver)
+    throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
+  return new Observable(() => {
+    const channels = openChannels(node, {
+      service: readerService(name),
+      maxFrameBytes: 1,
+      accept: (channel) => {
+        const entries = store.entries()
+        const received = (): void => void channel.write(Buffer.from(textOf(takeSlice(entries))))
+        return { received, drained: () => undefined, closed: () => undefined }
+      },
+    })
+    channels.listening.catch(() => undefined) // the messages of the map report it
+    return channels.close
+  })
 }

@@ -11,9 +11,9 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
-import { takeSlice } from './store.js'
 import type { Exchange } from './exchange.js'
 import type { Holder, Holders, MapContext } from './holders.js'
+import { takeSlice } from './store.js'
 
 /** The log keeps the keys of at least this many writes. */
 const logLength = 10_000

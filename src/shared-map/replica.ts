@@ -1,34 +1,49 @@
 import {
+  BehaviorSubject,
+  catchError,
   concat,
   defer,
+  distinctUntilChanged,
   EMPTY,
+  endWith,
+  exhaustMap,
   filter,
+  from,
+  ignoreElements,
+  interval,
+  map,
   merge,
-  Observable,
+  mergeMap,
+  type Observable,
   ReplaySubject,
+  startWith,
+  Subject,
   switchMap,
   take,
   takeUntil,
   takeWhile,
+  tap,
   timer,
   toArray,
 } from 'rxjs'
-import { openChannels } from '../api/channels.js'
-import type { GossipInstance } from '../api/gossip.js'
-import { type AnyValues, ConfigError, type Gossip, type Json, type Namespace, ValueError } from '../index.js'
+import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
+import { type Gossip, type Json, type Namespace, type Peer, type PeerName, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
-import { keepCurrent } from './catch-up.js'
-import { Exchange } from './exchange.js'
+import { Exchange, serveReaders$ } from './exchange.js'
 import { type Holder, Holders, idKey, type MapContext, spaceOf } from './holders.js'
 import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
-import { bytesOf, entryOf, type Order, Store, takeSlice, textOf } from './store.js'
+import { bytesOf, entryOf, type Order, Store } from './store.js'
 import type { SharedMapOptions } from './types.js'
 
 /** A value of 1 MiB, and room for its key. */
 const maxEntryBytes = 2 ** 20 + 4096
 /** How long `close` waits for the holders. */
 const closeTimeoutMs = 5000
+const tickMs = 1000
+/** A longer time between two ticks is a pause. Peers report a node as failed only after a longer one. */
+const pauseMs = 2500
+const parallelExchanges = 4
 
 /** This node's copy of a shared map. Every holder keeps all entries and none owns any, so nothing moves when a node ends. */
 export class Replica implements MapContext {
@@ -158,27 +173,78 @@ export class Replica implements MapContext {
   }
 }
 
-export const readerService = (name: string): string => `map-reader:${name}`
-
 /**
- * Lets an observer read the store, while the result is subscribed to. No member can connect to an observer, so it cannot use messages.
- * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
+ * Decides when this node compares its copy with other holders. It is current when every live holder has answered since the start, since
+ * the last pause, and since that holder has recovered. Then it compares with its partners, to get what a writer could not deliver.
+ *
+ * @param loaded$ Completes when the store has the entries of the file.
  */
-const serveReaders$ = ({ gossip, name, store }: MapContext): Observable<never> => {
-  const node = gossip as unknown as GossipInstance<AnyValues>
-  if (node.config.settings.isObserver)
-    throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
-  return new Observable(() => {
-    const channels = openChannels(node, {
-      service: readerService(name),
-      maxFrameBytes: 1,
-      accept: (channel) => {
-        const entries = store.entries()
-        const received = (): void => void channel.write(Buffer.from(textOf(takeSlice(entries))))
-        return { received, drained: () => undefined, closed: () => undefined }
-      },
+const keepCurrent = (context: MapContext, holders: Holders, exchange: Exchange, loaded$: Observable<unknown>) => {
+  const { gossip, space, closed$ } = context
+  const hasCaughtUp = new BehaviorSubject(false)
+  const pauses = new Subject<void>()
+  let lastTick = space.clock()
+
+  /** Detects a pause at once, because a timer of the application may run before the tick. A suspension shows only in the wall clock. */
+  const isCurrent = (): boolean => {
+    const [before, now] = [lastTick, space.clock()]
+    lastTick = now
+    if (Math.max(now.monotonicMs - before.monotonicMs, now.wallMs - before.wallMs) > pauseMs) pauses.next()
+    return hasCaughtUp.value
+  }
+
+  /** Members without the map name no newcomers. Of two nodes that gossip with each of them, the later one learns of the earlier one. */
+  const meetAll$ = (met = new Set<PeerName>()): Observable<unknown> =>
+    defer(() => {
+      const others = [...gossip.peers.values()].filter(({ name, status }) => status === 'alive' && !met.has(name))
+      for (const { name } of others) met.add(name)
+      const meet$ = ({ name }: Peer) => (holders.live.has(name) ? EMPTY : space.exchange$(name))
+      return others.length === 0 ? EMPTY : concat(from(others).pipe(mergeMap(meet$, parallelExchanges)), meetAll$(met))
     })
-    channels.listening.catch(() => undefined) // the messages of the map report it
-    return channels.close
+
+  /** If no holder has a full copy, the map is new, or its holders were replaced during a pause. Then this node searches for others. */
+  const catchUp$ = (answered: Set<Holder>): Observable<boolean> => {
+    const compareAll$ = holders.askAll$((holder) => exchange.compare$(holder, true), answered)
+    return compareAll$.pipe(
+      toArray(),
+      tap(() => holders.publish()),
+      mergeMap((haveCopy) => (haveCopy.includes(true) ? EMPTY : concat(meetAll$(), compareAll$))),
+      tap({ complete: () => (exchange.hasCopy = true) }),
+      ignoreElements(),
+      startWith(false),
+      endWith(true),
+    )
+  }
+
+  const recoveries$ = space.membership$.pipe(filter(({ kind, peer }) => kind === 'recovered' && holders.live.has(peer)))
+  const whileAwake$ = (answered: Set<Holder>) =>
+    recoveries$.pipe(
+      startWith(0),
+      exhaustMap(() => catchUp$(answered)),
+    )
+  const catchUps$ = pauses.pipe(
+    startWith(0),
+    switchMap(() => whileAwake$(new Set())),
+    tap((isDone) => hasCaughtUp.next(isDone)),
+  )
+  const comparisons$ = interval(tickMs, space.scheduler).pipe(
+    filterMap((tick) => (isCurrent() ? holders.partner(tick) : undefined)),
+    exhaustMapBy(
+      (partner) => partner,
+      (partner) => exchange.compare$(partner).pipe(catchError(() => EMPTY)),
+    ),
+  )
+  // A sole seed admits nodes before its members have dialled it again. These nodes must wait for its answer.
+  const alone$ = gossip.status$.pipe(
+    filter(({ kind }) => (kind === 'starting' || kind === 'ready') && gossip.peers.size === 0),
+    tap(() => holders.publish()),
+  )
+  const running$ = defer(() => {
+    lastTick = space.clock()
+    exchange.answerComparisons()
+    return merge(catchUps$, comparisons$)
   })
+  const work$ = merge(alone$, concat(loaded$, space.membersKnown$, running$))
+  work$.pipe(takeUntil(closed$)).subscribe()
+  return { isCurrent, isCurrent$: hasCaughtUp.pipe(map(isCurrent), distinctUntilChanged(), takeUntil(closed$)) }
 }

@@ -1,10 +1,10 @@
 import { distinctUntilChanged, ignoreElements, interval, map, type Observable, Subject, switchMap, tap } from 'rxjs'
 import * as t from 'io-ts'
+import { defaults } from '../api/options/config.js'
+import { deepFreeze, isWithinDepth } from '../core/lib/json.js'
 import type { Json, Namespace } from '../index.js'
 import { fnv, mixed } from '../lib/hash.js'
 import { slices$ } from '../lib/slices.js'
-import { defaults } from '../api/options/config.js'
-import { deepFreeze, isWithinDepth } from '../core/lib/json.js'
 
 /** The latest write of a key. */
 export interface Entry {

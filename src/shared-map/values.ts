@@ -27,8 +27,8 @@ import { inOrder } from '../lib/in-order.js'
 import { messageOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import { SortedMap } from '../lib/sorted-map.js'
-import type { Entry } from './store.js'
 import type { Replica } from './replica.js'
+import type { Entry } from './store.js'
 import type { SharedMap, SharedMapChange, SharedMapOptions } from './types.js'
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
