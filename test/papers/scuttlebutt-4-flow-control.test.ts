@@ -1,4 +1,4 @@
-import { Congestion } from '../../src/core/state/peers/congestion.js'
+import { Congestion } from '../../src/core/state/peers/push-target.js'
 import { Window } from '../../src/core/replication/pulls.js'
 
 describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {

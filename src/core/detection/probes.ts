@@ -127,7 +127,7 @@ export const doubtedPeers = (
     )
   })
 
-type EvidenceState = State<'peers' | 'deadlines' | 'lossRate' | 'roundTrips'>
+type EvidenceState = State<'peers' | 'lossRate' | 'roundTrips'>
 
 /**
  * Records the outcome of each exchange as evidence about its peer. Emits the live peers that there is a new reason to doubt: they have

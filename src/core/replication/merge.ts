@@ -3,7 +3,7 @@ import type { Delta, DigestRow, PeerName, Sender } from '../state/messages/messa
 import type { State } from '../state/node-state.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { declareLeft, evictGone, introduce, recover, takeApplied } from '../state/peers/status-changes.js'
+import { declareLeft, emitUpdates, evictGone, introduce, recover } from '../state/peers/status-changes.js'
 import { outdatedRounds } from '../state/tuning.js'
 import { isFromFarFuture } from '../state/generation.js'
 import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
@@ -22,7 +22,7 @@ export interface PeerChange {
 }
 
 /** The parts of the state that a merge reads and changes. */
-export type MergeState = State<'own' | 'peers' | 'deadlines' | 'lossRate' | 'health'>
+export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
 
 /**
  * Takes the address from a message of the peer itself, or from a newer copy of its state.
@@ -207,7 +207,7 @@ const mergeEntries = (state: MergeState, replica: Replica, delta: Delta): readon
     decline('state-full', message)
     return none
   }
-  takeApplied(state, replica, applied)
+  emitUpdates(state, replica, applied.changes)
   if (replica.resync?.isDone === true) peers.merging.add(replica)
   if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
   if (applied.overKeyLimit) {

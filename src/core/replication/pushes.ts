@@ -14,16 +14,15 @@ import {
   timer,
 } from 'rxjs'
 import { mapToMany } from '../lib/operators.js'
-import { Backoff } from '../lib/pacing.js'
 import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
-import { Congestion } from '../state/peers/congestion.js'
-import type { Pushed, Replica } from '../state/peers/replica.js'
+import { PushTarget } from '../state/peers/push-target.js'
+import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { entriesPerTurn, initialWindowBytes, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
+import { entriesPerTurn, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
 import { reachesAllPeers, type Rumor } from './rumors.js'
 
 export type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
@@ -96,16 +95,10 @@ export const lastPushes = (state: PushState): Outgoing[] =>
   })
 
 /** A new target is assumed to have the writes of the last push, and pulls them otherwise. */
-const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): Pushed => {
-  if (peer.pushed?.generation === own.generation) return peer.pushed
-  return (peer.pushed = {
-    generation: own.generation,
-    sentVersion: own.pushedVersion,
-    toldVersion: own.pushedVersion,
-    creditBytes: initialWindowBytes,
-    announcements: new Backoff(settings.rumorDelayMs, settings.roundIntervalMs),
-    congestion: new Congestion(settings),
-  })
+const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): PushTarget => {
+  if (peer.pushed?.generation !== own.generation)
+    peer.pushed = new PushTarget(own.generation, own.pushedVersion, settings)
+  return peer.pushed
 }
 
 const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Outgoing[] => {

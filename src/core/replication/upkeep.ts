@@ -34,7 +34,7 @@ const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => 
 /** Merges the complete copies that are too large for one step, one slice in each turn. Emits when a copy is done. */
 export const resyncMerges = (
   steps$: Observable<unknown>,
-  state: State<'peers' | 'deadlines'>,
+  state: State<'peers'>,
   scheduler: SchedulerLike,
 ): Observable<unknown> => {
   const { merging } = state.peers

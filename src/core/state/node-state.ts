@@ -35,7 +35,7 @@ export const initialState = (
   const deadlines = new Deadlines()
   const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
   own.statusSinceMs = now.monotonicMs
-  const peers = new PeerTable(environment, own)
+  const peers = new PeerTable(environment, own, deadlines)
   // No spread here: V8 would create a hidden class for each node, which slows down simulations.
   return {
     settings,

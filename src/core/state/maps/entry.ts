@@ -3,16 +3,9 @@ import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
 
 /** The newest state of one key: a value or a tombstone. Immutable. */
-export interface Entry {
-  readonly key: string
-  readonly version: number
-  readonly kind: 'set' | 'deleted' | 'expired'
-  /** `null` for a tombstone. */
-  readonly value: Json
+export interface Entry extends Omit<DeltaEntry, 'remainingMs'> {
   /** When the value expires, on this node's monotonic clock; `Infinity` for never, and for tombstones. */
   readonly deadlineMs: number
-  /** An upper bound of the encoded bytes. */
-  readonly bytes: number
 }
 
 /**
@@ -48,16 +41,9 @@ export const entryBytesOf = (deltas: readonly Delta[]): number => {
 }
 
 /** A change of one key that subscribers see. */
-export interface Change {
-  readonly key: string
-  readonly kind: 'set' | 'deleted' | 'expired'
-  readonly version: number
-  /** The new value of a `set`, else `null`. */
-  readonly value: Json
+export interface Change extends Omit<Entry, 'bytes'> {
   /** The value before the change; `undefined` if there was none. */
   readonly previous: Json | undefined
-  /** When a `set` expires on the monotonic clock; `Infinity` for never. */
-  readonly deadlineMs: number
 }
 
 /** The change when `after` replaces `before`; `undefined` if subscribers see no difference. */

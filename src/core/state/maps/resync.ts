@@ -4,11 +4,27 @@ import { type Change, changeBetween, type Entry, entryOf, expired } from './entr
 import type { PeerState } from './peer-state.js'
 import { VersionedMap } from './versioned-map.js'
 
-/** What the merge of a resync has done with one entry. */
-export interface MergeStep {
-  readonly change?: Change | undefined
-  /** The entry that the visible copy has got. */
-  readonly stored?: Entry
+/** Adds the new entries of a delta to a copy, as long as that has at most `maxEntries`. Returns whether this limit cut the delta. */
+export const appendDelta = (
+  copy: { readonly entries: VersionedMap; maxVersion: number },
+  delta: Delta,
+  maxEntries: number,
+  nowMs: number,
+  onPut?: (before: Entry | undefined, after: Entry) => void,
+): boolean => {
+  const { entries } = copy
+  for (const incoming of delta.entries) {
+    if (incoming.version <= copy.maxVersion) continue
+    if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
+      copy.maxVersion = incoming.version - 1
+      return true
+    }
+    const entry = entryOf(incoming, nowMs)
+    const before = entries.put(entry)
+    onPut?.(before, entry)
+  }
+  copy.maxVersion = Math.max(copy.maxVersion, delta.toVersion)
+  return false
 }
 
 /**
@@ -64,20 +80,10 @@ export class Resync {
   /** Adds the entries of a delta, as long as the copy has at most `maxEntries`. Returns whether the copy advanced. */
   apply(delta: Delta, maxEntries: number, nowMs: number): boolean {
     if (!this.isContinuedBy(delta)) return false
-    let reached = delta.toVersion
-    for (const entry of delta.entries) {
-      if (entry.version <= this.maxVersion) continue
-      this.overKeyLimit = this.entries.size >= maxEntries && this.entries.get(entry.key) === undefined
-      if (this.overKeyLimit) {
-        reached = entry.version - 1
-        break
-      }
-      this.entries.put(entryOf(entry, nowMs))
-    }
-    const advanced = reached > this.maxVersion
-    this.maxVersion = Math.max(this.maxVersion, reached)
+    const { maxVersion } = this
+    this.overKeyLimit = appendDelta(this, delta, maxEntries, nowMs)
     this.gcVersion = Math.max(this.gcVersion, delta.gcVersion)
-    return advanced
+    return this.maxVersion > maxVersion
   }
 
   /**
@@ -88,38 +94,35 @@ export class Resync {
     visible: VersionedMap,
     visibleMax: number,
     { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
-  ): Generator<MergeStep> {
+  ): Generator<Change | undefined, void> {
     const { entries, gcVersion } = this
     const current = (entry: Entry): Entry => (entry.deadlineMs <= now.monotonicMs ? expired(entry, sizes) : entry)
 
     // Subscribers must not see a value again that was deleted or had expired, so an old version is never added.
-    const add = (copied: Entry): MergeStep => {
+    const add = (copied: Entry): Change | undefined => {
       const stored = current(copied)
-      if (stored.version <= visibleMax || (stored.kind !== 'set' && stored.version <= gcVersion)) return {}
-      return { change: changeBetween(visible.put(stored), stored), stored }
+      if (stored.version <= visibleMax || (stored.kind !== 'set' && stored.version <= gcVersion)) return undefined
+      return changeBetween(visible.put(stored), stored)
     }
 
-    const check = (old: Entry): MergeStep => {
+    const check = (old: Entry): Change | undefined => {
       const { key, version, value } = old
       const copied = entries.get(key)
       if (old.kind === 'set' && copied !== undefined) {
         const isValue = current(copied).kind === 'set'
         if (copied.version === version && isValue && copied.deadlineMs < old.deadlineMs) {
-          const stored = { ...old, deadlineMs: copied.deadlineMs }
-          visible.replace(old, stored)
-          return { stored }
+          visible.replace(old, { ...old, deadlineMs: copied.deadlineMs })
+          return undefined
         }
         if (copied.version > gcVersion || copied.version < version || (isValue && copied.version <= visibleMax))
-          return {}
+          return undefined
       }
       visible.drop(old)
-      if (old.kind !== 'set') return {}
-      return {
-        change: { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity },
-      }
+      if (old.kind !== 'set') return undefined
+      return { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity }
     }
 
-    function* checkAll(): Generator<MergeStep> {
+    function* checkAll(): Generator<Change | undefined, void> {
       for (const old of visible) {
         if (old.version > visibleMax) return
         yield check(old)

@@ -21,6 +21,9 @@ export class VersionedMap {
   #bytes = 0
   #valueCount = 0
 
+  /** @param watch Gets each new entry that will expire. */
+  constructor(private readonly watch?: (entry: Entry) => void) {}
+
   /** The number of keys, tombstones included. */
   get size(): number {
     return this.#versions.size
@@ -64,6 +67,7 @@ export class VersionedMap {
     this.#versions.set(entry.key, entry.version)
     this.#count(entry, 1)
     if (before !== undefined) this.#compact()
+    if (entry.deadlineMs !== Infinity) this.watch?.(entry)
     return before
   }
 
@@ -72,6 +76,7 @@ export class VersionedMap {
     this.#count(before, -1)
     this.#count(after, 1)
     this.#log.set(this.#indexOf(before.key) as number, after)
+    if (after.deadlineMs !== Infinity) this.watch?.(after)
   }
 
   /** Removes a key without a tombstone. Only for versions that the gc version covers, and for a copy that is not visible yet. */
@@ -155,8 +160,10 @@ interface Deadline {
 export class Deadlines {
   readonly #heap = new LazyDeletionHeap<Deadline>((a, b) => a.entry.deadlineMs < b.entry.deadlineMs, isCurrent)
 
-  watch(owner: PeerName, map: VersionedMap, entry: Entry): void {
-    if (entry.deadlineMs !== Infinity) this.#heap.push({ owner, map, entry })
+  /** An empty map whose entries expire through these deadlines. */
+  newMap(owner: PeerName): VersionedMap {
+    const map: VersionedMap = new VersionedMap((entry) => this.#heap.push({ owner, map, entry }))
+    return map
   }
 
   /** When the next entry may expire; `Infinity` for never. */

@@ -4,7 +4,7 @@ import type { Address } from '../../lib/address.js'
 import { type Json, jsonEqual } from '../../lib/json.js'
 import type { PeerName, Status } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
-import { type Deadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
 import { type Entry, expired } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
 import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
@@ -35,7 +35,7 @@ export class OwnPeer implements PeerState {
   statusSinceMs = 0
   maxVersion = 0
   gcVersion = 0
-  readonly entries = new VersionedMap()
+  readonly entries: VersionedMap
   /** When this node last wrote or moved, on the monotonic clock. */
   writtenMs = -Infinity
   /** The max version at the last push. */
@@ -48,10 +48,11 @@ export class OwnPeer implements PeerState {
     readonly name: PeerName,
     public address: Address,
     public generation: Generation,
-    private readonly deadlines: Deadlines,
+    deadlines: Deadlines,
     private readonly sizes: Sizes,
     settings: TombstoneSettings,
   ) {
+    this.entries = deadlines.newMap(name)
     this.#tombstones = new TombstoneQueue(this.entries, settings)
   }
 
@@ -94,10 +95,7 @@ export class OwnPeer implements PeerState {
   shortenLeases(byMs: number): void {
     this.#shortenedVersion = this.maxVersion
     for (const entry of this.entries) {
-      if (entry.deadlineMs === Infinity) continue
-      const shortened = { ...entry, deadlineMs: entry.deadlineMs - byMs }
-      this.entries.replace(entry, shortened)
-      this.deadlines.watch(this.name, this.entries, shortened)
+      if (entry.deadlineMs !== Infinity) this.entries.replace(entry, { ...entry, deadlineMs: entry.deadlineMs - byMs })
     }
   }
 
@@ -144,8 +142,7 @@ export class OwnPeer implements PeerState {
     this.maxVersion = entry.version
     this.writtenMs = nowMs
     this.entries.put(entry)
-    if (entry.kind === 'set') this.deadlines.watch(this.name, this.entries, entry)
-    else this.#tombstones.add(entry, nowMs)
+    if (entry.kind !== 'set') this.#tombstones.add(entry, nowMs)
     if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
   }
 }

@@ -2,6 +2,7 @@ import { formatAddress } from '../../lib/address.js'
 import { pickSome, type Random } from '../../lib/random.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import type { PeerState } from '../maps/peer-state.js'
+import type { Deadlines } from '../maps/versioned-map.js'
 import { Replica } from './replica.js'
 import type { Environment } from '../environment.js'
 import { maxRequested } from '../tuning.js'
@@ -59,6 +60,7 @@ export class PeerTable {
   constructor(
     private readonly environment: Environment,
     private readonly own: PeerState,
+    private readonly deadlines: Deadlines,
   ) {
     this.forgotten = new ForgottenPeers(environment.settings)
   }
@@ -115,7 +117,7 @@ export class PeerTable {
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
     this.forgotten.readmit(delta.name)
-    const replica = new Replica(delta, this.environment)
+    const replica = new Replica(delta, this.environment, this.deadlines)
     replica.lastFailure = this.get(delta.name)?.lastFailure
     this.#remove(delta.name)
     this.regroupedMs = replica.changedMs

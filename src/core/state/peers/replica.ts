@@ -1,52 +1,30 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type Change, changeBetween, type Entry, entryOf, expired } from '../maps/entry.js'
+import { type Change, changeBetween, type Entry, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { Lag } from './lag.js'
-import { type MergeStep, Resync } from '../maps/resync.js'
+import { appendDelta, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/phi.js'
 import type { Address } from '../../lib/address.js'
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
-import type { Generation } from '../generation.js'
-import type { Congestion } from './congestion.js'
+import type { PushTarget } from './push-target.js'
 import type { PeerState } from '../maps/peer-state.js'
-import { VersionedMap } from '../maps/versioned-map.js'
+import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds } from '../tuning.js'
 
-/** What has changed in the visible copy. */
-export interface Shown {
+/** The result of applying a delta. */
+interface Applied {
   /** The changes that subscribers see, by ascending version. */
   readonly changes: readonly Change[]
-  /** New entries that will expire. */
-  readonly expiring: readonly Entry[]
-}
-
-/** The result of applying a delta. */
-export interface Applied extends Shown {
   /** Whether the copy advanced. */
   readonly advanced: boolean
   /** Whether the limit of keys cut the delta. */
   readonly overKeyLimit: boolean
 }
 
-/** What this node has pushed to one peer. */
-export interface Pushed {
-  /** The generation of this node. Its versions start again with the next one. */
-  readonly generation: Generation
-  /** The peer was sent the writes up to this version. */
-  sentVersion: number
-  /** The peer was told that the writes up to this version exist. */
-  toldVersion: number
-  /** This node may send the peer this many more bytes before the peer pulls again. */
-  creditBytes: number
-  /** Paces the announcements while the credit does not suffice. */
-  readonly announcements: Backoff
-  readonly congestion: Congestion
-}
-
-const nothing: Applied = { changes: [], expiring: [], advanced: false, overKeyLimit: false }
+const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
 
 /**
  * The copy of one peer's state, for one generation of that peer.
@@ -66,7 +44,7 @@ export class Replica implements PeerState {
   changedMs: number
   maxVersion = 0
   gcVersion = 0
-  entries = new VersionedMap()
+  entries: VersionedMap
   /** Whether the application knows the peer. A peer that was introduced as failed or left is hidden. */
   announced = false
   resync: Resync | undefined
@@ -88,21 +66,23 @@ export class Replica implements PeerState {
    * peer's status changed, and since its own last long pause.
    */
   catchUp: { version: number } | undefined
-  pushed: Pushed | undefined
+  pushed: PushTarget | undefined
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
   outdatedUntilMs = -Infinity
-  #merge: Iterator<MergeStep> | undefined
+  #merge: Iterator<Change | undefined, void> | undefined
 
   constructor(
     first: Delta,
     private readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
+    private readonly deadlines: Deadlines,
   ) {
     const { settings, now } = environment
     this.name = first.name
     this.generation = first.generation
     this.isIntroducedAsStarting = first.isStarting === true
+    this.entries = deadlines.newMap(first.name)
     this.address = first.address
     this.heartbeat = first.heartbeat
     this.statusSinceMs = this.changedMs = now.monotonicMs
@@ -183,23 +163,20 @@ export class Replica implements PeerState {
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
+    if (!this.canApply(delta)) return nothing
+    if (Resync.isStartedBy(delta, this.resync?.goal ?? this.maxVersion)) this.resync = new Resync(delta)
     const { resync } = this
-    if (resync?.isDone === true) return nothing
-    if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {
-      const begun = (this.resync = new Resync(delta))
-      return this.#advance(begun, delta, maxEntries, nowMs)
-    }
-    return resync === undefined
-      ? this.#append(delta, maxEntries, nowMs)
-      : this.#advance(resync, delta, maxEntries, nowMs)
+    if (resync === undefined) return this.#append(delta, maxEntries, nowMs)
+    const advanced = resync.apply(delta, maxEntries, nowMs)
+    if (advanced) this.changedMs = nowMs
+    return { changes: this.mergeResync(), advanced, overKeyLimit: resync.overKeyLimit && !resync.isDone }
   }
 
   /** Merges the next slice of a complete resync into the visible copy. The last slice ends the resync. */
-  mergeResync(): Shown {
+  mergeResync(): Change[] {
     const { resync } = this
-    if (resync?.isDone !== true) return nothing
+    if (resync?.isDone !== true) return []
     const changes: Change[] = []
-    const expiring: Entry[] = []
     const steps = (this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment))
     for (let count = 0; count < entriesPerTurn; count++) {
       const step = steps.next()
@@ -210,18 +187,16 @@ export class Replica implements PeerState {
         this.gcVersion = resync.gcVersion
         break
       }
-      const { change, stored } = step.value
-      if (change !== undefined) changes.push(change)
-      if (stored !== undefined && stored.deadlineMs !== Infinity) expiring.push(stored)
+      if (step.value !== undefined) changes.push(step.value)
     }
-    return { changes, expiring }
+    return changes
   }
 
   /** Subscribers have seen no value of a hidden peer. So its copy becomes a complete resync of an empty one. */
   reveal(): void {
     if (this.resync === undefined) this.resync = Resync.completeAs(this)
     else this.entries.clear()
-    this.entries = new VersionedMap()
+    this.entries = this.deadlines.newMap(this.name)
     this.maxVersion = this.gcVersion = 0
     this.#merge = undefined
   }
@@ -251,35 +226,14 @@ export class Replica implements PeerState {
   }
 
   #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
-    if (!this.#continues(delta)) return nothing
-    const { gcVersion } = this
+    const { gcVersion, maxVersion } = this
     this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
     const changes: Change[] = []
-    const expiring: Entry[] = []
-    let reached = delta.toVersion
-    let overKeyLimit = false
-    const { entries } = this
-    for (const incoming of delta.entries) {
-      if (incoming.version <= this.maxVersion) continue
-      if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
-        reached = incoming.version - 1
-        overKeyLimit = true
-        break
-      }
-      const entry = entryOf(incoming, nowMs)
-      const change = changeBetween(entries.put(entry), entry)
+    const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
+      const change = changeBetween(before, after)
       if (change !== undefined) changes.push(change)
-      if (entry.deadlineMs !== Infinity) expiring.push(entry)
-    }
-    const advanced = reached > this.maxVersion || this.gcVersion > gcVersion
-    if (reached > this.maxVersion) this.changedMs = nowMs
-    this.maxVersion = Math.max(this.maxVersion, reached)
-    return { ...nothing, changes, expiring, advanced, overKeyLimit }
-  }
-
-  #advance(resync: Resync, delta: Delta, maxEntries: number, nowMs: number): Applied {
-    const advanced = resync.apply(delta, maxEntries, nowMs)
-    if (advanced) this.changedMs = nowMs
-    return { ...this.mergeResync(), advanced, overKeyLimit: resync.overKeyLimit && !resync.isDone }
+    })
+    if (this.maxVersion > maxVersion) this.changedMs = nowMs
+    return { changes, advanced: this.maxVersion > maxVersion || this.gcVersion > gcVersion, overKeyLimit }
   }
 }

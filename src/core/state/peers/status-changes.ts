@@ -8,7 +8,7 @@ import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { graceMs } from './forgotten-peers.js'
 import { failedProbesOf, phiOf } from './phi-of-peer.js'
-import type { Replica, Shown } from './replica.js'
+import type { Replica } from './replica.js'
 
 /** Tells subscribers that a peer joined, recovered, left, restarted or was forgotten. */
 const emitMembership = (
@@ -28,21 +28,12 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
   }
 }
 
-/** Tells subscribers of the new entries of a copy, and watches their deadlines. */
-export const takeApplied = (state: State<'deadlines'>, replica: Replica, { changes, expiring }: Shown): void => {
-  for (const entry of expiring) state.deadlines.watch(replica.name, replica.entries, entry)
-  emitUpdates(state, replica, changes)
-}
-
 /** Shows the next slice of a complete resync. Returns whether it was the last one. */
-export const mergeResync = (state: State<'peers' | 'deadlines'>, replica: Replica): boolean => {
+export const mergeResync = (state: State<'peers'>, replica: Replica): boolean => {
   const { peers, journal, now } = state
   const [wasStarting, version] = [isStarting(replica), digestMaxVersion(replica)]
-  takeApplied(
-    state,
-    replica,
-    peers.trackBytes(replica, () => replica.mergeResync()),
-  )
+  const changes = peers.trackBytes(replica, () => replica.mergeResync())
+  emitUpdates(state, replica, changes)
   replica.heardOf(version, now.monotonicMs)
   if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
   if (replica.resync?.isDone === true) peers.merging.add(replica)
@@ -69,7 +60,7 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
 }
 
 /** A failed peer is alive again. */
-export const recover = (state: State<'peers' | 'deadlines'>, replica: Replica): void => {
+export const recover = (state: State<'peers'>, replica: Replica): void => {
   state.peers.setStatus(replica, 'alive')
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announced = true

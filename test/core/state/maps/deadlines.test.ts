@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { Deadlines, VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
+import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import type { Entry } from '../../../../src/core/state/maps/entry.js'
 
 setFlagsFromString('--expose-gc')
@@ -22,18 +22,15 @@ const dueAt = (deadlines: Deadlines, nowMs: number, maxCount = Infinity): number
 describe('deadlines', () => {
   it('ignore entries that never expire', () => {
     const deadlines = new Deadlines()
-    deadlines.watch('p', new VersionedMap(), entry(1, 'a', Infinity))
+    deadlines.newMap('p').put(entry(1, 'a', Infinity))
     expect(deadlines.earliestMs).toBe(Infinity)
     expect(dueAt(deadlines, 1e12)).toEqual([])
   })
 
   it('return each expired entry once, soonest first', () => {
     const deadlines = new Deadlines()
-    const map = new VersionedMap()
-    for (const each of [entry(1, 'a', 30), entry(2, 'b', 10), entry(3, 'c', 20)]) {
-      map.put(each)
-      deadlines.watch('p', map, each)
-    }
+    const map = deadlines.newMap('p')
+    for (const each of [entry(1, 'a', 30), entry(2, 'b', 10), entry(3, 'c', 20)]) map.put(each)
     expect(deadlines.earliestMs).toBe(10)
     expect(dueAt(deadlines, 9)).toEqual([])
     expect(dueAt(deadlines, 20)).toEqual([2, 3])
@@ -43,22 +40,16 @@ describe('deadlines', () => {
 
   it('skip entries that were overwritten', () => {
     const deadlines = new Deadlines()
-    const map = new VersionedMap()
-    for (const each of [entry(1, 'a', 10), entry(2, 'a', 50)]) {
-      map.put(each)
-      deadlines.watch('p', map, each)
-    }
+    const map = deadlines.newMap('p')
+    for (const each of [entry(1, 'a', 10), entry(2, 'a', 50)]) map.put(each)
     expect(dueAt(deadlines, 20)).toEqual([])
     expect(dueAt(deadlines, 50)).toEqual([2])
   })
 
   it('take a limited number of entries, also of a map that is gone', () => {
     const deadlines = new Deadlines()
-    const map = new VersionedMap()
-    for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) {
-      map.put(each)
-      deadlines.watch('p', map, each)
-    }
+    const map = deadlines.newMap('p')
+    for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) map.put(each)
     expect(dueAt(deadlines, 10, 2)).toEqual([1, 2])
     map.clear()
     expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], 5])
@@ -66,11 +57,10 @@ describe('deadlines', () => {
 
   it('release most overwritten entries, even after 20,000 others have expired', async () => {
     const deadlines = new Deadlines()
-    const map = new VersionedMap()
+    const map = deadlines.newMap('p')
     const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
       const each = entry(version, key, deadlineMs)
       map.put(each)
-      deadlines.watch('p', map, each)
       return new WeakRef(each)
     }
     for (let i = 1; i <= 20_000; i++) write(i, `k${i}`, 1000)
@@ -88,11 +78,10 @@ describe('deadlines', () => {
     fc.assert(
       fc.property(writes, fc.nat(1000), (all, nowMs) => {
         const deadlines = new Deadlines()
-        const map = new VersionedMap()
+        const map = deadlines.newMap('p')
         all.forEach(([key, deadlineMs], i) => {
           const written = entry(i + 1, `k${key}`, deadlineMs)
           map.put(written)
-          deadlines.watch('p', map, written)
         })
         const due = [...map].filter((held) => held.deadlineMs <= nowMs).map(({ version }) => version)
         expect(dueAt(deadlines, nowMs).sort((a, b) => a - b)).toEqual(due)

@@ -1,5 +1,6 @@
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
+import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import { Replica } from '../../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/network/wire/messages.js'
 import { at, testSettings } from '../../support/settings.js'
@@ -163,10 +164,12 @@ describe('a resync', () => {
 describe('the end of a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
-    const replica = replicaOf(delta({ entries: [expiring(visibleMs), set(4, 'd')] }))
+    const deadlines = new Deadlines()
+    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
+    replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
     if (expiredBefore) replica.expire(replica.entries.get('k')!)
     const whole = delta({ gcVersion: 6, entries: [expiring(stagedMs), set(10, 'e')] })
-    return { replica, applied: replica.apply(whole, 100, 0) }
+    return { replica, deadlines, applied: replica.apply(whole, 100, 0) }
   }
 
   it('does not restore a value that has expired on this node', () => {
@@ -190,10 +193,10 @@ describe('the end of a resync', () => {
     [100, 900],
     [900, 100],
   ])('keeps the earlier deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
-    const { replica, applied } = swapWith(here, there, false)
+    const { replica, deadlines, applied } = swapWith(here, there, false)
     expect(replica.entries.get('k')?.deadlineMs).toBe(100)
     expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
-    expect(applied.expiring.map(({ key }) => key)).toEqual(there < here ? ['k'] : []) // the old entry is watched already
+    expect(deadlines.takeDue(100, Infinity).map(({ entry }) => entry.key)).toEqual(['k'])
   })
 
   it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
@@ -205,7 +208,7 @@ describe('the end of a resync', () => {
   })
 
   it('expires values whose time ran out during the resync', () => {
-    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(60) })
+    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(60) }, new Deadlines())
     replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
     const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
     expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })

@@ -1,7 +1,9 @@
+import { VirtualTimeScheduler } from 'rxjs'
 import type { DeltaEntry } from '../../../../src/core/state/messages/message.js'
 import type { Replica } from '../../../../src/core/state/peers/replica.js'
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
+import { meet, stateOn } from '../../support/state.js'
 
 const shown = (replica: Replica): unknown => [replica.maxVersion, replica.gcVersion, liveMap(replica.entries)]
 
@@ -64,8 +66,10 @@ describe('an expiring entry of a replica', () => {
   const expiring: DeltaEntry = set(2, 'k', 'v', 500)
 
   it('counts the remaining time from the arrival, and keeps the version in the tombstone', () => {
-    const replica = replicaOf(delta({ entries: [set(1, 'a')] }))
-    const { expiring: watched } = replica.apply(delta({ fromVersion: 1, entries: [expiring] }), 10, 1000)
+    const state = stateOn(new VirtualTimeScheduler())
+    const replica = meet(state, 'p', { entries: [set(1, 'a')] })
+    replica.apply(delta({ fromVersion: 1, entries: [expiring] }), 10, 1000)
+    const watched = state.deadlines.takeDue(1500, Infinity).map(({ entry }) => entry)
     expect(watched.map(({ key, deadlineMs }) => [key, deadlineMs])).toEqual([['k', 1500]])
     expect(replica.expire(watched[0]!)).toMatchObject({ kind: 'expired', version: 2, previous: 'v', value: null })
     expect(replica.entries.get('k')).toMatchObject({ kind: 'expired', version: 2 })

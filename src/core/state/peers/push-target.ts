@@ -1,5 +1,29 @@
-import { congestionRounds } from '../tuning.js'
+import { Backoff } from '../../lib/pacing.js'
+import type { Generation } from '../generation.js'
 import type { Settings } from '../settings.js'
+import { congestionRounds, initialWindowBytes } from '../tuning.js'
+
+/** What one generation of this node has pushed to one peer. */
+export class PushTarget {
+  /** The peer was told that the writes up to this version exist. */
+  toldVersion: number
+  /** This node may send the peer this many more bytes before the peer pulls again. */
+  creditBytes = initialWindowBytes
+  /** Paces the announcements while the credit does not suffice. */
+  readonly announcements: Backoff
+  readonly congestion: Congestion
+
+  /** @param sentVersion The peer was sent the writes up to this version. */
+  constructor(
+    readonly generation: Generation,
+    public sentVersion: number,
+    settings: Settings,
+  ) {
+    this.toldVersion = sentVersion
+    this.announcements = new Backoff(settings.rumorDelayMs, settings.roundIntervalMs)
+    this.congestion = new Congestion(settings)
+  }
+}
 
 /** A longer time between two pulls counts as this share of a round: one of the two processes may have stalled. */
 const maxGapRounds = 0.25
