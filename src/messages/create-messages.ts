@@ -9,8 +9,8 @@ import type { Handler } from './calls/answers.js'
 import type { RequestError } from './calls/request-error.js'
 import { anyNode, type Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
+import { allPeers } from './delivery/outbox.js'
 import { MessageNode } from './node.js'
-import { allPeers } from './sending.js'
 import { type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
@@ -66,7 +66,7 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
   const node = new MessageNode(instance, { service, topics: new Topics(schema), maxPayloadBytes, maxUnconfirmedBytes })
-  const { context, sending, receiving, requests, answers } = node
+  const { context, outbox, receiving, requests, answers } = node
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
     return node.closed.forEach(() => undefined)
@@ -86,11 +86,11 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     gaps$: context.losses.gaps$,
     ready: () => node.ready.forEach(() => undefined),
     of$: (topic) => receiving.of$(own(topic)) as Observable<never>,
-    send: (peer, topic, value, options) => sending.send(peer, own(topic), value, checked(options)),
-    sendPaced: async (peer, topic, value, options) => sending.sendPaced(peer, own(topic), value, checked(options)),
-    broadcast: (topic, value, options) => sending.send(allPeers, own(topic), value, checked(options, 'includeSelf')),
+    send: (peer, topic, value, options) => outbox.post(peer, own(topic), value, checked(options)),
+    sendPaced: async (peer, topic, value, options) => outbox.postPaced(peer, own(topic), value, checked(options)),
+    broadcast: (topic, value, options) => outbox.post(allPeers, own(topic), value, checked(options, 'includeSelf')),
     broadcastPaced: async (topic, value, options) =>
-      sending.sendPaced(allPeers, own(topic), value, checked(options, 'includeSelf')),
+      outbox.postPaced(allPeers, own(topic), value, checked(options, 'includeSelf')),
     request: (peer, topic, value, options) => call$('request', peer, topic, value, checked(options, 'timeoutMs')),
     requestAny: (topic, value, options) => call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
     stream: (peer, topic, value, options) => call$('stream', peer, topic, value, checked(options)),

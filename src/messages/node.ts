@@ -16,7 +16,6 @@ import { Inbox } from './delivery/inbox.js'
 import { Losses } from './delivery/losses.js'
 import { Outbox } from './delivery/outbox.js'
 import { Receiving } from './receiving.js'
-import { Sending } from './sending.js'
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
@@ -29,7 +28,7 @@ const silentPeerMs = 5000
 /** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
 export class MessageNode implements DeliveryEvents {
   readonly context: MessagesContext
-  readonly sending: Sending
+  readonly outbox: Outbox
   readonly receiving: Receiving
   readonly requests: Requests
   readonly answers: Answers
@@ -38,7 +37,6 @@ export class MessageNode implements DeliveryEvents {
   /** Completes when the node has released everything. */
   readonly closed = new Subject<never>()
   readonly #inbox: Inbox
-  readonly #outbox: Outbox
   readonly #subscriptions = new Subscription()
   #channels: Channels | undefined
 
@@ -65,19 +63,18 @@ export class MessageNode implements DeliveryEvents {
           : this.#channels.connect(peer, at, events),
     })
     this.#inbox = new Inbox(context)
-    this.#outbox = new Outbox(context)
-    this.sending = new Sending(context, this.#outbox)
+    this.outbox = new Outbox(context)
     this.receiving = new Receiving(context)
-    this.requests = new Requests(context, this.#outbox)
-    this.answers = new Answers(context, this.#outbox)
+    this.requests = new Requests(context, this.outbox)
+    this.answers = new Answers(context, this.outbox)
 
     const lastRequests$ = defer(() => this.requests.whenDrained$(this.answers.hasOffered ? silentPeerMs : undefined))
-    const confirmed$ = defer(() => this.#outbox.whenConfirmed$())
+    const confirmed$ = defer(() => this.outbox.whenConfirmed$())
     const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
     const joined$ = gossip.status$.pipe(
       filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && this.#channels !== undefined),
     )
-    const publish = (): void => context.directory.publish(this.#outbox.broadcasts)
+    const publish = (): void => context.directory.publish(this.outbox.broadcasts)
     const steps = this.#subscriptions
     steps.add(gossip.delayLeave('requests', lastRequests$))
     steps.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
@@ -95,12 +92,12 @@ export class MessageNode implements DeliveryEvents {
     phase.next('closed')
     this.answers.close()
     this.#inbox.confirmAll()
-    race(this.#outbox.whenConfirmed$(), timer(closeTimeoutMs, scheduler)).subscribe(() => {
-      this.#outbox.close()
+    race(this.outbox.whenConfirmed$(), timer(closeTimeoutMs, scheduler)).subscribe(() => {
+      this.outbox.close()
       this.#inbox.close()
       // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
       this.#channels?.close()
-      directory.close(this.#outbox.broadcasts)
+      directory.close(this.outbox.broadcasts)
       losses.close()
       this.receiving.close()
       this.closed.complete()
@@ -133,7 +130,7 @@ export class MessageNode implements DeliveryEvents {
   }
 
   interrupted(peer: PeerName, detail: string): void {
-    this.#outbox.send(peer, ['reset', this.answers.lastIds.get(peer) ?? 0])
+    this.outbox.send(peer, ['reset', this.answers.lastIds.get(peer) ?? 0])
     this.requests.failAll(peer, detail)
     this.answers.cancelAll(peer)
   }

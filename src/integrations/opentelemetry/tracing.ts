@@ -39,24 +39,14 @@ export function withTracing<M extends Pick<Messages, 'gaps$'>>(
     const span = tracer.startSpan(name, { kind, attributes }, parent)
     return { span, context: trace.setSpan(parent, span) }
   }
-  const send = <O extends SendOptions, R>(
-    topic: string,
-    peer: unknown,
-    options: O | undefined,
-    action: (options: O) => R,
-  ): R => {
+  const send = <R>(method: Method<R>, peer: unknown, ...[topic, value, options]: Sent): R => {
     const traced = start(SpanKind.PRODUCER, topic, peer)
-    return run(traced, () => action(withContext(options, traced)))
+    return run(traced, () => method(topic, value, withContext(options, traced)))
   }
-  const call$ = <O extends SendOptions, A>(
-    topic: string,
-    peer: unknown,
-    options: O | undefined,
-    call: (options: O) => Observable<A>,
-  ): Observable<A> =>
+  const call$ = <R>(method: Method<Observable<R>>, peer: unknown, ...[topic, value, options]: Sent) =>
     defer(() => {
       const traced = start(SpanKind.CLIENT, topic, peer)
-      return defer(() => call(withContext(options, traced))).pipe(ending(traced.span))
+      return defer(() => method(topic, value, withContext(options, traced))).pipe(ending(traced.span))
     })
   const handle =
     <Q, R>(topic: string, handler: (value: Q, caller: Caller) => R) =>
@@ -80,27 +70,23 @@ export function withTracing<M extends Pick<Messages, 'gaps$'>>(
   const outer: Messages = {
     ...inner,
     of$: consume$,
-    send: (peer, topic, value, options) =>
-      send(topic, peer, options, (traced) => inner.send(peer, topic, value, traced)),
-    sendPaced: (peer, topic, value, options) =>
-      send(topic, peer, options, (traced) => inner.sendPaced(peer, topic, value, traced)),
-    broadcast: (topic, value, options) =>
-      send(topic, undefined, options, (traced) => inner.broadcast(topic, value, traced)),
-    broadcastPaced: (topic, value, options) =>
-      send(topic, undefined, options, (traced) => inner.broadcastPaced(topic, value, traced)),
-    request: (peer, topic, value, options) =>
-      call$(topic, peer, options, (traced) => inner.request(peer, topic, value, traced)),
-    requestAny: (topic, value, options) =>
-      call$(topic, undefined, options, (traced) => inner.requestAny(topic, value, traced)),
-    stream: (peer, topic, value, options) =>
-      call$(topic, peer, options, (traced) => inner.stream(peer, topic, value, traced)),
-    streamAny: (topic, value, options) =>
-      call$(topic, undefined, options, (traced) => inner.streamAny(topic, value, traced)),
+    send: (peer, ...rest) => send((...traced) => inner.send(peer, ...traced), peer, ...rest),
+    sendPaced: (peer, ...rest) => send((...traced) => inner.sendPaced(peer, ...traced), peer, ...rest),
+    broadcast: (...all) => send((...traced) => inner.broadcast(...traced), undefined, ...all),
+    broadcastPaced: (...all) => send((...traced) => inner.broadcastPaced(...traced), undefined, ...all),
+    request: (peer, ...rest) => call$((...traced) => inner.request(peer, ...traced), peer, ...rest),
+    requestAny: (...all) => call$((...traced) => inner.requestAny(...traced), undefined, ...all),
+    stream: (peer, ...rest) => call$((...traced) => inner.stream(peer, ...traced), peer, ...rest),
+    streamAny: (...all) => call$((...traced) => inner.streamAny(...traced), undefined, ...all),
     answer: (topic, handler) => inner.answer(topic, handle(topic, handler)),
     answerStream: (topic, handler) => inner.answerStream(topic, handle(topic, handler)),
   }
   return outer as unknown as M
 }
+
+/** The arguments that all methods that send have in common. */
+type Sent = [topic: string, value?: unknown, options?: SendOptions | undefined]
+type Method<R> = (...sent: Sent) => R
 
 /** A span, and the context in which it is the active one. */
 interface Traced {
@@ -120,10 +106,10 @@ const describe = (kind: SpanKind, topic: string): [name: string, attributes: Att
   ]
 }
 
-const withContext = <O extends SendOptions>(options: O | undefined, traced: Traced): O => {
+const withContext = (options: SendOptions | undefined, traced: Traced): SendOptions => {
   const headers = { ...options?.headers }
   propagation.inject(traced.context, headers)
-  return { ...options, headers } as O
+  return { ...options, headers }
 }
 
 const parentOf = ({ headers = {} }: SendOptions): Context => propagation.extract(ROOT_CONTEXT, headers)

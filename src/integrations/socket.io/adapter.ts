@@ -1,39 +1,25 @@
-import {
-  Adapter,
-  type BroadcastFlags,
-  type BroadcastOptions,
-  type Room,
-  type Session as Restored,
-} from 'socket.io-adapter'
+import { Adapter, type BroadcastFlags, type BroadcastOptions, type Room } from 'socket.io-adapter'
 import type { Command, LocalSockets, Namespaces } from './namespaces.js'
-import type { Questions } from './questions.js'
+import type { Operations } from './operations.js'
 import type { Recovery } from './recovery.js'
-import type { Relay } from './relay.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import type { Session, Sessions } from './sessions.js'
-import {
-  type Data,
-  eventType,
-  interrupt,
-  type IoNamespace,
-  type IoSocket,
-  type Packet,
-  type Selection,
-} from './socket-io.js'
+import { type Data, interrupt, type IoNamespace, type IoSocket, type Packet, type Selection } from './socket-io.js'
 import { shorten } from './values.js'
 
 /** What all namespaces of one Socket.IO server share. */
-export interface Parts {
+interface Parts {
   readonly servers: Servers
   readonly routes: Routes
   readonly sessions: Sessions
   readonly recovery: Recovery
   readonly namespaces: Namespaces
-  readonly relay: Relay
-  readonly questions: Questions
+  readonly operations: Operations
 }
 
+/** `PacketType.EVENT` of the Socket.IO protocol. */
+const eventType = 2
 /** A client chooses its session id and its offset. Real ones are much shorter, and longer ones are not worth sending to all servers. */
 const maxIdLength = 64
 
@@ -110,7 +96,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override broadcast(packet: Packet, options: BroadcastOptions): void {
     // With recovery, `socket.emit` comes here, too. The callback for its acknowledgement is on that socket alone.
     if (packet.id !== undefined) super.broadcast(packet, options)
-    else this.parts.relay.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
+    else this.parts.operations.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
   }
 
   override broadcastWithAck(
@@ -119,16 +105,15 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     count: (clients: number) => void,
     ack: (answer: unknown) => void,
   ): void {
-    const { questions, servers } = this.parts
     // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
-    servers.live.forEach(() => count(0))
-    questions
-      .askClients$(this.#selectionOf(options), packet.data, options.flags ?? {})
-      .subscribe((report) => servers.guard(() => (report[0] === 'count' ? count(report[1]) : ack(report[1]))))
+    this.parts.servers.live.forEach(() => count(0))
+    this.parts.operations.emitWithAck(this.#selectionOf(options), packet.data, options.flags ?? {}, (report) =>
+      report[0] === 'count' ? count(report[1]) : ack(report[1]),
+    )
   }
 
   override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
-    return this.parts.questions.fetchSockets(this.#selectionOf(options), options.flags ?? {})
+    return this.parts.operations.fetchSockets(this.#selectionOf(options), options.flags ?? {})
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): void {
@@ -144,21 +129,15 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   override serverSideEmit(data: unknown[]): void {
-    const { relay, questions, servers } = this.parts
-    if (typeof data.at(-1) !== 'function') return relay.emitToServers(this.#name, data)
-    const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
-    void questions.askServers(this.#name, data).then(({ error, answers }) => servers.guard(() => ack(error, answers)))
+    this.parts.operations.emitToServers(this.#name, data)
   }
 
   // Operations on the local sockets
 
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
     // The base class would encode the packet even if nobody gets it.
-    if (
-      selection.rooms.length > 0 &&
-      !selection.rooms.some((name) => this.rooms.has(name) || this.#longRooms.has(name))
-    )
-      return
+    const isHere = (name: Room): boolean => this.rooms.has(name) || this.#longRooms.has(name)
+    if (selection.rooms.length > 0 && !selection.rooms.some(isHere)) return
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
@@ -181,13 +160,9 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return super.fetchSockets(this.#optionsOf(selection)) as Promise<IoSocket[]>
   }
 
-  receiveFromServer(data: Data): void {
-    this.nsp._onServerSideEmit(data)
-  }
-
   // Connections and their recovery
 
-  override persistSession({ sid, data }: Pick<Restored, 'sid' | 'data'>): void {
+  override persistSession({ sid, data }: Pick<Session, 'sid' | 'data'>): void {
     const session = this.#detach(sid)
     if (session === undefined) return
     session.data = data
@@ -195,7 +170,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /** The missed events follow when the socket has connected, so none from the time of its middlewares is lost. */
-  override async restoreSession(pid: string, offset: string): Promise<Restored> {
+  override async restoreSession(pid: string, offset: string) {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
     const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
     // An earlier attempt of the client may still be in a middleware. Its end would take the new socket out of all rooms.
@@ -258,7 +233,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   #command(options: BroadcastOptions, command: Command): void {
-    this.parts.relay.command(this.#selectionOf(options), command, options.flags ?? {})
+    this.parts.operations.command(this.#selectionOf(options), command, options.flags ?? {})
   }
 
   #selectionOf({ rooms, except }: BroadcastOptions): Selection {

@@ -10,9 +10,8 @@ import { aFlag, anything, checkNode, checkOptions, textLike } from '../../lib/ar
 import { createMessages, type MessagesOptions } from '../../messages/index.js'
 import { GossipAdapter } from './adapter.js'
 import { Namespaces } from './namespaces.js'
-import { Questions } from './questions.js'
+import { Operations } from './operations.js'
 import { Recovery } from './recovery.js'
-import { Relay } from './relay.js'
 import { Routes } from './routes.js'
 import { Servers } from './servers.js'
 import { Sessions } from './sessions.js'
@@ -68,8 +67,7 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
   const sessions = new Sessions(servers, routes)
   const namespaces = new Namespaces()
   const recovery = new Recovery(servers, routes, namespaces, sessions)
-  const relay = new Relay(servers, routes, namespaces, sessions)
-  const questions = new Questions(servers, routes, namespaces)
+  const operations = new Operations(servers, routes, namespaces, sessions)
   let server: IoServer | undefined
 
   // no arrow function: Socket.IO calls it with `new`
@@ -81,7 +79,7 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
       )
     }
     server = namespace.server
-    return new GossipAdapter(namespace, { servers, routes, sessions, recovery, namespaces, relay, questions })
+    return new GossipAdapter(namespace, { servers, routes, sessions, recovery, namespaces, operations })
   }
   const close = (): Promise<void> => recovery.leave().then(() => messages.close())
   return Object.assign(factory, { ready: () => servers.ready, close, [Symbol.asyncDispose]: close })

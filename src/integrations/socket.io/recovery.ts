@@ -7,26 +7,14 @@
  * 2. The old server syncs, so it has read at least as far. It sends the session with its events, and its own positions.
  * 3. The new server syncs, so it has read at least as far again. It drops the collected events up to the old server's positions.
  */
-import {
-  catchError,
-  defer,
-  EMPTY,
-  filter,
-  firstValueFrom,
-  map,
-  merge,
-  type Observable,
-  of,
-  Subject,
-  timeout,
-} from 'rxjs'
+import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, of, Subject, timeout } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import type { Namespaces } from './namespaces.js'
-import { isAfter, isBehind, type Vector } from './positions.js'
+import { isAfter, isBehind, type Vector } from './senders.js'
 import type { Routes } from './routes.js'
-import { isGone, type Servers } from './servers.js'
+import { type Call, isGone, type Servers } from './servers.js'
 import type { Session, Sessions, StoredEvent } from './sessions.js'
 import { asJson, isSmall } from './values.js'
 
@@ -50,9 +38,9 @@ const transferTimeoutMs = 15_000
 const sessionsPerHandover = 250
 
 export class Recovery {
-  readonly #find$: (peer: PeerName, claim: Claim) => Observable<Offer | undefined>
-  readonly #take$: (peer: PeerName, offers: readonly Offer[]) => Observable<Part>
-  readonly #handOver$: (peer: PeerName, offers: readonly Offer[]) => Observable<boolean>
+  readonly #find$: Call<Claim, Offer | undefined>
+  readonly #take$: Call<readonly Offer[], Part>
+  readonly #handOver$: Call<readonly Offer[], boolean>
   /** The latest claim for each session that is being restored. */
   readonly #claims = new Map<string, Claim>()
   readonly #given = new Subject<void>()
@@ -64,14 +52,12 @@ export class Recovery {
     private readonly sessions: Sessions,
   ) {
     // It must not disconnect: the client may have given up that attempt, and have recovered here since.
-    this.#find$ = servers.defineRequest('find', async (claim: Claim) => {
+    this.#find$ = servers.defineRequest('find', async (claim) => {
       const session = await this.#lookUp(claim)
       return session && canMove(session) ? offerOf(session) : undefined
     })
-    this.#take$ = servers.defineStream('take', (offers: readonly Offer[]) => this.#give(offers))
-    this.#handOver$ = servers.defineRequest('hand-over', (offers: readonly Offer[], { peer }) =>
-      this.#move(peer, offers),
-    )
+    this.#take$ = servers.defineStream('take', (offers) => this.#give(offers))
+    this.#handOver$ = servers.defineRequest('hand-over', (offers, { peer }) => this.#move(peer, offers))
     const handover$ = defer(() => this.leave())
     const delay = servers.gossip.delayLeave('Socket.IO sessions', handover$, { isHandover: true })
     servers.closed$.subscribe(() => delay.unsubscribe())

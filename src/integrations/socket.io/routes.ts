@@ -1,18 +1,6 @@
-import {
-  EMPTY,
-  exhaustMap,
-  filter,
-  finalize,
-  mergeMap,
-  pairwise,
-  retry,
-  startWith,
-  Subject,
-  takeUntil,
-  tap,
-  timer,
-} from 'rxjs'
+import { concatWith, EMPTY, exhaustMap, filter, NEVER, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
+import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import { fnv } from '../../lib/hash.js'
 import type { Servers } from './servers.js'
@@ -55,17 +43,13 @@ export class Routes {
     const { peers$ } = servers.messages
     const follow$ = (peer: PeerName) =>
       roomsOf$(peer, undefined).pipe(
-        tap((change) => this.#apply(peer, change)),
-        finalize(() => this.#tables.delete(peer)),
+        tap({ next: (change) => this.#apply(peer, change), finalize: () => this.#tables.delete(peer) }),
         retry({ delay: () => timer(retryMs, scheduler) }),
+        concatWith(NEVER), // a server without the option is asked only once
         takeUntil(peers$.pipe(filter((live) => !live.has(peer)))),
       )
-    const added$ = peers$.pipe(
-      startWith(new Set<PeerName>()),
-      pairwise(),
-      mergeMap(([before, live]) => [...live].filter((peer) => !before.has(peer))),
-    )
-    added$.pipe(mergeMap(follow$)).subscribe()
+    const live$ = peers$.pipe(mapToMany((live) => [...live]))
+    live$.pipe(exhaustMapBy((peer) => peer, follow$)).subscribe()
   }
 
   /** The live servers that may have selected sockets. `undefined` stands for all servers, including those that have failed. */

@@ -1,16 +1,18 @@
-import { AsyncSubject, defer, endWith, firstValueFrom, ignoreElements, merge, type Observable, take, timer } from 'rxjs'
+import { defer, endWith, ignoreElements, merge, type Observable, take, timer } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { messageOf } from '../../lib/show.js'
 import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
-import { Positions, senderOf } from './positions.js'
-import { type Absence, Roster } from './roster.js'
+import { type Absence, Positions, Roster, senderOf } from './senders.js'
 import { asJson } from './values.js'
 
 /** What two servers tell each other in a sync. The digest stands for the live servers. */
 type Report = readonly [lastId: string, isLeaving: boolean, digest: number]
 /** It lists the live servers only if the caller knows others. */
 type SyncResponse = readonly [Report, live: readonly PeerName[], absences: readonly Absence[]]
+
+/** Calls a handler on another server. */
+export type Call<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
 
 /** Clients and operations wait at most this long for the start, so a cluster that cannot be reached does not block them. */
 const startTimeoutMs = 5000
@@ -27,13 +29,10 @@ export class Servers {
   readonly ready: Promise<void>
   /** Emits when the messages have closed. */
   readonly closed$: Observable<unknown>
-
-  readonly #started = new AsyncSubject<true>()
-  /** Emits once, as soon as this server has started. Usually that is at once. Subscribers run in their order. */
-  readonly started$ = this.#started.asObservable()
-  readonly started = firstValueFrom(this.#started, { defaultValue: true })
-  readonly #sync$: (peer: PeerName, report: Report) => Observable<SyncResponse>
-  #isStarting = true
+  /** The work that waits for the start, in its order. `undefined` after the start. */
+  #waiting: (() => void)[] | undefined = []
+  readonly started = new Promise<void>((resolve) => this.whenStarted(resolve))
+  readonly #sync$: Call<Report, SyncResponse>
   #nextSync: Promise<boolean> | undefined
   #isConnected = false
 
@@ -65,23 +64,22 @@ export class Servers {
     return this.keys.scheduler.now()
   }
 
-  /** Like a subscription to `started$`, which would cost too much for each event. */
+  /** Unlike `started`, this runs the work at once if it can. So the operations of this server keep their order. */
   whenStarted(work: () => void): void {
-    if (this.#isStarting) this.#started.subscribe(work)
-    else work()
+    if (this.#waiting === undefined) work()
+    else this.#waiting.push(work)
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
-  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>) {
+  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): Call<Q, A> {
     this.messages.answer(topic, handler)
-    return (peer: PeerName, value: Q, timeoutMs?: number) =>
-      defer(() => this.messages.request<A>(peer, topic, asJson(value), { timeoutMs }))
+    return (peer, value, timeoutMs) => defer(() => this.messages.request<A>(peer, topic, asJson(value), { timeoutMs }))
   }
 
   /** Like `defineRequest`, for any number of responses. */
-  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>) {
+  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): Call<Q, A> {
     this.messages.answerStream(topic, handler)
-    return (peer: PeerName, value: Q) => defer(() => this.messages.stream<A>(peer, topic, asJson(value)))
+    return (peer, value) => defer(() => this.messages.stream<A>(peer, topic, asJson(value)))
   }
 
   /**
@@ -122,7 +120,7 @@ export class Servers {
 
   get #report(): Report {
     const digest = [this.gossip.name, ...this.live].reduce((sum, peer) => sum ^ mixed(fnv(peer)), 0)
-    return [this.positions.idOf(this.#isStarting ? 0 : undefined), this.isLeaving, digest] // events wait for the start
+    return [this.positions.idOf(this.#waiting ? 0 : undefined), this.isLeaving, digest] // events wait for the start
   }
 
   #note(peer: PeerName, [lastId, isLeaving]: Report): void {
@@ -131,9 +129,9 @@ export class Servers {
   }
 
   #endStart(): void {
-    this.#isStarting = false
-    this.#started.next(true)
-    this.#started.complete()
+    const waiting = this.#waiting ?? []
+    this.#waiting = undefined
+    for (const work of waiting) work()
   }
 
   async #syncNow(): Promise<boolean> {
@@ -166,7 +164,7 @@ export class Servers {
 
   #follow(live: ReadonlySet<PeerName>): void {
     // A server that leaves during the start has no events for this one.
-    const matters = (peer: PeerName): boolean => !this.#isStarting || this.gossip.peers.get(peer)?.status !== 'left'
+    const matters = (peer: PeerName): boolean => !this.#waiting || this.gossip.peers.get(peer)?.status !== 'left'
     for (const peer of this.live) if (!live.has(peer) && matters(peer)) this.roster.gone(peer)
     this.live = [...live]
     if (this.roster.absences.some(([, peer]) => live.has(peer))) void this.sync() // its answer ends the absence

@@ -1,6 +1,9 @@
-import { exhaustMap, interval, map, Subject, takeUntil, takeWhile } from 'rxjs'
+import { catchError, EMPTY, filter, from, map, merge, type Observable, Subject, takeUntil } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import { losses$ } from './losses.js'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import { paced } from '../../core/lib/operators.js'
+import type { PeerName } from '../../index.js'
+import type { Gap } from '../../messages/index.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Data, interrupt, type IoSocket, type Selection } from './socket-io.js'
@@ -60,16 +63,9 @@ export class Sessions {
     losses$(servers, routes.isEnabled).subscribe((isCertain) => {
       for (const session of this.all) if (isCertain || session.socket === undefined) this.remove(session)
     })
-    const sweeps$ = interval(sweepIntervalMs, servers.keys.scheduler).pipe(
-      map(() => this.#byPid.size),
-      takeWhile((size) => size > 0),
-    )
-    this.#added
-      .pipe(
-        exhaustMap(() => sweeps$),
-        takeUntil(servers.closed$),
-      )
-      .subscribe(() => this.#removeExpired())
+    const pace = { delayMs: sweepIntervalMs, pauseMs: () => sweepIntervalMs, hasWork: () => this.#byPid.size > 0 }
+    const sweeps$ = this.#added.pipe(paced(pace, servers.keys.scheduler), takeUntil(servers.closed$))
+    sweeps$.subscribe(() => this.#removeExpired())
   }
 
   get all(): Session[] {
@@ -181,4 +177,27 @@ export class Sessions {
 /** The session remembers the id of the last dropped event, so a client in a quiet room can still recover. */
 const dropEvents = (session: Session, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
+}
+
+/**
+ * Emits `true` when this server has missed events, and `false` when a server may only have crashed.
+ *
+ * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
+ * which was failed for long, or those that are on their way when it leaves.
+ */
+const losses$ = ({ messages, gossip, keys, roster, closed$ }: Servers, isRouted: boolean): Observable<boolean> => {
+  const longFailed = new BoundedMap<PeerName, number>(1000)
+  const isCertain = ({ peer, count }: Gap): boolean => {
+    if (peer === undefined || count !== undefined) return true
+    const { status, generation = 0 } = gossip.peers.get(peer) ?? {}
+    if (status === 'failed') longFailed.set(peer, generation)
+    return isRouted && status === 'alive' && longFailed.get(peer) === generation
+  }
+  const withoutGoodbye$ = keys.membership$.pipe(
+    filter(({ kind, peer }) => isRouted && kind === 'left' && roster.absences.some(([, absent]) => absent === peer)),
+  )
+  // A client may have connected before the node has joined, and `messages` reports no gap for that time.
+  const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
+  const others$ = merge(withoutGoodbye$, joined$).pipe(map(() => true))
+  return merge(messages.gaps$.pipe(map(isCertain)), others$).pipe(takeUntil(closed$))
 }

@@ -1,9 +1,6 @@
 /** The parts of Socket.IO 4 that the adapter uses. `socket.io-adapter` declares them as `any`, and `socket.io` is not a dependency. */
 import type { Adapter, Room } from 'socket.io-adapter'
 
-/** `PacketType.EVENT` of the Socket.IO protocol. */
-export const eventType = 2
-
 /** The name of an event, and its arguments. */
 export type Data = readonly unknown[]
 

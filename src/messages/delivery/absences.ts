@@ -2,22 +2,9 @@
  * The gaps that no sender can announce over a connection, because it has ended or is out of reach. The receiver derives them from
  * gossip. A sender that says goodbye publishes the number of its broadcasts, so a calm deploy causes no gap.
  */
-import {
-  EMPTY,
-  filter,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  of,
-  startWith,
-  switchMap,
-  take,
-  takeUntil,
-  timeInterval,
-  timer,
-} from 'rxjs'
+import { EMPTY, filter, merge, mergeMap, type Observable, startWith, take, takeUntil, timeInterval, timer } from 'rxjs'
 import { filterMap } from '../../core/lib/operators.js'
+import type { PeerName } from '../../index.js'
 import type { MessagesContext } from '../context.js'
 import type { Gap } from '../types.js'
 import { hasSaidGoodbye, type SightingChange } from './directory.js'
@@ -26,9 +13,9 @@ import type { Inbox } from './inbox.js'
 /** Gossip may tell of a sender's end before its last frames arrive. If they take even longer, the gap is needless, and harms nothing. */
 const lastFramesMs = 3000
 
-/**
- * @param longAbsenceMs A node that is cut off for less time learns of all senders that have started and ended meanwhile.
- */
+const possibleGap = (peer: PeerName | undefined): Gap => ({ peer, count: undefined })
+
+/** @param longAbsenceMs A node that is cut off for less time learns of all senders that have started and ended meanwhile. */
 export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenceMs: number): Observable<Gap> => {
   const { gossip, directory, scheduler } = context
   const lastFrames$ = timer(lastFramesMs, scheduler)
@@ -62,10 +49,7 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
     // A process keeps its endpoint when it only raises its generation.
     const hasEnded = (): boolean =>
       endpointId === undefined || directory.find(peer)?.endpointId !== endpointId || directory.isDown(peer)
-    return lastFrames$.pipe(
-      filter(hasEnded),
-      map(() => ({ peer, count: undefined })),
-    )
+    return lastFrames$.pipe(filterMap(() => (hasEnded() ? possibleGap(peer) : undefined)))
   }
 
   const duringFailure$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
@@ -74,24 +58,22 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
       filter((next) => next.peer === peer && next.now?.status !== 'failed'),
       take(1),
     )
-    const return$ = end$.pipe(filter((next) => next.now?.generation === now.generation))
-    const longFailure$ = timer(longAbsenceMs, scheduler).pipe(takeUntil(end$))
-    return longFailure$.pipe(
-      switchMap(() => return$.pipe(startWith(undefined))),
-      map(() => ({ peer, count: undefined })),
+    const atReturn$ = end$.pipe(
+      filterMap((next) => (next.now?.generation === now.generation ? possibleGap(peer) : undefined)),
+    )
+    return timer(longAbsenceMs, scheduler).pipe(
+      takeUntil(end$),
+      mergeMap(() => atReturn$.pipe(startWith(possibleGap(peer)))),
     )
   }
 
   const ownPauses$ = gossip.heartbeats$.pipe(
     timeInterval(scheduler),
-    filter(({ interval }) => interval >= longAbsenceMs),
-    map(() => ({ peer: undefined, count: undefined })),
+    filterMap(({ interval }) => (interval >= longAbsenceMs ? possibleGap(undefined) : undefined)),
   )
-  const failedAlready$ = of(...directory.sightings).pipe(
-    mergeMap(([peer, now]) => duringFailure$({ peer, before: undefined, now })),
-  )
+  const failedAlready = [...directory.sightings].map(([peer, now]) => duringFailure$({ peer, before: undefined, now }))
   const changes$ = directory.sighted$.pipe(
     mergeMap((change) => merge(afterGoodbye$(change), withoutGoodbye$(change), duringFailure$(change))),
   )
-  return merge(ownPauses$, failedAlready$, changes$)
+  return merge(ownPauses$, ...failedAlready, changes$)
 }

@@ -1,10 +1,17 @@
-import { filter, type Observable, startWith, Subject, take } from 'rxjs'
+import { filter, firstValueFrom, type Observable, startWith, Subject, switchMap, take } from 'rxjs'
 import { type PeerName, ValueError } from '../../index.js'
+import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
+import type { BroadcastOptions } from '../types.js'
 import { type Binaries, type Content, encode, type Encoded, frameOf } from './envelope.js'
-import { causes } from './losses.js'
+import { type Cause, causes } from './losses.js'
 import { Outgoing, type Senders } from './outgoing.js'
 import type { Entry, Parcel } from './queue.js'
+
+/** The target of a broadcast. */
+export const allPeers = Symbol('all peers')
+
+type Target = PeerName | readonly PeerName[] | typeof allPeers
 
 /** The share of `maxUnconfirmedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
 const stalledShare = 1 / 8
@@ -14,6 +21,10 @@ const minBurstSends = 4
 export class Outbox {
   readonly #senders: Senders = { byPeer: new Map(), bytes: 0, shrunk: new Subject() }
   readonly #unflushed = new Set<Outgoing>()
+  /** The messages that wait until the node has joined. */
+  readonly #early: (readonly [Target, Parcel, includeSelf: boolean, isPaced: boolean])[] = []
+  #earlyBytes = 0
+  #hasDiscarded = false
   #queues = 0
   #sendsInTurn = 0
   #wasBurst = false
@@ -24,6 +35,12 @@ export class Outbox {
 
   constructor(private readonly context: MessagesContext) {
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
+    context.phase.subscribe((phase) => {
+      for (const [target, parcel, includeSelf, isPaced] of this.#early.splice(0)) {
+        if (phase === 'closed') this.#lose(target, parcel, causes.closed)
+        else this.#queue(this.#peersOf(target, includeSelf), parcel, isPaced)
+      }
+    })
   }
 
   /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
@@ -57,39 +74,35 @@ export class Outbox {
     return this.#senders.shrunk.pipe(startWith(undefined), filter(isReady), take(1))
   }
 
-  /** Encodes an envelope. Throws a `ValueError` if it is too large. */
-  pack(content: Content, binaries?: Binaries, isToMany = false): Parcel {
-    const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
-    if (encoded.bytes > maxBytes)
-      throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
-    const topic = content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined
-    return { encoded, kind: content[0], topic, isToMany, holders: 0 }
+  /** Takes a message of the application. */
+  post(target: Target, topic: string, value: unknown, options: BroadcastOptions, isPaced = false): void {
+    const { topics, phase, maxUnconfirmedBytes } = this.context
+    const { headers, includeSelf = false } = options
+    const { body, binaries } = topics.encode(topic, 'request', value, headers)
+    const kind = target === allPeers ? 'broadcast' : 'message'
+    const parcel = this.#pack([kind, topic, body], binaries, typeof target !== 'string')
+    if (phase.value === 'open') return this.#queue(this.#peersOf(target, includeSelf), parcel, isPaced)
+    if (phase.value === 'closed') return this.#discard(topic)
+    if (!isPaced && this.#earlyBytes >= maxUnconfirmedBytes) return this.#lose(target, parcel, causes.full)
+    this.#earlyBytes += parcel.encoded.bytes
+    this.#early.push([target, parcel, includeSelf, isPaced])
   }
 
-  /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
-  sendMessage(peers: Iterable<PeerName>, parcel: Parcel, isPaced: boolean): void {
-    const { losses, gossip, directory } = this.context
-    for (const peer of peers) {
-      const sender = this.open(peer)
-      if (sender === undefined) {
-        losses.lost(peer, parcel, this.#isClosed ? causes.closed : causes.gone)
-        continue
-      }
-      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
-      if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
-        sender.queue.count(parcel)
-        losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
-      } else sender.queue.add(parcel)
-      this.#unflushed.add(sender)
-    }
-    if (parcel.kind === 'broadcast') this.broadcasts += 1
-    this.#flushSoon()
-    if (parcel.kind === 'broadcast') directory.publish(this.broadcasts)
+  async postPaced(target: Target, topic: string, value: unknown, options: BroadcastOptions): Promise<void> {
+    const { phase } = this.context
+    this.post(target, topic, value, options, true)
+    const hasRoom = () => ![...this.#peersOf(target, options.includeSelf)].some((peer) => this.isBusy(peer))
+    if (phase.value === 'open' && hasRoom()) return
+    const room$ = phase.pipe(
+      filter((now) => now !== 'waiting'),
+      switchMap((now) => this.when$(() => now === 'closed' || hasRoom())),
+    )
+    await firstValueFrom(room$)
   }
 
-  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws as `pack` does. */
+  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws a `ValueError` if it is too large. */
   send(peer: PeerName, content: Content, binaries?: Binaries): Entry | undefined {
-    const parcel = this.pack(content, binaries)
+    const parcel = this.#pack(content, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
     const entry = sender.queue.add(parcel)
@@ -112,6 +125,55 @@ export class Outbox {
     this.#isClosed = true
     for (const sender of this.#senders.byPeer.values())
       sender.end(sender.endpoint?.isAlive === false ? causes.abandoned : causes.closed)
+  }
+
+  #pack(content: Content, binaries?: Binaries, isToMany = false): Parcel {
+    const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
+    if (encoded.bytes > maxBytes)
+      throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
+    const topic = content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined
+    return { encoded, kind: content[0], topic, isToMany, holders: 0 }
+  }
+
+  /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
+  #queue(peers: Iterable<PeerName>, parcel: Parcel, isPaced: boolean): void {
+    const { losses, gossip, directory } = this.context
+    for (const peer of peers) {
+      const sender = this.open(peer)
+      if (sender === undefined) {
+        losses.lost(peer, parcel, this.#isClosed ? causes.closed : causes.gone)
+        continue
+      }
+      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
+      if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
+        sender.queue.count(parcel)
+        losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
+      } else sender.queue.add(parcel)
+      this.#unflushed.add(sender)
+    }
+    if (parcel.kind === 'broadcast') this.broadcasts += 1
+    this.#flushSoon()
+    if (parcel.kind === 'broadcast') directory.publish(this.broadcasts)
+  }
+
+  /** A broadcast still gets its number, so its receivers see a gap. */
+  #lose(target: Target, parcel: Parcel, cause: Cause): void {
+    for (const peer of this.#peersOf(target)) this.context.losses.lost(peer, parcel, cause)
+    this.#queue([], parcel, false)
+  }
+
+  /** As a write to a stopped node, this does not throw: timers of the application often outlive the messages. */
+  #discard(topic: string): void {
+    if (this.#hasDiscarded) return
+    this.#hasDiscarded = true
+    const message = `a message about ${show(topic)} was sent after the messages had closed: it and all later ones are discarded`
+    this.context.keys.report({ kind: 'stopped', message })
+  }
+
+  #peersOf(target: Target, includeSelf = false): Iterable<PeerName> {
+    const { directory, gossip } = this.context
+    if (target !== allPeers) return typeof target === 'object' ? target : [target]
+    return includeSelf ? [...directory.receivers, gossip.name] : directory.receivers
   }
 
   #follow(peer: PeerName): void {
