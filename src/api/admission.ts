@@ -1,57 +1,44 @@
+import { isIP } from 'node:net'
 import { types } from 'node:util'
 import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { map, type Observable } from 'rxjs'
-import { isIP } from 'node:net'
 import { parseAddress } from '../core/lib/address.js'
 import type { WireError } from '../core/state/messages/codec.js'
-import type { Received } from '../network/transport/transport.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { canonicalIp } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
+import type { Received } from '../network/transport/transport.js'
 import type { Admit, Applicant } from './options/options.js'
 
 /** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
 export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
   return received$.pipe(
     map((received) => {
-      const fault = faultOf(received, admit)
-      return fault === undefined ? received : { ...received, content: left(fault) }
+      const { from, remote = from, content, names } = received
+      if (isLeft(content)) return received
+      const fault = admissionFault(content.right.sender.name, remote, names, admit)
+      if (fault === undefined) return received
+      const { kind, detail } = fault
+      // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
+      return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
     }),
   )
 }
 
-const faultOf = (
-  { from, remote = from, content, names }: Received,
-  admit: Admit | undefined,
-): WireError | undefined => {
-  if (isLeft(content)) return undefined
-  // Stryker disable next-line ConditionalExpression: the shortcut only saves parsing the address of each message
-  if (names === undefined && admit === undefined) return undefined
-  const fault = admissionFault(content.right.sender.name, parseAddress(remote)?.host ?? remote, names, admit)
-  // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
-  return fault !== undefined && content.right.type === 'refusal' ? { kind: fault.kind, detail: fault.detail } : fault
-}
-
-/** Why a sender may not take part, if there is a reason. `names` are those in its certificate. */
+/** Why a sender may not take part, if there is a reason. `remote` is its `host:port`, and `names` are those in its certificate. */
 export const admissionFault = (
   name: string,
-  address: string,
+  remote: string,
   names: readonly string[] | undefined,
   admit: Admit | undefined,
 ): WireError | undefined => {
   if (names !== undefined && !isNamed(name, names)) {
     const issuedFor = names.length === 0 ? 'no name' : names.join(', ')
-    return {
-      kind: 'not-admitted',
-      detail: `its name is ${name}, and its certificate is for ${issuedFor}`,
-      refusal: {
-        reason: 'certificate',
-        expected: `a certificate for ${name}`,
-        received: `the certificate is for ${issuedFor}`.slice(0, maxReceivedLength),
-      },
-    }
+    const received = `the certificate is for ${issuedFor}`.slice(0, maxReceivedLength)
+    const refusal = { reason: 'certificate', expected: `a certificate for ${name}`, received } as const
+    return { kind: 'not-admitted', detail: `its name is ${name}, and its certificate is for ${issuedFor}`, refusal }
   }
-  const detail = admit && refusalBy(admit, { name, address, names: names ?? [] })
+  const detail = admit && refusalBy(admit, { name, address: parseAddress(remote)?.host ?? remote, names: names ?? [] })
   if (detail === undefined) return undefined
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: name } as const
   return { kind: 'not-admitted', detail, refusal }

@@ -1,13 +1,13 @@
 import { isIP } from 'node:net'
-import { isLoopback, isWildcard } from '../lib/hosts.js'
-import type { Config } from './options/config.js'
 import { type Address, formatAddress, isSameAddress } from '../core/lib/address.js'
 import type { Diagnostic } from '../core/state/events.js'
 import { longestAddress } from '../core/state/messages/sizes.js'
 import { ConfigError } from '../lib/errors.js'
+import { isLoopback, isWildcard } from '../lib/hosts.js'
 import type { Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/messages.js'
 import type { Place } from './local-address.js'
+import type { Config } from './options/config.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings }: Config, address: Address): void => {
@@ -31,29 +31,24 @@ export const refuseTooSmallMessages = ({ name: given, settings }: Config, addres
   )
 }
 
-/** The diagnostic for a node that is its own only seed. This is valid, because all nodes may share one list of seeds. */
-export const selfAsOnlySeed = (config: Config, address: Address): Diagnostic | undefined => {
-  if (config.seeds.length === 0 || !config.seeds.every((seed) => isSameAddress(seed, address))) return undefined
-  const own = formatAddress(address)
-  const message = `the only seed, ${own}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
-  return { kind: 'self-as-seed', message, address: own }
-}
-
-/**
- * The diagnostic for a node that a network reaches without encryption: it listens there, or a proxy forwards its advertised address.
- * `encryptionKeys: ['plain']` turns it off.
- */
-export const unencrypted = (
-  { keys }: Config,
+/** What a node reports about valid options that may be a mistake. */
+export function* diagnosticsAtStart(
+  { seeds, keys }: Config,
   { advertised, bound }: Place,
   { isProtected }: Transport,
-): Diagnostic | undefined => {
-  const address = [advertised, bound].find(({ host }) => !isLoopback(host))
-  if (keys !== undefined || isProtected === true || address === undefined) return undefined
+): Iterable<Diagnostic> {
+  if (seeds.length > 0 && seeds.every((seed) => isSameAddress(seed, advertised))) {
+    const address = formatAddress(advertised)
+    const message = `the only seed, ${address}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
+    yield { kind: 'self-as-seed', message, address }
+  }
+  // A network reaches a node that listens there, or whose advertised address a proxy forwards.
+  const exposed = [advertised, bound].find(({ host }) => !isLoopback(host))
+  if (keys !== undefined || isProtected === true || exposed === undefined) return
   const message =
     'messages are not encrypted: anybody who reaches this port can read and forge them; set "encryptionKeys" (npx grapevine-rx key), or ' +
     'encryptionKeys: ["plain"] if the network is trusted'
-  return { kind: 'unencrypted', message, address: formatAddress(address) }
+  yield { kind: 'unencrypted', message, address: formatAddress(exposed) }
 }
 
 /**

@@ -1,11 +1,11 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
+import type { Overrides } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
+import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
+import { GossipInstance } from './gossip.js'
 import type { GossipOptions } from './options/options.js'
 import { parseOptions } from './options/parse.js'
 import type { InputsOf, Schema, ValuesOf } from './schema.js'
-import { ConfigError } from '../lib/errors.js'
-import type { Overrides } from '../lib/arguments.js'
-import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
-import { GossipInstance } from './gossip.js'
 import type { AnyValues, Gossip } from './types.js'
 
 /**

@@ -1,5 +1,5 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { map, merge, Observable, Subscription, tap } from 'rxjs'
+import { Observable, Subscription, tap } from 'rxjs'
 import type { Command, Input } from '../core/inputs.js'
 import { hostOf } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
@@ -10,7 +10,7 @@ import type { TaskQueue } from '../lib/in-order.js'
 import type { Received, TransportProblem } from '../network/transport/transport.js'
 import { admitted } from './admission.js'
 import type { GossipEnvironment } from './environment.js'
-import type { Admit } from './options/options.js'
+import type { Config } from './options/config.js'
 
 /** One day. Node's timers overflow after 24 days. */
 export const maxDelayMs = 86_400_000
@@ -29,6 +29,7 @@ export class Driver {
   #isClosed = false
 
   constructor(
+    readonly config: Config,
     readonly environment: GossipEnvironment,
     readonly queue: TaskQueue,
     /** Gets the effects of each step, after its messages have been sent. */
@@ -41,11 +42,11 @@ export class Driver {
   }
 
   /** Connects a node to the transport, which is bound already. */
-  start(node: GossipNode, admit: Admit | undefined): void {
+  start(node: GossipNode): void {
     const { received$, problems$ } = this.environment.transport
     this.#node = node
-    const inputs$ = merge(admitted(received$, admit).pipe(map(receivedInput)), problems$.pipe(map(problemInput)))
-    this.follow(inputs$, (input) => this.feed(input))
+    this.follow(admitted(received$, this.config.admit), (received) => this.feed(receivedInput(received)))
+    this.follow(problems$, (problem) => this.feed(problemInput(problem)))
     this.#wakeAt(node.nextWakeMs, this.environment.clock())
   }
 
@@ -83,10 +84,10 @@ export class Driver {
   }
 
   #step(input: Input, now = this.environment.clock()): void {
-    const { node, environment } = this
+    const node = this.#node
     if (node === undefined || this.#isClosed) return
     const effects = node.step(input, now)
-    environment.watch(node, input, effects)
+    this.environment.watch(node, input, effects)
     for (const effect of effects) this.#perform(effect)
     this.#wakeAt(node.nextWakeMs, now)
     this.stepped(effects)

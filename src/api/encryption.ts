@@ -10,7 +10,6 @@ import { idOf, type KeyId, Keyring, plain, readKeys } from '../network/security/
 import { type Sessions, sessionsOf } from '../network/security/session.js'
 import { jsonCodec } from '../network/wire/codec.js'
 import { type Driver, withSafeTeardown } from './driver.js'
-import type { Config } from './options/config.js'
 import { changes, type Streams } from './streams.js'
 import type { TrafficCounter } from './traffic.js'
 
@@ -34,7 +33,6 @@ export class Encryption {
   #opening: Promise<void> | undefined
 
   constructor(
-    private readonly keys: Config['keys'],
     private readonly driver: Driver,
     private readonly streams: Streams,
   ) {
@@ -46,9 +44,9 @@ export class Encryption {
   /** Resolves with the first list of keys, at once if the node needs none. Rejects with a `ConfigError` if that list is not valid. */
   open(): Promise<void> {
     return (this.#opening ??= new Promise((resolve, reject) => {
-      if (this.keys === undefined) return resolve()
+      if (this.driver.config.keys === undefined) return resolve()
       const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
-      const lists$ = withSafeTeardown(this.keys(), reportTeardown).pipe(
+      const lists$ = withSafeTeardown(this.driver.config.keys(), reportTeardown).pipe(
         map(readKeys),
         defaultIfEmpty(left('is a stream that completed without a list')),
         catchError((cause: unknown) => of(left(streamFault(cause)))),
@@ -68,7 +66,7 @@ export class Encryption {
   /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */
   get keyring(): Keyring | undefined {
     void this.open().catch(() => undefined) // a simulation starts synchronously, without `open`
-    if (this.keys === undefined || this.#keyring !== undefined) return this.#keyring
+    if (this.driver.config.keys === undefined || this.#keyring !== undefined) return this.#keyring
     throw new ConfigError('option "encryptionKeys" is a stream that has not emitted a list yet')
   }
 

@@ -1,15 +1,15 @@
 import type { SchedulerLike } from 'rxjs'
+import type { Input } from '../core/inputs.js'
 import type { Clock } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
-import type { Effect } from '../core/state/journal.js'
-import type { Input } from '../core/inputs.js'
 import type { WatchedNode } from '../core/node.js'
+import type { Effect } from '../core/state/journal.js'
 import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { systemRandom } from '../lib/random.js'
+import { processScheduler } from '../lib/schedulers.js'
 import { nssocketTransport } from '../network/transport/tcp/transport.js'
 import type { Transport } from '../network/transport/transport.js'
-import { processScheduler } from '../lib/schedulers.js'
 import { optionPaths, usageOf } from './options/parse.js'
 
 /** The external dependencies of a node. Tests can replace each of them. */

@@ -1,4 +1,4 @@
-import { count, defer, filter, firstValueFrom, interval, merge, skip, takeUntil, throwIfEmpty } from 'rxjs'
+import { count, defer, filter, firstValueFrom, interval, merge, takeUntil, throwIfEmpty } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import { GossipNode } from '../core/node.js'
 import type { Effect } from '../core/state/journal.js'
@@ -12,16 +12,17 @@ import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/messages.js'
 import type { NodeChannels } from './channels.js'
-import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
+import { diagnosticsAtStart, refuseLoopbackOnNetwork, refuseTooSmallMessages } from './checks.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { Driver } from './driver.js'
 import { Encryption } from './encryption.js'
 import type { GossipEnvironment } from './environment.js'
 import type { DrainOptions, GossipLifecycle, LeaveOptions, NodeStatus } from './lifecycle-types.js'
 import { addressMoves$, advertisedAddress, identityOf, isDiscovered, type Place } from './local-address.js'
+import type { NodeParts } from './namespace.js'
 import type { Config } from './options/config.js'
-import { OwnValues, Shares } from './own-values.js'
-import { seedLists } from './seed-lookup.js'
+import { OwnValues } from './own-values.js'
+import { followSeeds } from './seed-lookup.js'
 import { isAtLeast, StatusTracker } from './status.js'
 import { Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
@@ -41,7 +42,7 @@ const leaveTimeoutMs = 25_000
 
 const asError = (cause: unknown): Error => (cause instanceof Error ? cause : new Error(messageOf(cause), { cause }))
 
-const stoppedWhileStarting = 'stopped while starting'
+const stoppedWhileStarting = (): Error => new LifecycleError('stopped while starting')
 
 /** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
 const transportOwners = new WeakMap<Transport, object>()
@@ -50,20 +51,17 @@ const transportOwners = new WeakMap<Transport, object>()
 export abstract class Lifecycle implements GossipLifecycle {
   readonly #queue = new SharedTaskQueue((cause) => this.#abort(cause))
   readonly trafficCounter = new TrafficCounter()
-  protected readonly values: TypedValues
-  protected readonly streams: Streams
+  protected readonly parts: NodeParts
   protected readonly driver: Driver
-  protected readonly own: OwnValues
+  protected readonly streams: Streams
   protected readonly encryption: Encryption
-  protected readonly tracker: StatusTracker
+  readonly #tracker: StatusTracker
   readonly #draining: Draining
   readonly status$: GossipLifecycle['status$']
-  readonly joined: GossipLifecycle['joined'] = () => this.tracker.joined()
-  readonly ready: GossipLifecycle['ready'] = () => this.tracker.ready()
-  readonly delayReady: GossipLifecycle['delayReady'] = (name, work) => this.tracker.delayReady(name, work)
+  readonly joined: GossipLifecycle['joined'] = () => this.#tracker.joined()
+  readonly ready: GossipLifecycle['ready'] = () => this.#tracker.ready()
+  readonly delayReady: GossipLifecycle['delayReady'] = (name, work) => this.#tracker.delayReady(name, work)
   readonly delayLeave: GossipLifecycle['delayLeave'] = (name, work, options) => this.#draining.add(name, work, options)
-  /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
-  protected isDraining = false
   #channels: NodeChannels | undefined
   #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
@@ -77,18 +75,18 @@ export abstract class Lifecycle implements GossipLifecycle {
     readonly config: Config,
     readonly environment: GossipEnvironment,
   ) {
-    this.values = new TypedValues(config)
-    this.streams = new Streams(this.#queue, this.values, () => this.node?.own)
-    this.driver = new Driver(environment, this.#queue, (effects) => this.#stepped(effects))
-    this.own = new OwnValues(this.values, this.driver, new Shares(config.settings))
-    this.encryption = new Encryption(config.keys, this.driver, this.streams)
-    this.tracker = new StatusTracker(this.driver, this.streams)
-    this.#draining = new Draining(this.driver, this.tracker.stopped$)
-    this.status$ = this.tracker.status$
+    const values = new TypedValues(config)
+    const streams = (this.streams = new Streams(this.#queue, values, () => this.node?.own))
+    const driver = (this.driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects)))
+    const tracker = (this.#tracker = new StatusTracker(driver, streams))
+    this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver) }
+    this.encryption = new Encryption(driver, streams)
+    this.#draining = new Draining(driver, tracker.stopped$)
+    this.status$ = this.#tracker.status$
   }
 
   get status(): NodeStatus {
-    return this.tracker.status
+    return this.#tracker.status
   }
 
   /** The core of the node, for simulations and dashboards; `undefined` before `start`. */
@@ -118,7 +116,7 @@ export abstract class Lifecycle implements GossipLifecycle {
 
   async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
     if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
-    this.#beginToDrain()
+    this.#tracker.drain()
     await this.#draining.untilNoticed()
     if (timeoutMs !== undefined) await this.#draining.untilAtRest$(timeoutMs, false).forEach(() => undefined)
   }
@@ -126,7 +124,7 @@ export abstract class Lifecycle implements GossipLifecycle {
   leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
     if (!isTimeout(timeoutMs)) return Promise.reject(invalidTimeout(timeoutMs))
     if (this.node === undefined || this.driver.isStopping) return this.stop()
-    this.#beginToDrain()
+    this.#tracker.drain()
     // The subscribers of the status may begin a handover, so the wait begins after them.
     this.#queue.run(() =>
       this.driver.follow(this.#draining.untilAtRest$(timeoutMs, true).pipe(count()), () => this.#sayGoodbye()),
@@ -140,7 +138,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     // Each part is a task of its own, so that an error in one does not keep the port open.
     this.#queue.runNow(() => {
       this.#queue.run(() => this.driver.close())
-      this.#queue.run(() => this.tracker.reach({ kind: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
+      this.#queue.run(() => this.#tracker.reach({ kind: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
       this.#queue.run(() => this.streams.complete())
       this.#queue.run(() => this.#close?.())
     })
@@ -154,36 +152,34 @@ export abstract class Lifecycle implements GossipLifecycle {
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
   run(bound: Address): void {
     const { config, environment, driver } = this
-    const address = advertisedAddress(config, bound)
-    refuseLoopbackOnNetwork(config, address)
-    refuseTooSmallMessages(config, address)
+    const place = { advertised: advertisedAddress(config, bound), bound }
+    refuseLoopbackOnNetwork(config, place.advertised)
+    refuseTooSmallMessages(config, place.advertised)
     const now = environment.clock()
-    const place = { advertised: address, bound }
-    const { random } = environment
+    const identity = identityOf(config, place, environment.random, now)
     const node = new GossipNode(
-      { settings: config.settings, random, sizes: jsonSizes },
-      identityOf(config, place, random, now),
+      { settings: config.settings, random: environment.random, sizes: jsonSizes },
+      identity,
       now,
     )
     this.#channels = this.createChannels(node, bound)
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.
     this.#queue.runNow(() => {
-      driver.start(node, config.admit)
+      driver.start(node)
       // These are the first writes, so that peers learn them together with the node.
-      this.tracker.start()
+      this.#tracker.start()
       const { roles } = config
       if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
-      if (this.isDraining) driver.command({ kind: 'drain' })
-      this.#reach(node.hasJoined ? 'starting' : 'joining')
+      if (this.#tracker.isDraining) driver.command({ kind: 'drain' })
+      const kind = node.hasJoined ? 'starting' : 'joining'
+      this.#queue.run(() => this.#tracker.reach({ kind }))
       this.encryption.publish()
-      this.own.start(now)
+      this.parts.own.start(now)
     })
     if (this.driver.isStopping) return
     this.#followAddresses(node, place)
-    for (const found of [selfAsOnlySeed(config, address), unencrypted(config, place, environment.transport)]) {
-      if (found !== undefined) driver.report(found)
-    }
+    for (const found of diagnosticsAtStart(config, place, environment.transport)) driver.report(found)
   }
 
   /** The wire format, encrypted if there are keys. Throws a `ConfigError` if the first list of keys has not arrived. */
@@ -192,40 +188,32 @@ export abstract class Lifecycle implements GossipLifecycle {
   }
 
   async #startOnce(): Promise<void> {
-    await this.#listen()
-    const isUncontested = (): boolean => this.node?.isNameContested !== true
-    const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(filter(isUncontested))
+    const { config, environment } = this
+    this.#queue.run(() => this.#tracker.reach({ kind: 'joining' }))
+    if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
+    await this.#unlessStopped(() => this.encryption.open())
+    const sessions = this.sessions()
+    const bound = await listenOnFirstFree(config.ports, (port) =>
+      this.#unlessStopped(() => environment.transport.listen(sessions, { host: config.host, port })),
+    )
+    if (this.driver.isStopping) throw stoppedWhileStarting()
+    this.run(bound)
+    const timeout$ = interval(nameCheckMs, environment.scheduler).pipe(filter(() => !this.node?.isNameContested))
     const settled$ = this.status$.pipe(filter(({ kind }) => isAtLeast(kind, 'starting')))
     await firstValueFrom(merge(settled$, timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
 
-  async #listen(): Promise<void> {
-    const { config, environment } = this
-    this.#reach('joining')
-    if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
-    await this.#unlessStopped(() => this.encryption.open())
-    const sessions = this.sessions()
-    const listen = (port: number): Promise<Address> =>
-      this.#unlessStopped(() => environment.transport.listen(sessions, { host: config.host, port }))
-    const bound = await listenOnFirstFree(config.ports, listen)
-    if (this.driver.isStopping) throw new LifecycleError(stoppedWhileStarting)
-    this.run(bound)
-  }
-
   /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates without a limit. */
   #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
-    const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(defer(step).pipe(takeUntil(this.tracker.stopped$), throwIfEmpty(stopped)))
+    return firstValueFrom(defer(step).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
   }
 
   /** Tells the node when the addresses of its seeds change, and when its own does. */
   #followAddresses(node: GossipNode, place: Place): void {
     const { config, driver } = this
-    const lists$ = seedLists({ ...place, config, driver, joined$: this.tracker.joined$ })
-    const known = config.seedSource === undefined ? 1 : 0 // the node was created with the fixed seeds
-    driver.follow(lists$.pipe(skip(known)), (seeds) => driver.feed({ kind: 'seeds', seeds }))
+    followSeeds(driver, place, this.#tracker.joined$)
     if (!isDiscovered(config, place.bound)) return
     const moves$ = addressMoves$(() => node.address, place.bound, this.streams.effects$('unanswered'), driver)
     driver.follow(moves$, (address) => {
@@ -237,25 +225,14 @@ export abstract class Lifecycle implements GossipLifecycle {
   /** The status that ends `joining` comes last, so that it follows the events that brought the state of the cluster. */
   #stepped(effects: readonly Effect[]): void {
     for (const effect of effects) {
-      if (effect.kind === 'own-update' && !effect.isSet) this.own.changed(effect.key)
-      else if (effect.kind === 'draining') this.tracker.note({ kind: 'draining' })
+      if (effect.kind === 'own-update' && !effect.isSet) this.parts.own.changed(effect.key)
+      else if (effect.kind === 'draining') this.#tracker.note({ kind: 'draining' })
     }
     this.streams.emit(effects)
     for (const effect of effects) {
-      if (effect.kind === 'joined') this.tracker.reach({ kind: 'starting' })
+      if (effect.kind === 'joined') this.#tracker.reach({ kind: 'starting' })
       else if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
     }
-  }
-
-  #reach(kind: NodeStatus['kind']): void {
-    this.#queue.run(() => this.tracker.reach({ kind }))
-  }
-
-  #beginToDrain(): void {
-    if (this.isDraining || this.driver.isStopping) return
-    this.isDraining = true
-    if (this.node === undefined) this.#reach('draining')
-    else this.driver.command({ kind: 'drain' })
   }
 
   /** As one task, so that no write of a subscriber follows the goodbye. */

@@ -1,12 +1,16 @@
-import type { Observable } from 'rxjs'
+import { distinctUntilChanged, skipWhile } from 'rxjs'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { GossipNode } from '../core/node.js'
 import { isDraining, isReady, isStarting, type PeerState, rolesOf } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { ValueError } from '../lib/errors.js'
+import { highestScoring, rankedByScore } from '../lib/hash.js'
 import { show } from '../lib/show.js'
-import type { Peer, ValuesOptions } from './types.js'
+import type { Driver } from './driver.js'
+import type { StatusTracker } from './status.js'
+import { changes, type Streams } from './streams.js'
+import type { Gossip, Peer, ValuesOptions } from './types.js'
 
 /** The peers that `membership$` has announced. */
 export const peersOf = (node: GossipNode, now: Instant): Peer[] =>
@@ -48,26 +52,42 @@ export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) 
 /** The role of a member that runs no application code. It owns a key only if the caller asks for this role. */
 export const toolRole = 'tool'
 
-/** The members that may own keys. `Gossip.owner` documents the rules. An application may ask with each request, so the lists are kept. */
-export class Candidates {
-  readonly #byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
+/** Chooses the owners of keys among the members. `Gossip.owner` documents the rules. */
+export const ownership = (
+  driver: Driver,
+  streams: Streams,
+  tracker: StatusTracker,
+): Pick<Gossip, 'owner' | 'owners' | 'owner$'> => {
+  // An application may ask with each request, so the lists are kept. This subscription precedes those of the application.
+  const byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
+  const clear = (): void => byRole.clear()
+  streams.state$([changes.peers, changes.self], () => undefined).subscribe({ next: clear, error: clear })
 
-  /** @param changes$ Emits when the peers have changed, before the application hears of it. */
-  constructor(changes$: Observable<unknown>) {
-    const clear = (): void => this.#byRole.clear()
-    changes$.subscribe({ next: clear, error: clear })
-  }
-
-  /** @param takesWork Whether this node is a candidate itself. */
-  of(node: GossipNode, takesWork: boolean, role: string | undefined): readonly PeerName[] {
-    let lists = this.#byRole.get(role)
+  const candidates = (role: string | undefined): readonly PeerName[] => {
+    const { node } = driver
+    if (node === undefined || !tracker.hasJoined || driver.isStopping) return []
+    let lists = byRole.get(role)
     if (lists === undefined) {
       const serving = node.peers.live.filter((peer) => peer.announced && isReady(peer) && serves(peer, role))
       const peers = serving.map(({ name }) => name)
       lists = { peers, all: serves(node.own, role) ? [...peers, node.name] : peers }
-      this.#byRole.set(role, lists)
+      byRole.set(role, lists)
     }
-    return takesWork ? lists.all : lists.peers
+    const takesWork = tracker.status.kind === 'ready' && !tracker.isDraining && !node.isObserver
+    return takesWork && !node.isViewStale(driver.environment.clock()) ? lists.all : lists.peers
+  }
+
+  return {
+    owner: (key, options) => highestScoring(key, candidates(checkedRole(key, options))),
+    owners: (key, options) => rankedByScore(key, candidates(checkedRole(key, options))),
+    owner$: (key, options) => {
+      const role = checkedRole(key, options)
+      const owner$ = streams.state$([changes.peers, changes.status], () => highestScoring(key, candidates(role)))
+      return owner$.pipe(
+        skipWhile((owner) => owner === undefined),
+        distinctUntilChanged(),
+      )
+    },
   }
 }
 
@@ -75,7 +95,7 @@ const serves = (member: PeerState, role: string | undefined): boolean =>
   role === undefined ? !rolesOf(member).includes(toolRole) : rolesOf(member).includes(role)
 
 /** Returns the role. Throws for arguments that only JavaScript lets through, because they would silently give another owner. */
-export const checkedRole = (key: unknown, options: unknown = {}): string | undefined => {
+const checkedRole = (key: unknown, options: unknown = {}): string | undefined => {
   if (typeof key !== 'string') throw new ValueError(`the key of an owner must be a string, not ${show(key)}`)
   if (typeof options === 'object' && options !== null) {
     const { role, ...others } = options as { readonly role?: unknown }

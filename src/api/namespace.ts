@@ -1,4 +1,4 @@
-import { distinctUntilChanged, filter, map } from 'rxjs'
+import { defer, distinctUntilChanged, EMPTY, filter, ignoreElements, map, merge, of, take, takeWhile, tap } from 'rxjs'
 import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
@@ -7,9 +7,10 @@ import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import { byName, memberFilter, stateOf } from './members.js'
 import type { OwnValues } from './own-values.js'
+import type { StatusTracker } from './status.js'
 import { changes, type Streams } from './streams.js'
 import { isReserved, type TypedValues } from './typed-values.js'
-import type { Gossip, Namespace, Sink } from './types.js'
+import type { AnyValues, Gossip, Namespace, Sink } from './types.js'
 
 /** Returns a key or a topic of the application. It may come from a client, so it must not name one of the library. */
 export const unreserved = <K>(key: K, noun = 'key'): K => {
@@ -23,20 +24,63 @@ export const prefixOf = (name: string): string => {
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
 
-/** The members that a node and a namespace have in common. */
-type KeySpace<V extends object> = Pick<
-  Gossip<V>,
-  'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
-> &
-  Pick<Namespace, 'scan'> & {
-    /** Like `value`, but `undefined` for a key that the caller may not use. */
-    readonly visibleValue: (member: PeerName, key: string) => unknown
+/** The parts of a node through which it reads and writes keys. */
+export interface NodeParts {
+  readonly driver: Driver
+  readonly streams: Streams
+  readonly tracker: StatusTracker
+  readonly values: TypedValues
+  readonly own: OwnValues
+}
+
+/** Returns `Gossip.namespace`. */
+export const namespaces = (parts: NodeParts): Gossip['namespace'] => {
+  const { driver, streams, tracker } = parts
+  const { scheduler, clock, random } = driver.environment
+  let lastExchangeId = 0
+  const knowsMembers = (): boolean => tracker.hasJoined && driver.node?.knowsMembers === true
+  /** Asking costs a connection to the peer, so a node asks only while the stream has a subscriber. An observer cannot ask. */
+  const isCurrent = (peer: PeerName): boolean => {
+    const replica = tracker.hasJoined ? driver.node?.peers.get(peer) : undefined
+    if (replica?.status !== 'alive') return false
+    if (driver.node?.isObserver === true) return true
+    if (replica.catchUp === undefined) driver.feed({ kind: 'catch-up', peer })
+    return replica.maxVersion >= (replica.catchUp?.version ?? Infinity)
   }
+  return (name) => ({
+    ...keySpace<AnyValues>(prefixOf(name), parts),
+    membership$: streams.effects$('membership').pipe(map(({ event }) => event)),
+    membersKnown$: streams.state$([changes.status], knowsMembers).pipe(filter(Boolean), take(1)),
+    isCurrent$: (peer) =>
+      streams
+        .state$([changes.status, changes.peers, changes.copies], () => isCurrent(peer))
+        .pipe(distinctUntilChanged()),
+    exchange$: (peer) =>
+      defer(() => {
+        if (driver.node?.isObserver !== false) return EMPTY
+        const id = ++lastExchangeId
+        const end$ = streams.effects$('exchanged').pipe(takeWhile((ended) => ended.id !== id))
+        const start$ = of(id).pipe(tap(() => driver.feed({ kind: 'exchange', peer, id })))
+        return merge(end$, start$).pipe(ignoreElements())
+      }),
+    report: driver.report,
+    scheduler,
+    clock,
+    random,
+  })
+}
+
+/** The members that a node and a namespace have in common. */
+interface KeySpace<V extends object> extends Pick<Gossip<V>, CommonMember>, Pick<Namespace, 'scan'> {
+  /** Like `value`, but `undefined` for a key that the caller may not use. */
+  readonly visibleValue: (member: PeerName, key: string) => unknown
+}
+type CommonMember = 'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 
 /** Reads and writes the keys that begin with a prefix. Those of the application have none. */
 export const keySpace = <V extends object>(
   prefix: string,
-  { driver, streams, values, own }: { driver: Driver; streams: Streams; values: TypedValues; own: OwnValues },
+  { driver, streams, values, own }: NodeParts,
 ): KeySpace<V> => {
   const { clock } = driver.environment
   const includes = (fullKey: string): boolean => (prefix === '' ? !isReserved(fullKey) : fullKey.startsWith(prefix))

@@ -1,12 +1,12 @@
 import { types } from 'node:util'
+import type { Command } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
+import { namespaceOf } from '../core/state/maps/peer-state.js'
+import type { PeerTable } from '../core/state/peers/peer-table.js'
+import type { Settings } from '../core/state/settings.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
-import type { Command } from '../core/inputs.js'
-import type { PeerTable } from '../core/state/peers/peer-table.js'
-import { namespaceOf } from '../core/state/maps/peer-state.js'
-import type { Settings } from '../core/state/settings.js'
 import type { Driver } from './driver.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
@@ -21,13 +21,15 @@ interface WaitingWrite {
 export class OwnValues {
   /** The latest write of each key from before the start, or from a subscriber. In the order of writing. */
   readonly #waiting = new Map<string, WaitingWrite>()
+  readonly #shares: Shares
   #hasReportedLateWrite = false
 
   constructor(
     private readonly values: TypedValues,
     private readonly driver: Driver,
-    private readonly shares: Shares,
-  ) {}
+  ) {
+    this.#shares = new Shares(driver.config.settings)
+  }
 
   /** Publishes the values that were set before the start. */
   start({ wallMs }: Instant): void {
@@ -42,7 +44,7 @@ export class OwnValues {
     const { json, bytes } = this.values.encode(key, value)
     const { wallMs } = this.driver.environment.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
-    this.shares.take(key, bytes, this.driver.node?.peers)
+    this.#shares.take(key, bytes, this.driver.node?.peers)
     this.#write({ kind: 'set', key, value: json, expiresInMs: inMs, bytes }, wallMs + inMs)
   }
 
@@ -54,7 +56,7 @@ export class OwnValues {
 
   /** The core has changed a key. If its value has expired, its space is free again. */
   changed(key: string): void {
-    if (this.get(key) === undefined) this.shares.release(key)
+    if (this.get(key) === undefined) this.#shares.release(key)
   }
 
   get(key: string): Json | undefined {
@@ -79,7 +81,7 @@ export class OwnValues {
 
   #discard(key: string): void {
     this.#waiting.delete(key)
-    this.shares.release(key)
+    this.#shares.release(key)
   }
 
   /** A write after the stop does not throw: timers of the application often outlive the node, and would end the process. */
@@ -127,7 +129,7 @@ const guaranteedBytes = 16_384
  * A share may grow while it is below a multiple of the free space: the dynamic threshold with which switches divide their buffers
  * (Choudhury and Hahne 1998). So the largest share is refused first, and always leaves room for the smaller ones and the node's status.
  */
-export class Shares {
+class Shares {
   /** The size of each key that has a value, published or not. */
   readonly #bytesByKey = new Map<string, number>()
   /** By namespace. That of the application is `undefined`. */

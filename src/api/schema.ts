@@ -1,8 +1,9 @@
-import type * as t from 'io-ts'
 import { isDeepStrictEqual, types } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
+import type * as t from 'io-ts'
 import { copyJson, isPlain, type Json } from '../core/lib/json.js'
-import { show, messageOf } from '../lib/show.js'
+import { hasMethod } from '../lib/arguments.js'
+import { messageOf, show } from '../lib/show.js'
 
 /**
  * A validator of any library that implements Standard Schema (https://standardschema.dev), for example Zod, Valibot or ArkType. It
@@ -24,10 +25,7 @@ const isStandardSchema = (entry: unknown): entry is StandardSchema => {
 
 /** Whether an option is an io-ts codec or a Standard Schema validator. */
 export const isCodec = (input: unknown): boolean =>
-  isStandardSchema(input) ||
-  (typeof input === 'object' &&
-    input !== null &&
-    ['is', 'encode', 'decode'].every((method) => typeof (input as Record<string, unknown>)[method] === 'function'))
+  isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
 
 /** An io-ts codec or a Standard Schema validator for each key. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it

@@ -15,6 +15,7 @@ import {
   repeat,
   retry,
   type SchedulerLike,
+  skip,
   startWith,
   switchMap,
   takeUntil,
@@ -32,7 +33,6 @@ import { refuseLoopbackOnNetwork } from './checks.js'
 import { type Driver, withSafeTeardown } from './driver.js'
 import { describeSeeds, type Place } from './local-address.js'
 import { parseSeeds, type SeedSource } from './options/addresses.js'
-import type { Config } from './options/config.js'
 
 /** How often a joining node asks for seeds and for their addresses. Service discovery shows a new instance late. */
 const joiningIntervalMs = 1000
@@ -42,58 +42,38 @@ const joinedIntervalMs = 30_000
 
 const answerTimeoutMs = 10_000
 
-/** What the seeds of a running node depend on. */
-export interface SeedContext extends Place {
-  readonly config: Config
-  readonly driver: Driver
-  /** Emits when the node has joined, also to later subscribers. */
-  readonly joined$: Observable<unknown>
-}
-
 /**
- * Each new list of seeds for a running node.
+ * Gives a running node each new list of seeds. `joined$` emits when it has joined, also to later subscribers.
  *
  * Until it has joined, the node gets every address of every name: it must not bootstrap a cluster while one of them is untried. Afterwards it
  * gets the names, and each attempt takes one of their addresses at random.
  */
-export function seedLists(context: SeedContext): Observable<readonly SeedAddress[]> {
-  const { config, joined$, advertised } = context
+export function followSeeds(driver: Driver, place: Place, joined$: Observable<unknown>): void {
+  const { config, environment } = driver
   // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait before a bootstrap.
   const resolved = new Map<string, readonly string[] | undefined>()
-  return (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, context)).pipe(
+  const lookUp = (host: string): Observable<unknown> =>
+    defer(() => environment.transport.resolve?.(host) ?? EMPTY).pipe(
+      map((ips) => (ips.length === 0 ? resolved.delete(host) : resolved.set(host, ips.toSorted()))),
+      catchError(() => of(resolved.set(host, resolved.get(host)))),
+      repeat({ delay: () => timer(joiningIntervalMs, environment.scheduler) }),
+    )
+  const lists$ = (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, driver, place)).pipe(
     distinctUntilChanged(isDeepStrictEqual, (seeds) => new Set(seeds.map(formatAddress))),
     switchMap((seeds) => {
-      const hosts =
-        seeds.length === 0 || config.settings.isObserver ? [] : [advertised, ...seeds].map(({ host }) => host)
-      const whileJoining$ = lookUp(hosts, context.driver.environment).pipe(
-        map(([host, ips]) =>
-          ips?.length === 0 ? resolved.delete(host) : resolved.set(host, ips ?? resolved.get(host)),
-        ),
+      const addresses = seeds.length === 0 || config.settings.isObserver ? [] : [place.advertised, ...seeds]
+      const names = [...new Set(addresses.map(({ host }) => host))].filter((host) => isIP(host) === 0)
+      const whileJoining$ = merge(...names.map(lookUp)).pipe(
         startWith(undefined),
-        map(() => describeSeeds(seeds, context, resolved)),
+        map(() => describeSeeds(seeds, place, resolved)),
         takeUntil(joined$),
       )
-      return concat(whileJoining$, of(describeSeeds(seeds, context)))
+      return concat(whileJoining$, of(describeSeeds(seeds, place)))
     }),
     distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)),
+    skip(config.seedSource === undefined ? 1 : 0), // the node was created with the fixed seeds
   )
-}
-
-/** Looks the names up again and again. A lookup that fails gives `undefined`. */
-function lookUp(
-  hosts: readonly string[],
-  { transport, scheduler }: Driver['environment'],
-): Observable<readonly [host: string, ips: readonly string[] | undefined]> {
-  const names = [...new Set(hosts)].filter((host) => isIP(host) === 0)
-  return merge(
-    ...names.map((host) =>
-      defer(() => transport.resolve?.(host) ?? EMPTY).pipe(
-        map((ips) => [host, [...ips].sort()] as const),
-        catchError(() => of([host, undefined] as const)),
-        repeat({ delay: () => timer(joiningIntervalMs, scheduler) }),
-      ),
-    ),
-  )
+  driver.follow(lists$, (seeds) => driver.feed({ kind: 'seeds', seeds }))
 }
 
 /**
@@ -102,8 +82,7 @@ function lookUp(
  * An empty list does not replace an earlier one, because a registry that has restarted knows nobody for a while. As the first list
  * it counts, so that `bootstrap` lets a node bootstrap a cluster that is registered only when it is ready.
  */
-function listsOf(seedSource: SeedSource, context: SeedContext): Observable<readonly SeedAddress[]> {
-  const { driver } = context
+function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place): Observable<readonly SeedAddress[]> {
   const { scheduler } = driver.environment
   const subject = nameOf(seedSource)
   let hasList = false
@@ -119,7 +98,10 @@ function listsOf(seedSource: SeedSource, context: SeedContext): Observable<reado
     : answerOf(seedSource, scheduler).pipe(repeat(later))
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {
-      const seeds = validated(answer, context)
+      const parsed = parseSeeds(answer)
+      if (isLeft(parsed)) throw new Error(parsed.left)
+      const seeds = parsed.right
+      refuseLoopbackOnNetwork({ ...driver.config, seeds }, advertised)
       if (seeds.length === 0) report('lists no address')
       return seeds.length === 0 && hasList ? undefined : seeds
     } catch (cause) {
@@ -138,13 +120,6 @@ function listsOf(seedSource: SeedSource, context: SeedContext): Observable<reado
 const nameOf = (seedSource: SeedSource): string => {
   if (isObservable(seedSource)) return 'the stream of "seeds"'
   return typeof seedSource === 'function' ? 'the function "seeds"' : `the SRV lookup of ${seedSource.name}`
-}
-
-const validated = (answer: unknown, { config, advertised }: SeedContext): readonly SeedAddress[] => {
-  const parsed = parseSeeds(answer)
-  if (isLeft(parsed)) throw new Error(parsed.left)
-  refuseLoopbackOnNetwork({ ...config, seeds: parsed.right }, advertised)
-  return parsed.right
 }
 
 /** Asks the source once. The signal aborts when the node no longer waits for the answer. */

@@ -19,6 +19,8 @@ export class StatusTracker {
   status: NodeStatus = { kind: 'idle' }
   /** Unlike the status, this also shows that a node has joined while it drains. */
   hasJoined = false
+  /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
+  isDraining = false
   readonly status$: Observable<NodeStatus>
   readonly stopped$: Observable<unknown>
   /** Emits once, also to later subscribers. */
@@ -91,6 +93,13 @@ export class StatusTracker {
         this.#showPending()
       },
     })
+  }
+
+  drain(): void {
+    if (this.isDraining || this.driver.isStopping) return
+    this.isDraining = true
+    if (this.driver.node === undefined) this.driver.queue.run(() => this.reach({ kind: 'draining' }))
+    else this.driver.command({ kind: 'drain' })
   }
 
   /** The node begins to run. If it waits for work, it tells its peers, and reports a long wait. */

@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
-import type { Stats } from '../core/stats.js'
 import type { PeerName } from '../core/state/messages/message.js'
+import type { Stats } from '../core/stats.js'
 import type { ChannelOptions } from '../network/channels/channel.js'
 
 /** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. */

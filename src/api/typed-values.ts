@@ -1,13 +1,13 @@
-import type { Config } from './options/config.js'
-import type { Diagnostic, Update as CoreUpdate } from '../core/state/events.js'
 import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
+import type { Diagnostic, Update as CoreUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
 import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
-import type { UnknownValues, Update } from './types.js'
+import type { Config } from './options/config.js'
 import { type ValueCodec, valueCodecOf } from './schema.js'
+import type { UnknownValues, Update } from './types.js'
 
 /** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */
 export const isReserved = (key: string): boolean => key.startsWith('\0')

@@ -1,9 +1,8 @@
+// Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 import { types } from 'node:util'
 import * as t from 'io-ts'
 import { ConfigError, LifecycleError } from './errors.js'
 import { show } from './show.js'
-
-// Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 
 /** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
 export const checkNode = (caller: string, gossip: { readonly status: { kind: string; reason?: Error } }): void => {

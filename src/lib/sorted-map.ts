@@ -1,52 +1,19 @@
 // Browsers get this file, too, so it imports nothing.
 
-/** The methods of a `ReadonlyMap` that follow from `size`, `get` and `entries`. No value may be `undefined`. */
-export abstract class MapView<V> implements ReadonlyMap<string, V> {
-  abstract readonly size: number
-  abstract get(key: string): V | undefined
-  abstract entries(): MapIterator<[string, V]>
-
-  has(key: string): boolean {
-    return this.get(key) !== undefined
-  }
-
-  *keys(): MapIterator<string> {
-    for (const [key] of this) yield key
-  }
-
-  *values(): MapIterator<V> {
-    for (const [, value] of this) yield value
-  }
-
-  forEach(visit: (value: V, key: string, map: ReadonlyMap<string, V>) => void, thisArg?: unknown): void {
-    for (const [key, value] of this) visit.call(thisArg, value, key, this)
-  }
-
-  [Symbol.iterator](): MapIterator<[string, V]> {
-    return this.entries()
-  }
-
-  /** Lets `console.log` show the entries. */
-  [Symbol.for('nodejs.util.inspect.custom')](): Map<string, V> {
-    return new Map(this)
-  }
-}
-
 /**
  * An immutable map, sorted by key. A changed map shares all but O(log n) of its memory with the original. So a stream can emit a
- * new map for each change without copying the entries.
+ * new map for each change without copying the entries. No value may be `undefined`.
  *
  * It is a B+ tree, which needs about 20 bytes for an entry. A deletion removes empty nodes and merges none, so the height is
  * logarithmic in the number of insertions (Sen and Tarjan 2009).
  */
-export class SortedMap<V> extends MapView<V> {
+export class SortedMap<V> implements ReadonlyMap<string, V> {
   static readonly #empty = new SortedMap<never>({ keys: [], items: [] }, 0, 0)
   readonly #root: Node
   readonly #height: number
   readonly #size: number
 
   private constructor(root: Node, height: number, size: number) {
-    super()
     this.#root = root
     this.#height = height
     this.#size = size
@@ -82,6 +49,31 @@ export class SortedMap<V> extends MapView<V> {
     if (!this.has(key)) return this
     if (this.#size === 1) return SortedMap.empty()
     return new SortedMap(remove(this.#root, this.#height, key), this.#height, this.#size - 1)
+  }
+
+  has(key: string): boolean {
+    return this.get(key) !== undefined
+  }
+
+  *keys(): MapIterator<string> {
+    for (const [key] of this) yield key
+  }
+
+  *values(): MapIterator<V> {
+    for (const [, value] of this) yield value
+  }
+
+  forEach(visit: (value: V, key: string, map: ReadonlyMap<string, V>) => void, thisArg?: unknown): void {
+    for (const [key, value] of this) visit.call(thisArg, value, key, this)
+  }
+
+  [Symbol.iterator](): MapIterator<[string, V]> {
+    return this.entries()
+  }
+
+  /** Lets `console.log` show the entries. */
+  [Symbol.for('nodejs.util.inspect.custom')](): Map<string, V> {
+    return new Map(this)
   }
 }
 

@@ -3,10 +3,10 @@ import * as E from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import { isObservable, type Observable } from 'rxjs'
 import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } from '../../core/lib/address.js'
-import type { SrvName } from '../../lib/srv.js'
+import { isWildcard } from '../../lib/hosts.js'
 import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
-import { isWildcard } from '../../lib/hosts.js'
+import type { SrvName } from '../../lib/srv.js'
 import type { AllOptions } from './options.js'
 
 /** The options `host`, `advertise` and `seeds`. */

@@ -1,9 +1,9 @@
 import { isObservable, type Observable, of } from 'rxjs'
 import type { Settings } from '../../core/state/settings.js'
-import { portsOf } from '../../lib/ports.js'
 import { minProbingMs } from '../../core/state/tuning.js'
-import type { AllOptions, Limits, Tuning } from './options.js'
+import { portsOf } from '../../lib/ports.js'
 import type { Addresses } from './addresses.js'
+import type { AllOptions, Limits, Tuning } from './options.js'
 
 /**
  * The default values of `pauseToleranceMs`, `limits` and `tuning`.

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual, types } from 'node:util'
 import { isPlain } from '../../core/lib/json.js'
 import { List } from '../../lib/presence-list.js'
-import { MapView } from '../../lib/sorted-map.js'
+import { SortedMap } from '../../lib/sorted-map.js'
 
 /** A matcher of a test runner, such as `expect.any(Number)`. */
 interface AsymmetricMatcher {
@@ -34,7 +34,8 @@ export const isAlike = (expected: unknown, received: unknown): boolean => {
 
 const jsonOf = (instance: { readonly toJSON?: () => unknown }): unknown => instance.toJSON?.()
 
-const isMap = (value: object): value is ReadonlyMap<unknown, unknown> => types.isMap(value) || value instanceof MapView
+const isMap = (value: object): value is ReadonlyMap<unknown, unknown> =>
+  types.isMap(value) || value instanceof SortedMap
 
 type Fields = Readonly<Record<string, unknown>>
 
