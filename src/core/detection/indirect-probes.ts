@@ -23,8 +23,8 @@ import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
 import { indirectFailureRate, maxHelpers, minHelpers } from '../state/tuning.js'
-import { indirectTimeoutMs, isHelping, probeOf, resultOf } from './probes.js'
 import type { Evaluation } from './phi-evaluations.js'
+import { isHelping, probeOf, resultOf } from './probes.js'
 
 /** Neither this node nor a helper has reached a peer. */
 export interface Unreached {
@@ -95,10 +95,10 @@ export const indirectProbes = (
       failedProbes.unreachable > 0 && unreachableFrom.size >= Math.min(minHelpers, helpers.length)
     // The timeout shrinks with the round-trip times, which a stall that has just ended has raised.
     const startMs = scheduler.now()
-    const overdue$ = evaluations$.pipe(filter(() => scheduler.now() - startMs > indirectTimeoutMs(state)))
+    const overdue$ = evaluations$.pipe(filter(() => scheduler.now() - startMs > state.roundTrips.indirectTimeoutMs))
     const unreached$ = merge(results$, ownAttempt$).pipe(
       takeWhile(() => isInDoubt() && !isUnreachable()),
-      takeUntil(merge(timer(indirectTimeoutMs(state), scheduler), overdue$)),
+      takeUntil(merge(timer(state.roundTrips.indirectTimeoutMs, scheduler), overdue$)),
       ignoreElements(),
       endWith(peer),
       filter(isInDoubt),
@@ -140,7 +140,7 @@ export const help = (
       filter((result) => result === 'ack' || result === 'unreachable'),
       take(1),
       mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
-      takeUntil(timer(indirectTimeoutMs(state), scheduler)),
+      takeUntil(timer(state.roundTrips.indirectTimeoutMs, scheduler)),
     )
   const answers$ = requests$.pipe(exhaustMapBy(({ peer, sender }) => `${sender}\n${peer.name}`, answer$))
   return merge(probes$, answers$)

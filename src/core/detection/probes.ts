@@ -15,6 +15,7 @@ import {
 import { formatAddress } from '../lib/address.js'
 import { exhaustMapBy, filterMap, mapToMany, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
+import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Reply, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
 import { entryBytesOf } from '../state/maps/entry.js'
@@ -22,17 +23,9 @@ import type { RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { failedProbesOf, isSilent, silencePhi } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import type { Outgoing } from '../state/routing.js'
-import {
-  indirectTimeouts,
-  maxProbesAtOnce,
-  maxSilentProbes,
-  packetBytes,
-  pushCheckMs,
-  redialDelayMs,
-} from '../state/tuning.js'
-import type { Merged } from '../replication/incoming-deltas.js'
 import { recover } from '../state/peers/status-changes.js'
+import type { Outgoing } from '../state/routing.js'
+import { maxProbesAtOnce, maxSilentProbes, packetBytes, pushCheckMs, redialDelayMs } from '../state/tuning.js'
 import { isConfirmed } from './failures.js'
 import type { Evaluation } from './phi-evaluations.js'
 
@@ -195,10 +188,6 @@ const counts = (state: EvidenceState, peer: Replica): boolean => {
   return peer.falseAlarms?.isActive(state.now.awakeMs) !== true || isSilent(state, peer)
 }
 
-/** How long a node waits for its helpers. */
-export const indirectTimeoutMs = ({ roundTrips }: State<'roundTrips'>): number =>
-  indirectTimeouts * roundTrips.timeoutMs
-
 /** Whether this node probes the peer for other nodes. */
-export const isHelping = (state: State<'roundTrips'>, peer: Replica): boolean =>
-  state.now.awakeMs - peer.helpedMs < 2 * indirectTimeoutMs(state)
+export const isHelping = ({ now, roundTrips }: State<'roundTrips'>, peer: Replica): boolean =>
+  now.awakeMs - peer.helpedMs < 2 * roundTrips.indirectTimeoutMs

@@ -15,14 +15,14 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
+import { ofKind, perform } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import { awaitedPeers, knowsMember, mayAnnounce, mayBootstrap } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
-import { formatAddress } from '../lib/address.js'
-import { ofKind, perform } from '../lib/operators.js'
 import { type Seed, silentSeedMs } from '../state/peers/seeds.js'
 
 type JoinState = DigestState & State<'joining' | 'seeds' | 'claim'>

@@ -20,12 +20,12 @@ import { filterMap, mapToMany, ofKind } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { digestOf } from '../state/digests/digest.js'
-import type { Delta, DigestRow, Sender } from '../state/messages/message.js'
-import type { State } from '../state/node-state.js'
-import type { Admitted } from '../state/routing.js'
 import { sharedAddressMessage } from '../state/events.js'
 import { generationAfter, isFromFarFuture } from '../state/generation.js'
 import type { Effect } from '../state/journal.js'
+import type { Delta, DigestRow, Sender } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Admitted } from '../state/routing.js'
 
 /**
  * This node's claim to its name.

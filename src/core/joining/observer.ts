@@ -1,31 +1,19 @@
-import {
-  defer,
-  EMPTY,
-  expand,
-  filter,
-  ignoreElements,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  Subject,
-  takeUntil,
-  tap,
-} from 'rxjs'
+import { defer, expand, ignoreElements, merge, mergeMap, type Observable, Subject, takeUntil } from 'rxjs'
 import type { Address } from '../lib/address.js'
+import { formatDuration } from '../lib/clock.js'
+import { filterMap } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import { mergeDelta, type MergeState } from '../replication/merge.js'
 import type { Exchange, Reply, Request } from '../rounds/exchange.js'
-import { digestOfRows, requestRow } from '../state/digests/digest.js'
-import { digestMaxVersion, digestRowOf, type PeerState, senderOf } from '../state/maps/peer-state.js'
-import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../state/messages/message.js'
-import type { State } from '../state/node-state.js'
-import { adoptFailure, forget, recover } from '../state/peers/status-changes.js'
-import { RowList } from '../state/messages/sizes.js'
 import { type MissingDelta, missingDelta } from '../state/digests/comparison.js'
+import { digestOfRows, requestRow } from '../state/digests/digest.js'
 import { entryRoomBytes, packDelta } from '../state/digests/scuttle-depth.js'
 import { explainFailure } from '../state/events.js'
-import { formatDuration } from '../lib/clock.js'
+import { digestMaxVersion, digestRowOf, type PeerState, senderOf } from '../state/maps/peer-state.js'
+import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../state/messages/message.js'
+import { RowList } from '../state/messages/sizes.js'
+import type { State } from '../state/node-state.js'
+import { adoptFailure, forget, recover } from '../state/peers/status-changes.js'
 
 /** After this many rounds without a reply, the observer looks for another member. */
 const maxSilentRounds = 2
@@ -62,7 +50,7 @@ export const observe = (
           if (outcome.kind === 'unreachable' && outcome.isClosed === true) return nextSeeds$(1)
           // The transport limits the new addresses in each second, so this seed waits for a later round.
           if (outcome.kind === 'unsent' && candidate.route === 'new') untried.push(candidate.to)
-          return outcome.kind === 'replied' ? [outcome] : EMPTY
+          return outcome.kind === 'replied' ? [outcome] : []
         }),
         takeUntil(merges),
       )
@@ -77,21 +65,23 @@ export const observe = (
         ...peers.live.pick(random, 1).map(({ address }) => page$({ to: address })),
       )
     }
-    const mergeAndContinue$ = ({ message, request }: Reply): Observable<Reply> => {
+    const mergeAndContinue$ = ({ message, request }: Reply) => {
       source = request.to
       silentRounds = 0
       untried = []
       const hasAdvanced = mergePage(state, message, from)
       from = message.next ?? ''
       merges.next(message)
-      return message.next !== undefined && hasAdvanced ? page$({ to: source }) : EMPTY
+      return message.next !== undefined && hasAdvanced ? page$({ to: source }) : []
     }
 
     const reading$ = rounds$.pipe(mergeMap(firstPage$), expand(mergeAndContinue$), ignoreElements())
     return merge(merges, reading$).pipe(
-      filter(({ next }) => next === undefined && peers.merging.size === 0 && !joining.hasJoined),
-      tap(() => (joining.hasJoined = true)),
-      map(() => ({ kind: 'joined' as const })),
+      filterMap(({ next }) => {
+        if (next !== undefined || peers.merging.size > 0 || joining.hasJoined) return undefined
+        joining.hasJoined = true
+        return { kind: 'joined' } as const
+      }),
     )
   })
 

@@ -22,14 +22,10 @@ export function* shuffled(random: Random, size: number): Generator<number> {
   }
 }
 
-/** Up to `count` different whole numbers below `size`, each subset equally likely. */
-export const pickIndexes = (random: Random, size: number, count: number): number[] => {
-  if (size === 0 || count <= 0) return []
-  const picked: number[] = []
-  for (const index of shuffled(random, size)) if (picked.push(index) >= count) break
+/** Up to `count` different elements, each subset equally likely. */
+export const pickSome = <T>(random: Random, items: readonly T[], count: number): T[] => {
+  const picked: T[] = []
+  if (count <= 0) return picked
+  for (const index of shuffled(random, items.length)) if (picked.push(items[index] as T) >= count) break
   return picked
 }
-
-/** Up to `count` different elements, each subset equally likely. */
-export const pickSome = <T>(random: Random, items: readonly T[], count: number): T[] =>
-  pickIndexes(random, items.length, count).map((index) => items[index] as T)

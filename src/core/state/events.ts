@@ -136,16 +136,13 @@ export interface Pressure {
   readonly waitingKeys: number
 }
 
-/** Why a peer was chosen in a round. */
-export type ContactReason = 'live' | 'failed' | 'seed'
-
 /** A node that is contacted in a round, and why. */
 export interface Contact {
   /** Its address. For a seed it is the configured one, perhaps a DNS name. */
   readonly address: Address
   /** The peer at that address; `undefined` for a seed. */
   readonly peer: PeerName | undefined
-  readonly reason: ContactReason
+  readonly reason: 'live' | 'failed' | 'seed'
 }
 
 /** A gossip round. */

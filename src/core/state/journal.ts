@@ -45,8 +45,10 @@ export class Journal {
   constructor(private readonly now: NodeTime) {}
 
   emit(effect: Effect): void {
-    if (changesPeers(effect)) this.#havePeersChanged = true
-    if (effect.kind !== 'peers') this.#effects.push(effect)
+    const { kind } = effect
+    this.#havePeersChanged ||=
+      kind === 'peers' || kind === 'membership' || (kind === 'update' && isMemberKey(effect.update.key))
+    if (kind !== 'peers') this.#effects.push(effect)
   }
 
   /**
@@ -71,11 +73,6 @@ export class Journal {
     return effects
   }
 }
-
-const changesPeers = (effect: Effect): boolean =>
-  effect.kind === 'peers' ||
-  effect.kind === 'membership' ||
-  (effect.kind === 'update' && isMemberKey(effect.update.key))
 
 /** The text without the address and without numbers, which differ each time. */
 const patternOf = ({ message, address = '' }: Diagnostic): string => message.replace(address, '').replace(/\d+/g, '')

@@ -1,3 +1,5 @@
+import { indirectTimeouts } from '../tuning.js'
+
 /** Round-trip times that are remembered: those of the last half minute, at one exchange per round. */
 const remembered = 24
 /** A time is dropped after this many rounds. Otherwise a node whose last peer crashed on a slow network would stay slow. */
@@ -34,6 +36,11 @@ export class RoundTripTimes {
   ) {
     this.maxMs = Math.max(minMs, maxTimeouts * usualMs)
     this.timeoutMs = minMs
+  }
+
+  /** How long a node waits for its helpers. */
+  get indirectTimeoutMs(): number {
+    return indirectTimeouts * this.timeoutMs
   }
 
   measured(ms: number): void {

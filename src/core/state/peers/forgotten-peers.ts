@@ -1,5 +1,5 @@
-import type { PeerName } from '../messages/message.js'
 import type { PeerState } from '../maps/peer-state.js'
+import type { PeerName } from '../messages/message.js'
 import type { Settings } from '../settings.js'
 import { goneGossipRounds, minForgottenPeers } from '../tuning.js'
 
@@ -49,11 +49,8 @@ export class ForgottenPeers {
   }
 
   /** Returns the record of a peer, unless the given generation and heartbeat are newer. */
-  lastKnown({
-    name,
-    generation,
-    heartbeat,
-  }: Pick<PeerState, 'name' | 'generation' | 'heartbeat'>): EndedGeneration | undefined {
+  lastKnown(gossiped: Pick<PeerState, 'name' | 'generation' | 'heartbeat'>): EndedGeneration | undefined {
+    const { name, generation, heartbeat } = gossiped
     const record = this.#records.get(name)
     if (record === undefined) return undefined
     const isNewer = generation === record.generation ? heartbeat > record.heartbeat : generation > record.generation

@@ -1,40 +1,22 @@
 import { formatAddress } from '../../lib/address.js'
 import { pickSome, type Random } from '../../lib/random.js'
-import type { Delta, PeerName, Status } from '../messages/message.js'
+import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { Deadlines } from '../maps/versioned-map.js'
-import { Replica } from './replica.js'
-import type { Environment } from '../environment.js'
+import type { Delta, PeerName, Status } from '../messages/message.js'
 import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
+import { Replica } from './replica.js'
 
 /** The peers with one status. */
-export class PeerGroup {
-  readonly #members: Replica[] = []
-
-  get size(): number {
-    return this.#members.length
-  }
-
-  add(replica: Replica): void {
-    this.#members.push(replica)
-  }
-
-  delete(replica: Replica): void {
-    this.#members.splice(this.#members.indexOf(replica), 1)
-  }
-
-  [Symbol.iterator](): IterableIterator<Replica> {
-    return this.#members.values()
-  }
-
+export class PeerGroup extends Set<Replica> {
   filter(isWanted: (replica: Replica) => boolean): Replica[] {
-    return this.#members.filter(isWanted)
+    return [...this].filter(isWanted)
   }
 
   /** Up to `count` different random peers. */
   pick(random: Random, count: number): Replica[] {
-    return pickSome(random, this.#members, count)
+    return pickSome(random, [...this], count)
   }
 }
 
@@ -87,8 +69,7 @@ export class PeerTable {
   at(address: string): Replica | undefined {
     const named = this.get(address)
     if (named !== undefined && formatAddress(named.address) === address) return named
-    for (const replica of this.live) if (formatAddress(replica.address) === address) return replica
-    return undefined
+    return [...this.live].find((replica) => formatAddress(replica.address) === address)
   }
 
   all(): IterableIterator<Replica> {

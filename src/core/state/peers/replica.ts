@@ -125,13 +125,9 @@ export class Replica implements PeerState {
 
   /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
   heardOf(version: number, nowMs: number): void {
-    const { lag, maxVersion } = this
-    if (lag === undefined) {
-      if (version > maxVersion) this.lag = new Lag(version, nowMs)
-      return
-    }
-    lag.update(version, maxVersion, nowMs)
-    if (lag.heardVersion <= maxVersion) this.lag = undefined
+    this.lag?.update(version, this.maxVersion, nowMs)
+    const isBehind = Math.max(version, this.heardVersion) > this.maxVersion
+    this.lag = isBehind ? (this.lag ?? new Lag(version, nowMs)) : undefined
   }
 
   /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
