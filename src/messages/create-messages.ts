@@ -69,7 +69,7 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
   const { context, outbox, receiving, requests, answers } = node
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
-    return node.closed.forEach(() => undefined)
+    return node.closed$.forEach(() => undefined)
   }
 
   // Other entry points expect their requests to fail during a deploy, and repeat them.
@@ -84,7 +84,7 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     peers$: context.directory.peers$,
     lost$: context.losses.lost$,
     gaps$: context.losses.gaps$,
-    ready: () => node.ready.forEach(() => undefined),
+    ready: () => node.ready$.forEach(() => undefined),
     of$: (topic) => receiving.of$(own(topic)) as Observable<never>,
     send: (peer, topic, value, options) => outbox.post(peer, own(topic), value, checked(options)),
     sendPaced: async (peer, topic, value, options) => outbox.postPaced(peer, own(topic), value, checked(options)),

@@ -32,13 +32,16 @@ export class MessageNode implements DeliveryEvents {
   readonly receiving: Receiving
   readonly requests: Requests
   readonly answers: Answers
-  /** Completes when the node is ready, or errors if it closes before. */
-  readonly ready = new Subject<never>()
-  /** Completes when the node has released everything. */
-  readonly closed = new Subject<never>()
+  readonly #ready = new Subject<never>()
+  readonly #closed = new Subject<never>()
   readonly #inbox: Inbox
   readonly #subscriptions = new Subscription()
   #channels: Channels | undefined
+
+  /** Completes when the node is ready, or errors if it closes before. */
+  readonly ready$ = this.#ready.asObservable()
+  /** Completes when the node has released everything. */
+  readonly closed$ = this.#closed.asObservable()
 
   constructor(
     private readonly gossip: GossipInstance<AnyValues>,
@@ -88,7 +91,7 @@ export class MessageNode implements DeliveryEvents {
     if (this.#subscriptions.closed) return
     this.#subscriptions.unsubscribe()
     const { scheduler, directory, losses, phase } = this.context
-    this.ready.error(reason)
+    this.#ready.error(reason)
     phase.next('closed')
     this.answers.close()
     this.#inbox.confirmAll()
@@ -100,7 +103,7 @@ export class MessageNode implements DeliveryEvents {
       directory.close(this.outbox.broadcasts)
       losses.close()
       this.receiving.close()
-      this.closed.complete()
+      this.#closed.complete()
     })
   }
 
@@ -164,7 +167,7 @@ export class MessageNode implements DeliveryEvents {
       take(1),
       mergeMap(() => {
         this.#inbox.isReady = true
-        this.ready.complete()
+        this.#ready.complete()
         // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
         return absenceGaps$(this.context, this.#inbox, (5 / 6) * goneGossipMs(this.gossip.config.settings))
       }),

@@ -187,9 +187,9 @@ export class Operations {
   /** Asks the live servers that may have selected sockets, and waits for all. One that is gone has no answers, and causes no error. */
   async #gather(selection: Selection, ask$: (peer: PeerName) => Observable<unknown[]>) {
     const { servers, routes } = this
-    const askAll = () => (routes.select(selection) ?? servers.live).map((peer) => firstValueFrom(ask$(peer)))
+    const ask = (peer: PeerName) => firstValueFrom(ask$(peer), { defaultValue: [] })
     const results = await new Promise<PromiseSettledResult<unknown[]>[]>((resolve) =>
-      servers.whenStarted(() => resolve(Promise.allSettled(askAll()))),
+      servers.whenStarted(() => resolve(Promise.allSettled((routes.select(selection) ?? servers.live).map(ask)))),
     )
     const answers = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
     const errors = results.flatMap((one) =>

@@ -184,7 +184,7 @@ export class Answers {
       const step = await iterator.next()
       if (step.done === true) this.#complete(run)
       else this.#emit(run, step.value, true)
-      if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom))
+      if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom), { defaultValue: undefined })
     } while (!run.isOver)
     this.#end(run)
   }

@@ -61,10 +61,8 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
     const atReturn$ = end$.pipe(
       filterMap((next) => (next.now?.generation === now.generation ? possibleGap(peer) : undefined)),
     )
-    return timer(longAbsenceMs, scheduler).pipe(
-      takeUntil(end$),
-      mergeMap(() => atReturn$.pipe(startWith(possibleGap(peer)))),
-    )
+    const longFailure$ = timer(longAbsenceMs, scheduler).pipe(takeUntil(end$))
+    return longFailure$.pipe(mergeMap(() => atReturn$.pipe(startWith(possibleGap(peer)))))
   }
 
   const ownPauses$ = gossip.heartbeats$.pipe(

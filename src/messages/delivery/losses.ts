@@ -34,6 +34,7 @@ const advice: Readonly<Record<Cause['reason'], string>> = {
     'unless the peer has crashed, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
   invalid: 'use compatible schemas on all nodes',
 }
+const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
 
 /** Reports lost messages: one by one on `lost$`, by gap on `gaps$`, and summed up on the `diagnostics$` of the gossip node. */
 export class Losses {
@@ -66,17 +67,15 @@ export class Losses {
   }
 
   /** Messages of a peer are missing. A gap that may be empty causes no diagnostic, because each crash causes one. */
-  missed({ peer, count }: Gap): void {
-    const explanation = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
+  missed({ peer, count }: Gap, explanation = gapAdvice): void {
     if (peer !== undefined && count !== undefined) this.#tally('messages-missed', peer, count, explanation)
     inEmptyContext(() => this.#gaps.next({ peer, count }))
   }
 
   /** A message of a peer fails validation. */
   invalid(peer: PeerName, topic: string, detail: string): void {
-    this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
-    inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
+    this.missed({ peer, count: 1 }, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
   }
 
   delayed(peer: PeerName, detail: string): void {

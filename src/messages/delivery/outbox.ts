@@ -17,7 +17,7 @@ type Target = PeerName | readonly PeerName[] | typeof allPeers
 const stalledShare = 1 / 8
 const minBurstSends = 4
 
-/** The queues for all peers, and their limits. */
+/** Takes all that a node sends, and holds the queues for all peers within their limits. */
 export class Outbox {
   readonly #senders: Senders = { byPeer: new Map(), bytes: 0, shrunk: new Subject() }
   readonly #unflushed = new Set<Outgoing>()
@@ -97,10 +97,10 @@ export class Outbox {
       filter((now) => now !== 'waiting'),
       switchMap((now) => this.when$(() => now === 'closed' || hasRoom())),
     )
-    await firstValueFrom(room$)
+    await firstValueFrom(room$, { defaultValue: undefined })
   }
 
-  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws a `ValueError` if it is too large. */
+  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws if it is too large. */
   send(peer: PeerName, content: Content, binaries?: Binaries): Entry | undefined {
     const parcel = this.#pack(content, binaries)
     const sender = this.open(peer)
