@@ -33,13 +33,13 @@ export interface DialledChannelEvents extends ChannelEvents {
   readonly opened: () => void
 }
 
-export interface ChannelOptions<Accepted = Channel> {
+export interface ChannelOptions {
   /** Names the user of the channels. A channel connects the same service of two nodes. */
   readonly service: string
   /** A longer frame from a peer is a fault. */
   readonly maxFrameBytes: number
   /** Takes a channel that a peer has opened. It can be written to at once. */
-  readonly accept: (channel: Accepted) => ChannelEvents
+  readonly accept: (channel: Channel) => ChannelEvents
 }
 
 /** The channels of one service of a node. */

@@ -10,7 +10,9 @@ import { type Answered, type FrameConnection, ignored, type Link, maxHandshakeBy
 import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
 
 /** The relay needs more of a channel than other services do. */
-export type Service = ChannelOptions<PeerChannel>
+export interface Service extends Omit<ChannelOptions, 'accept'> {
+  readonly accept: (channel: PeerChannel) => ChannelEvents
+}
 
 /** What all channels of a node share. */
 export interface ChannelContext {

@@ -160,15 +160,15 @@ class GossipSession implements Session {
 
   #readRecord(record: Buffer): string | undefined {
     const records = this.#startHandshake()
-    if (!this.#hasBothSalts) return this.#takeSalt(records, record)
-    const text = records.unwrap(record).toString()
-    if (!text.startsWith(addressMark)) return text
+    const text = this.#hasBothSalts ? records.unwrap(record).toString() : undefined
+    if (text === undefined) this.#takeSalt(records, record)
+    else if (!text.startsWith(addressMark)) return text
     // Addresses are reused during a deploy, so a connection for another node is not worth a diagnostic.
-    if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
+    else if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
     return undefined
   }
 
-  #takeSalt(records: Records, record: Buffer): undefined {
+  #takeSalt(records: Records, record: Buffer): void {
     records.readSalt(record)
     this.#hasBothSalts = true
     this.waitingBytes = 0

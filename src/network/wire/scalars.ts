@@ -4,11 +4,8 @@ import { fitsBytes, wireLimits } from './bytes.js'
 import { converted, guard } from './combinators.js'
 
 /** A safe integer in a range. `t.Int` accepts 1e300, and one such version would hide all later ones. */
-export const integer = <A extends number = number>(name: string, min = 0, max = Number.MAX_SAFE_INTEGER) =>
-  guard<NoInfer<A>>(
-    name,
-    (n) => typeof n === 'number' && Number.isInteger(n) && n >= min && n <= max && !Object.is(n, -0),
-  )
+export const integer = <A extends number = number>(name: string, min = 0, max = Infinity): t.Type<NoInfer<A>> =>
+  guard(name, (n) => typeof n === 'number' && Number.isSafeInteger(n) && n >= min && n <= max && !Object.is(n, -0))
 
 export const generation = integer('a generation', 1)
 export const heartbeat = integer('a heartbeat')

@@ -1,7 +1,7 @@
 import { lookup as systemLookup, Resolver, TIMEOUT, CANCELLED } from 'node:dns/promises'
 import { readFile } from 'node:fs/promises'
 import { isIP } from 'node:net'
-import { defer, firstValueFrom, fromEvent, takeUntil, throwIfEmpty } from 'rxjs'
+import { defer, firstValueFrom, fromEvent, takeUntil } from 'rxjs'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import { messageOf } from '../../../lib/show.js'
 import { isSettledIn } from './timeouts.js'
@@ -127,13 +127,11 @@ export class HostNames {
   async #update(host: string, name: HostName): Promise<void> {
     const { signal } = this.#closing
     // The application's function may also throw, return no promise, or ignore the signal.
-    const found$ = defer(async () => await this.options.lookup(host, signal)).pipe(
-      takeUntil(fromEvent(signal, 'abort')),
-      throwIfEmpty(() => signal.reason),
-    )
+    const found$ = defer(async () => this.options.lookup(host, signal)).pipe(takeUntil(fromEvent(signal, 'abort')))
     try {
+      const found = signal.aborted ? [] : await firstValueFrom(found$, { defaultValue: [] })
       signal.throwIfAborted()
-      const addresses = [...new Set(await firstValueFrom(found$))].filter((address) => isIP(address) !== 0)
+      const addresses = [...new Set(found)].filter((address) => isIP(address) !== 0)
       if (addresses.length === 0) throw new Error(`${host} has no address`)
       name.addresses = addresses
       name.error = undefined

@@ -39,26 +39,26 @@ export class Pool {
 
   send(to: Address, message: Message, route: Route): void {
     const address = formatAddress(to)
-    const outbound = (route === 'any' ? this.#byAddress.get(address) : undefined) ?? this.#open(to, address, route)
-    if (outbound === undefined) return
-    if (route === 'any') this.#byAddress.set(address, outbound)
-    else this.#others.add(outbound)
+    const outbound = route === 'any' ? this.#byAddress.get(address) : undefined
+    if (outbound === undefined) return this.#open(to, { address, route, waiting: [message] })
+    this.#byAddress.set(address, outbound)
     if (outbound.gossip !== undefined) outbound.gossip.send(message)
     else if (outbound.waiting.length < maxWaitingMessages) outbound.waiting.push(message)
     else this.#report(address, 'slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
   }
 
-  #open(to: Address, address: string, route: Route): Outbound | undefined {
+  #open(to: Address, outbound: Outbound): void {
+    const { address, route } = outbound
     if (!isDialable(to)) return this.#report(address, 'unreachable', 'not an address that can be dialled')
-    const lose = (why: string): undefined => this.#report(address, 'not-sent', `${why}; the message is lost`)
+    const lose = (why: string): void => this.#report(address, 'not-sent', `${why}; the message is lost`)
     if (!this.#unknown.tryAcquire(address)) return lose(`more than ${perSecond} unknown addresses a second`)
     if (!this.#makeRoom()) return lose(`all ${this.port.options.maxOutboundConnections} connections are in use`)
-    const outbound: Outbound = { address, route, waiting: [] }
+    if (route === 'any') this.#byAddress.set(address, outbound)
+    else this.#others.add(outbound)
     this.port.dial(to, {
       connected: (connection) => this.#connected(outbound, connection, to),
       failed: (failure) => this.#failed(outbound, failure),
     })
-    return outbound
   }
 
   /** At the limit this destroys an idle connection. A graceful close would not free its socket in time. */
@@ -105,7 +105,7 @@ export class Pool {
     this.#others.add(outbound)
   }
 
-  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): undefined {
+  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): void {
     this.port.report({ kind, address, outbound: true, refused, detail })
   }
 }
