@@ -1,11 +1,11 @@
 import { type DynamicModule, type FactoryProvider, Inject, Module } from '@nestjs/common'
 import { defer } from 'rxjs'
-import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
 import { createEntities, type EntitiesOptions } from '../../entities/index.js'
+import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
+import { GossipHooks } from './gossip.hooks.js'
 import type { AsyncOptions } from './options.js'
 import { GossipService } from './services.js'
 import { delayStart } from './startup.js'
-import { GossipHooks } from './gossip.hooks.js'
 
 /** The injection token of a shared map, for `app.get` and for `inject` of a factory. */
 export const sharedMapToken = (name: string): string => `SharedMap(${name})`

@@ -77,7 +77,8 @@ export const withCluster = <S extends object = Schema>(
     stage.subscriptions.add(cluster.follow(testScheduler, Infinity))
     try {
       // TypeScript accepts an async function where the return type is void.
-      if (isThenable((draw as (stage: ClusterStage<S>) => unknown)(stage))) throw new TypeError(asyncCallback)
+      const drawing: (stage: ClusterStage<S>) => unknown = draw
+      if (isThenable(drawing(stage))) throw new TypeError(asyncCallback)
       testScheduler.maxFrames = stage.lengthMs
       testScheduler.schedule(() => undefined, stage.lengthMs) // time passes even if no timer is left
       flush()

@@ -129,7 +129,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
     const replies$ = (topic: string): Observable<string> => link.messages.streamAny(topic, json, { headers })
     const topic = findTopic()
     if (topic !== undefined) return replies$(topic)
-    return link.changes.pipe(
+    return link.changes$.pipe(
       filterMap(findTopic),
       take(1),
       startWith(subject),

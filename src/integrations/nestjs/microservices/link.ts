@@ -64,8 +64,9 @@ export const linkOf = (gossip: Gossip, options: GossipFeatureOptions): Link => {
 export class Link {
   readonly messages: Messages
   readonly keys: Namespace
+  readonly #changes = new Subject<void>()
   /** Emits when `matching` may give another result. */
-  readonly changes = new Subject<void>()
+  readonly changes$ = this.#changes.asObservable()
   readonly #wildcards = new Set<string>()
   readonly #bySubject = new BoundedMap<string, readonly Route[]>(1000)
 
@@ -115,6 +116,6 @@ export class Link {
   #changed(pattern: string | undefined): void {
     if (pattern !== undefined && hasWildcard(pattern)) this.#wildcards.add(pattern)
     this.#bySubject.clear()
-    this.changes.next()
+    this.#changes.next()
   }
 }
