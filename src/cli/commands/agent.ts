@@ -32,8 +32,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .option('--stdin', 'publish each input line KEY=VALUE; leave when the input ends')
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
-      const options = { ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] }
-      const gossip = createGossip(options)
+      const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })
       gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
       for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))
       const events = merge(gossip.updates$, gossip.membership$)

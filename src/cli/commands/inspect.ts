@@ -4,7 +4,6 @@ import { formatDuration } from '../../core/lib/clock.js'
 import type { Gossip, Peer } from '../../index.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'
-import { Reader } from '../reader.js'
 import { jsonText, keyText } from '../text.js'
 
 type Flags = ClusterFlags & { readonly json?: boolean; readonly role?: string }
@@ -15,7 +14,7 @@ export const get: AddCommand = (program, environment) =>
     .description('Prints one value of a member, or all its values, as JSON.')
     .option('--json', 'print JSON, which is the default')
     .action((member: string, key: string | undefined, flags: Flags) =>
-      observe(flags, environment, (gossip) => {
+      observe(flags, environment, ({ gossip }) => {
         const values = gossip.entries(findMember(gossip, member).name)
         if (key !== undefined && !values.has(key)) throw new Error(`${member} has published no "${key}"`)
         return jsonText(key === undefined ? Object.fromEntries(values) : values.get(key))
@@ -43,7 +42,7 @@ export const why: AddCommand = (program, environment) =>
     )
     .option('--json', 'print JSON')
     .action((peer: string, flags: Flags) =>
-      observe({ ...flags, why: peer }, environment, (gossip, { name: source, explanation = null }) => {
+      observe({ ...flags, why: peer }, environment, ({ gossip, sourceName: source, explanation = null }) => {
         const { status, since } = findMember(gossip, peer, whyUnknown)
         if (flags.json) return jsonText({ peer, status, source, explanation })
         const left = `left ${formatDuration(Date.now() - since)} ago, which is no failure`
@@ -66,12 +65,11 @@ export const sharedMap: AddCommand = (program, environment) =>
     .option('--json', 'print JSON, which is the default')
     .addHelpText('after', '\nExample:\n  grapevine-rx map flags beta -c orders -s 10.0.0.1:9000')
     .action((name: string, key: string | undefined, flags: Flags) =>
-      observe(flags, environment, (gossip, source) => {
-        const reader = new Reader(gossip, source)
-        if (reader.holdersOf(name).length === 0)
+      observe(flags, environment, (observer) => {
+        if (observer.holdersOf(name).length === 0)
           throw new Error(`no live member has a shared map "${name}"; use the name that createSharedMap gets`)
         const unsent = `no member has sent the shared map "${name}"; try again, or name a --seed whose map is ready`
-        return reader.map$(name).pipe(
+        return observer.map$(name).pipe(
           throwIfEmpty(() => new Error(unsent)),
           map((values) => {
             if (key !== undefined && !values.has(key)) throw new Error(`the shared map "${name}" has no "${key}"`)
@@ -90,10 +88,10 @@ export const owner: AddCommand = (program, environment) =>
     .option('--json', 'print JSON, with the members that would take over, in their order')
     .addHelpText('after', '\nExample:\n  grapevine-rx owner cart:17 --role worker -c orders -s 10.0.0.1:9000')
     .action((key: string, { role, json, ...flags }: Flags) =>
-      observe(flags, environment, (gossip, source) => {
+      observe(flags, environment, ({ gossip, sourceName }) => {
         const [owner, ...successors] = gossip.owners(key, { role })
         if (owner === undefined) throw new Error(`no member owns "${key}": ${whyNobody(gossip, role)}`)
-        return json ? jsonText({ key, role: role ?? null, owner, successors, source: source.name }) : owner
+        return json ? jsonText({ key, role: role ?? null, owner, successors, source: sourceName }) : owner
       }),
     )
 

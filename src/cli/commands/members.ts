@@ -26,7 +26,7 @@ export const members: AddCommand = (program, environment) =>
     )
     .action((flags: Flags & { readonly values?: boolean }) => {
       const isSelected = memberFilter(flags)
-      return observe(flags, environment, (gossip) => {
+      return observe(flags, environment, ({ gossip }) => {
         const list = membersOf(gossip, isSelected)
         if (flags.json) return jsonText(list)
         return tableOf(list, { ...memberColumns, ...(flags.values && valuesColumn) }).join('\n')
@@ -44,10 +44,10 @@ export const watch: AddCommand = (program, environment) =>
     .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
     .action((keys: readonly string[], flags: Flags) => {
       const [isSelected, keyTests] = [memberFilter(flags), keys.map(matching)]
-      return observe(flags, environment, (gossip, source) => {
+      return observe(flags, environment, ({ gossip, sourceName, replies$ }) => {
         const { length } = membersOf(gossip, isSelected)
-        environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${source.name}\n`)
-        source.replies$
+        environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${sourceName}\n`)
+        replies$
           .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(environment.signal)))
           .subscribe(() => void environment.stderr.write('no node answers; still trying\n'))
         return selectedEvents(gossip, isSelected).pipe(
@@ -100,7 +100,6 @@ const matching = (pattern: string): ((text: string) => boolean) => {
   return (text) => expression.test(text)
 }
 
-/** Whether the flags select a member of this node. */
 type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
 
 /** Throws a `UsageError` for an invalid flag, so call it before the command connects. `alive` is starting, ready or draining. */

@@ -3,7 +3,8 @@ import type { MembershipEvent } from '../../index.js'
 import type { Shards } from '../../integrations/metrics/shards.js'
 import type { JobStatus } from '../../jobs/index.js'
 import { formatAge, formatCount, formatDuration, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
-import { replyTimeoutMs, type Source } from '../cluster.js'
+import { replyTimeoutMs } from '../cluster.js'
+import type { Observer } from '../observer.js'
 import { keyText, lineOf, type Table, tableOf } from '../text.js'
 import { type Member, memberColumns, valuesColumn } from './members.js'
 
@@ -65,7 +66,7 @@ export class TopView {
 
   constructor(
     private readonly cluster: string,
-    private readonly source: Pick<Source, 'name' | 'silentForMs'>,
+    private readonly observer: Pick<Observer, 'sourceName' | 'silentForMs'>,
     private readonly hasColors: boolean,
   ) {}
 
@@ -101,13 +102,13 @@ export class TopView {
   }
 
   #title(members: readonly Member[]): Line {
-    const { name, silentForMs } = this.source
+    const { sourceName, silentForMs } = this.observer
     if (silentForMs > replyTimeoutMs) return ['bad', `${this.cluster}: no answer for ${formatDuration(silentForMs)}`]
     const counts = memberStates.flatMap((state) => {
       const { length } = members.filter((member) => stateOf(member) === state)
       return length > 0 ? `${length} ${state}` : []
     })
-    return ['title', `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${name}`]
+    return ['title', `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${sourceName}`]
   }
 
   #table(members: readonly TopMember[], width: number): Line[] {

@@ -17,13 +17,12 @@ import {
   timer,
 } from 'rxjs'
 import { perform } from '../../core/lib/operators.js'
-import type { Gossip } from '../../index.js'
 import { shardsOf } from '../../integrations/metrics/shards.js'
 import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatShare } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'
-import { Reader } from '../reader.js'
+import type { Observer } from '../observer.js'
 import { type FilterFlags, memberFilter, membersOf, withFilters } from './members.js'
 import { type TopMember, TopView } from './top-view.js'
 
@@ -60,8 +59,9 @@ export const top: AddCommand = (program, environment) =>
       if (size().width < minColumns || size().height < minRows) {
         throw new Error(`"top" needs a terminal of at least ${minColumns} columns and ${minRows} rows`)
       }
-      await observe(flags, environment, (gossip, source) => {
-        const view = new TopView(flags.cluster, source, !process.env.NO_COLOR)
+      await observe(flags, environment, (observer) => {
+        const { gossip } = observer
+        const view = new TopView(flags.cluster, observer, !process.env.NO_COLOR)
         const draw = (): void => {
           const owners = new Set(gossip.owners('', { role: flags.role }))
           const members = membersOf(gossip, isSelected).map((member): TopMember => {
@@ -76,7 +76,7 @@ export const top: AddCommand = (program, environment) =>
         return merge(
           presses$.pipe(tap((key) => view.scroll(key))),
           gossip.membership$.pipe(tap((event) => view.add(event))),
-          askMembers$(gossip, new Reader(gossip, source), view),
+          askMembers$(observer, view),
           fromEvent(process, 'SIGWINCH'),
           timer(0, refreshMs),
         ).pipe(
@@ -90,14 +90,14 @@ export const top: AddCommand = (program, environment) =>
     })
 
 /** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
-const askMembers$ = (gossip: Gossip, reader: Reader, view: TopView): Observable<unknown> => {
+const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
   const asked = new Set<string>()
   const figures$ = timer(0, askIntervalMs).pipe(
-    mergeMap(() => view.visibleNames.flatMap((name) => gossip.members.get(name) ?? [])),
+    mergeMap(() => view.visibleNames.flatMap((name) => observer.gossip.members.get(name) ?? [])),
     filter(({ name, status }) => status === 'alive' && !asked.has(name)),
     mergeMap((member) => {
       asked.add(member.name)
-      return reader.figures$(member).pipe(
+      return observer.figures$(member).pipe(
         defaultIfEmpty(undefined),
         tap((figures) => view.setFigures(member.name, figures)),
         finalize(() => asked.delete(member.name)),
@@ -105,7 +105,7 @@ const askMembers$ = (gossip: Gossip, reader: Reader, view: TopView): Observable<
     }),
   )
   const jobs$ = timer(0, askIntervalMs).pipe(
-    exhaustMap(() => reader.map$(recordsName).pipe(defaultIfEmpty([]))),
+    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),
     tap((records) => (view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? []))),
   )
   return merge(figures$, jobs$)

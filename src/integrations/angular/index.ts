@@ -6,9 +6,9 @@
  * @module
  */
 
-export { type GossipFeedOptions, provideGossip } from './connection.js'
 export type { ConnectionState } from './server-sent-events.js'
-export { type Cluster, injectCluster, injectPresence, injectSharedMap, type SharedValues } from './signals.js'
+export { injectCluster, injectPresence, injectSharedMap, provideGossip } from './signals.js'
+export type { Cluster, GossipFeedOptions, SharedValues } from './signals.js'
 export type { MembershipEvent } from '../../core/state/events.js'
 export type { ClusterFeedMessage, MapChanges, MemberView } from '../feed/message.js'
 export type { PresenceItem, PresenceList } from '../../lib/presence-list.js'

@@ -1,5 +1,4 @@
-import { concatMap, defer, map, Observable, retry, scan, tap, timeout, timer } from 'rxjs'
-import { Backoff } from '../../core/lib/pacing.js'
+import { concatMap, map, Observable, retry, scan, timeout, timer } from 'rxjs'
 
 /**
  * - `connecting`: no message has arrived yet.
@@ -9,8 +8,7 @@ import { Backoff } from '../../core/lib/pacing.js'
  */
 export type ConnectionState = 'connecting' | 'open' | 'lost' | 'denied'
 
-/** How to read a stream of server-sent events. */
-export interface EventStreamOptions {
+interface EventStreamOptions {
   /** Makes the options of `fetch` for each attempt. */
   readonly request?: () => Promise<RequestInit>
   /** Without data for this long, the connection counts as dead. */
@@ -34,27 +32,21 @@ declare const document: { readonly baseURI: string }
  * not notice a connection that is silently dead.
  */
 export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
+  const delay$ = (error: unknown, failures: number): Observable<unknown> => {
+    onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
+    // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
+    const share = 0.5 + Math.random() / 2
+    return timer(share * Math.min(longestRetryMs, firstRetryMs * 2 ** (failures - 1)))
+  }
   // JSON has no line breaks, so each message is one line. The last line of the text so far is not finished yet.
-  const messages$ = bodyOf$(url, request).pipe(
+  return bodyOf$(url, request).pipe(
     timeout({ each: silenceMs }),
     map((text) => text.split('\n')),
     scan((lines, [first = '', ...others]) => [(lines.at(-1) ?? '') + first, ...others]),
     concatMap((lines) => lines.slice(0, -1).filter((line) => line.startsWith('data:'))),
     map((line) => JSON.parse(line.slice('data:'.length)) as T),
+    retry({ delay: delay$, resetOnSuccess: true }),
   )
-  return defer(() => {
-    const backoff = new Backoff(firstRetryMs, longestRetryMs)
-    const delay$ = (error: unknown): Observable<unknown> => {
-      onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
-      // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
-      const share = 0.5 + Math.random() / 2
-      return timer(share * backoff.failed(performance.now()))
-    }
-    return messages$.pipe(
-      tap(() => backoff.succeeded()),
-      retry({ delay: delay$ }),
-    )
-  })
 }
 
 /** The text of a response, piece by piece. Its end is an error, too. */

@@ -217,6 +217,15 @@ test('map prints the newest values of a shared map, also after their writer has 
   expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
 })
 
+test('map reads through the address of its seed, although the node advertises another one', async () => {
+  const ada = await startNode('ada', { host: '127.0.0.1', advertise: '127.0.0.78' }) // as behind a tunnel
+  const shared = createSharedMap(ada, 'flags')
+  await shared.ready()
+  shared.set('beta', true)
+  const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
+  expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
+})
+
 test('top fits the terminal and restores it', async () => {
   const { flags } = await twoNodes()
   const { status, out } = await run(['top', ...flags], { columns: 60, until: /bob .*ready/ })

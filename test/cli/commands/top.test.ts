@@ -17,7 +17,7 @@ const memberOf = (name: string, rest?: Partial<TopMember>): TopMember => ({
 const nowMs = 1_000_000
 const screenOf = (view: TopView, members: readonly TopMember[], width = 34, height = 6): string[] =>
   view.lines(members, { width, height }, nowMs).map((line) => line.trimEnd())
-const newView = (silentForMs = 0) => new TopView('shop', { name: 'ada', silentForMs }, false)
+const newView = (silentForMs = 0) => new TopView('shop', { sourceName: 'ada', silentForMs }, false)
 
 test('top shows failed members first, cuts long lines, and scrolls up to the last member', () => {
   const members = ['ada', 'bob', 'cem', 'dan'].map((name) => memberOf(name, { values: { 'a\n': 'x'.repeat(50) } }))

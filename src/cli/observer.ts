@@ -1,0 +1,129 @@
+import { isRight } from 'fp-ts/lib/Either.js'
+import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWhile, timeout } from 'rxjs'
+import { openChannels } from '../api/channels.js'
+import type { GossipInstance } from '../api/gossip.js'
+import { NodeFigures, figuresService } from '../api/traffic.js'
+import { type Address, parseAddress } from '../core/lib/address.js'
+import { filterMap } from '../core/lib/operators.js'
+import { createGossip, nssocketTransport } from '../index.js'
+import type { AnyValues, Gossip, GossipOptions, Json, Peer, Transport } from '../index.js'
+import type { Channels } from '../network/channels/channel.js'
+import { wireLimits } from '../network/wire/bytes.js'
+import { entriesOf, valueAt } from '../shared-map/store.js'
+import { idKey, spaceOf } from '../shared-map/holders.js'
+import { readerService } from '../shared-map/exchange.js'
+
+/** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
+const { maxNameBytes: _, ...largestSizes } = wireLimits
+const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
+
+/** How many holders of a shared map are tried. */
+const maxHolders = 3
+/** How long a member may take for its next answer. */
+const silenceMs = 10_000
+
+/**
+ * A node that copies what one member sees, the source. It asks single members over channels for what gossip does not carry: no member
+ * can connect to an observer, so it cannot use messages.
+ */
+export class Observer {
+  readonly gossip: Gossip
+  sourceName = ''
+  /** The source's explanation of the last failure of the peer `why`. */
+  explanation: string | undefined
+  /** Where the observer has reached the source, which may be a tunnel. */
+  #sourceAddress: Address | undefined
+  #repliedMs = performance.now()
+  readonly #tcp = nssocketTransport()
+  /** They close with the node. */
+  readonly #services = new Map<string, Channels>()
+
+  readonly replies$ = this.#tcp.received$.pipe(
+    filterMap(({ from, content }) =>
+      isRight(content) && content.right.type === 'reply' ? { ...content.right, from } : undefined,
+    ),
+  )
+  /** Emits once for each address that refuses a connection. */
+  readonly closedPorts$ = this.#tcp.problems$.pipe(
+    filter(({ refused }) => refused),
+    distinct(({ address }) => address),
+  )
+
+  /** @param why The first digest asks about this peer, so that the question needs no exchange of its own. */
+  constructor(options: Pick<GossipOptions, 'cluster' | 'seeds' | 'encryptionKeys'>, why: string | undefined) {
+    const tcp = this.#tcp
+    const transport: Transport = {
+      listen: (sessions, bind) => tcp.listen(sessions, bind),
+      close: (flushMs) => tcp.close(flushMs),
+      send: (to, message, route) =>
+        tcp.send(to, message.type === 'digest' && this.sourceName === '' ? { ...message, why } : message, route),
+      problems$: tcp.problems$,
+      received$: tcp.received$,
+    }
+    this.replies$.subscribe(({ sender, from, why }) => {
+      if (this.explanation === undefined) this.sourceName = sender.name
+      if (this.sourceName === sender.name) this.#sourceAddress = parseAddress(from)
+      this.explanation ??= why
+      this.#repliedMs = performance.now()
+    })
+    // Nobody connects to an observer.
+    this.gossip = createGossip({ ...options, limits, observer: true, advertise: '127.0.0.1' }, { transport })
+  }
+
+  get silentForMs(): number {
+    return performance.now() - this.#repliedMs
+  }
+
+  /** Emits the figures of a member, or completes without them. */
+  figures$(member: Peer): Observable<NodeFigures> {
+    return this.#answers$(figuresService, member).pipe(take(1), filter(NodeFigures.is))
+  }
+
+  /** The source comes first, because a tunnel may lead to no other. */
+  holdersOf(mapName: string): Peer[] {
+    const space = spaceOf(this.gossip, mapName)
+    return [...this.gossip.peers.values()]
+      .filter(({ name, status }) => status === 'alive' && space.value(name, idKey) !== undefined)
+      .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
+  }
+
+  /** Emits the values of a shared map, or completes without them if no holder sends them all. */
+  map$(name: string): Observable<ReadonlyMap<string, Json>> {
+    const readFrom$ = (holder: Peer): Observable<ReadonlyMap<string, Json>> => {
+      const values = new Map<string, Json>()
+      return this.#answers$(readerService(name), holder).pipe(
+        map(entriesOf),
+        takeWhile((slice) => slice !== undefined),
+        concatMap((slice) => {
+          for (const entry of slice) {
+            const value = valueAt(entry, Date.now())
+            if (value !== undefined) values.set(entry.key, value)
+          }
+          return slice.length === 0 ? [values] : []
+        }),
+      )
+    }
+    return from(this.holdersOf(name).slice(0, maxHolders)).pipe(concatMap(readFrom$), take(1))
+  }
+
+  /** Asks a member again after each answer. Completes when the member ends the channel, or is silent. */
+  #answers$(service: string, { name, address }: Peer): Observable<unknown> {
+    const refuse = (): never => {
+      throw new Error('an observer accepts no channels')
+    }
+    const gossip = this.gossip as unknown as GossipInstance<AnyValues>
+    const channels =
+      this.#services.get(service) ?? openChannels(gossip, { service, maxFrameBytes: 2 ** 22, accept: refuse })
+    this.#services.set(service, channels)
+    return new Observable((subscriber) => {
+      const ask = (): void => void channel.write(Buffer.alloc(1))
+      const received = (frame: Buffer): void => {
+        subscriber.next(JSON.parse(frame.toString()))
+        ask()
+      }
+      const events = { opened: ask, received, drained: () => undefined, closed: () => subscriber.complete() }
+      const channel = channels.connect(name, (name === this.sourceName && this.#sourceAddress) || address, events)
+      return () => channel.end()
+    }).pipe(timeout({ each: silenceMs, with: () => EMPTY }))
+  }
+}
