@@ -142,7 +142,8 @@ export const problemInput = ({ kind, address, outbound, refused, detail }: Trans
   if (kind === 'disconnected') return { kind, address }
   if (kind === 'not-sent') return { kind: 'unsent', address, detail }
   const about = outbound ? {} : { about: hostOf(address) }
-  return { kind: 'dropped', address, detail: `${kind}: ${detail}; ${advice[kind]}`, ...about }
+  const message = `${address}: ${kind}: ${detail}; ${advice[kind]}`
+  return { kind: 'reported', diagnostic: { kind: 'transport', message, address }, ...about }
 }
 
 const advice = {

@@ -49,10 +49,8 @@ export type Input =
   | { readonly kind: 'disconnected'; readonly address: string }
   /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */
   | { readonly kind: 'unsent'; readonly address: string; readonly detail: string }
-  /** The transport dropped a connection. `about`: the peer, if its address differs each time. */
-  | { readonly kind: 'dropped'; readonly address: string; readonly detail: string; readonly about?: string }
-  /** A diagnostic of the layers around the core, reported in order with all others. */
-  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic }
+  /** A diagnostic of the layers around the core, reported in order with all others. `about`: the peer, if its address differs each time. */
+  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic; readonly about?: string }
 
 /** Returns the stream of the inputs of one kind. */
 export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
@@ -72,17 +70,4 @@ export const write = ({ writes, now, sizes, journal }: State<'writes'>, command:
     journal.emit({ kind: 'draining' })
     writes.publish({ key: drainingKey, value: true, deadlineMs: Infinity, bytes: sizes.entry(drainingKey, true) })
   }
-}
-
-/** Reports a problem that the transport or the layers around the core have found. */
-export const reportProblem = (
-  { journal }: State,
-  input: Extract<Input, { kind: 'reported' | 'dropped' | 'unsent' }>,
-): void => {
-  if (input.kind === 'reported') return journal.report(input.diagnostic)
-  const { address, detail } = input
-  if (input.kind === 'dropped')
-    return journal.report({ kind: 'transport', message: `${address}: ${detail}`, address }, input.about)
-  const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`
-  journal.report({ kind: 'transport', message, address })
 }

@@ -26,13 +26,13 @@ import {
   suspectNotices,
   suspicionRumors,
 } from './detection/suspicions.js'
-import { type Inputs, reportProblem, write } from './inputs.js'
+import { type Inputs, write } from './inputs.js'
 import { joining, joinRequests, membersOfSoleSeed, recordJoinProgress, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
 import { checkOwnName, laterProcesses, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
-import { filterMap, ofKind } from './lib/operators.js'
+import { filterMap, ofKind, perform } from './lib/operators.js'
 import { answers, pullAnswers } from './replication/answers.js'
 import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
 import { hasOnlyWrites, hearsayChecks, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
@@ -110,16 +110,8 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     share(),
   )
 
-  const streams = {
-    ...sources,
-    admitted$,
-    newSeeds$,
-    heartbeats$,
-    merged$,
-    control$,
-    outcomes$,
-    ask: askThrough(asked, outcomes$),
-  }
+  const ask = askThrough(asked, outcomes$)
+  const streams = { ...sources, admitted$, newSeeds$, heartbeats$, merged$, control$, outcomes$, ask }
   const replicating = replication(streams, state, scheduler)
   const detecting = detection(streams, replicating.pushes$, state, scheduler)
   const joiningCluster = membership(streams, detecting.failures$, state, scheduler)
@@ -149,11 +141,8 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
 }
 
 /** Answers each message, pulls what is missing, and pushes this node's own writes. */
-const replication = (
-  { inputs, steps$, merged$, control$, ask }: Streams,
-  state: NodeState,
-  scheduler: SchedulerLike,
-) => {
+const replication = (streams: Streams, state: NodeState, scheduler: SchedulerLike) => {
+  const { inputs, steps$, merged$, control$, ask } = streams
   const leaves$ = inputs('command').pipe(
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
@@ -236,11 +225,8 @@ const membership = (streams: Streams, failures$: Observable<unknown>, state: Nod
 }
 
 /** The protocol of a node that only watches the cluster. */
-export const observerProtocol = (
-  { inputs, steps$ }: Sources,
-  state: NodeState,
-  scheduler: SchedulerLike,
-): Observable<Effect> => {
+export const observerProtocol = (sources: Sources, state: NodeState, scheduler: SchedulerLike): Observable<Effect> => {
+  const { inputs, steps$ } = sources
   const { exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
   const rounds$ = merge(
     roundTimes(state, scheduler),
@@ -248,18 +234,16 @@ export const observerProtocol = (
     resyncMerges(steps$, state, scheduler),
   )
   const unreachable$ = inputs('unreachable').pipe(
-    map(({ address, detail }): Diagnostic => ({
-      kind: 'unreachable',
-      message: `cannot connect to ${address} (${detail})`,
-      address,
-    })),
+    perform(({ address, detail }) => {
+      state.journal.report({ kind: 'unreachable', message: `cannot connect to ${address} (${detail})`, address })
+    }),
   )
   return merge(
     observe(rounds$, exchange, state),
     inputs('command').pipe(
       filterMap(({ command }): Effect | undefined => (command.kind === 'drain' ? { kind: 'draining' } : undefined)),
     ),
-    reports(unreachable$, state),
+    unreachable$,
     basics$,
   )
 }
@@ -272,15 +256,18 @@ const connect = (inputs: Inputs, state: NodeState, scheduler: SchedulerLike) => 
     tap(({ seeds }) => state.seeds.replace(seeds, scheduler.now())),
     share(),
   )
-  const problems$ = merge(inputs('reported'), inputs('dropped'), inputs('unsent')).pipe(
-    tap((input) => reportProblem(state, input)),
+  const basics$ = merge(
+    matching$,
+    inputs('reported').pipe(perform(({ diagnostic, about }) => state.journal.report(diagnostic, about))),
+    inputs('unsent').pipe(
+      perform(({ address, detail }) => {
+        const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`
+        state.journal.report({ kind: 'transport', message, address })
+      }),
+    ),
   )
-  const basics$ = merge(matching$, problems$).pipe(ignoreElements())
   return { admitted$, exchange: exchangeOver(sendDigest, state, scheduler), newSeeds$, basics$ }
 }
 
 const reports = (diagnostics$: Observable<Diagnostic>, { journal }: NodeState): Observable<never> =>
-  diagnostics$.pipe(
-    tap((diagnostic) => journal.report(diagnostic)),
-    ignoreElements(),
-  )
+  diagnostics$.pipe(perform((diagnostic) => journal.report(diagnostic)))

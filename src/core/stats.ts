@@ -1,4 +1,5 @@
-import { ignoreElements, map, merge, type Observable, pairwise, tap } from 'rxjs'
+import { map, merge, type Observable, pairwise } from 'rxjs'
+import { perform } from './lib/operators.js'
 import type { Outcome } from './rounds/exchange.js'
 import type { PeerName } from './state/messages/message.js'
 import type { State } from './state/node-state.js'
@@ -45,7 +46,7 @@ export const counting = (
 ): Observable<never> =>
   merge(
     outcomes$.pipe(
-      tap(({ kind, after, elapsedMs }) => {
+      perform(({ kind, after, elapsedMs }) => {
         if (kind === 'timed-out') counters.timedOut += 1
         if ((kind === 'unreachable' || kind === 'unsent') && after !== 'timed-out') counters.unreachable += 1
         if (kind !== 'replied') return
@@ -57,9 +58,9 @@ export const counting = (
       map(() => now.monotonicMs),
       pairwise(),
       map(([beforeMs, nowMs]) => nowMs - beforeMs - settings.heartbeatIntervalMs),
-      tap((lateMs) => (counters.pauseSumMs += lateMs >= minPauseMs ? lateMs : 0)),
+      perform((lateMs) => (counters.pauseSumMs += lateMs >= minPauseMs ? lateMs : 0)),
     ),
-  ).pipe(ignoreElements())
+  )
 
 /** The figures at the time of the last step. */
 export const statsOf = ({ own, peers, counters, now }: State<'own' | 'peers' | 'counters'>): Stats => {

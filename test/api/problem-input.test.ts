@@ -22,17 +22,19 @@ test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socke
   '%s: what happened, and what to do',
   (kind) => {
     expect(problemInput(problem(kind))).toEqual({
-      kind: 'dropped',
-      address: 'b:9000',
-      detail: expect.stringMatching(new RegExp(`^${kind}: so it was; [a-z].{10,}[^.]$`)) as string,
+      kind: 'reported',
+      diagnostic: {
+        kind: 'transport',
+        address: 'b:9000',
+        message: expect.stringMatching(new RegExp(`^b:9000: ${kind}: so it was; [a-z].{10,}[^.]$`)) as string,
+      },
     })
   },
 )
 
 test('inbound problems are grouped by host, because the port varies', () => {
   expect(problemInput({ ...problem('stalled'), address: '[fd00::2]:41000', outbound: false })).toMatchObject({
-    kind: 'dropped',
-    address: '[fd00::2]:41000',
+    diagnostic: { address: '[fd00::2]:41000' },
     about: '[fd00::2]',
   })
 })

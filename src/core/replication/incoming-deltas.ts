@@ -1,13 +1,13 @@
 import { defer, map, type Observable } from 'rxjs'
+import { BoundedMap } from '../lib/bounded-map.js'
+import { filterMap } from '../lib/operators.js'
 import type { Request } from '../rounds/exchange.js'
+import { digestOfRows, requestRow } from '../state/digests/digest.js'
+import { digestRowOf } from '../state/maps/peer-state.js'
 import type { Delta, DigestRow, InnerMessage, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Incoming } from '../state/routing.js'
 import { manyNewPeers, maxRequested } from '../state/tuning.js'
-import { BoundedMap } from '../lib/bounded-map.js'
-import { filterMap } from '../lib/operators.js'
-import { digestOfRows, requestRow } from '../state/digests/digest.js'
-import { digestRowOf } from '../state/maps/peer-state.js'
 import {
   acceptsDelta,
   mergeAddress,

@@ -1,14 +1,14 @@
 import { formatAddress, isSameAddress } from '../lib/address.js'
+import { isFromFarFuture } from '../state/generation.js'
+import { Resync } from '../state/maps/resync.js'
 import type { Delta, DigestRow, PeerName, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import { maxEntriesPerPeer } from '../state/own/own-peer.js'
+import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareLeft, emitUpdates, evictGone, introduce, recover } from '../state/peers/status-changes.js'
 import { outdatedRounds } from '../state/tuning.js'
-import { isFromFarFuture } from '../state/generation.js'
-import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
-import { Resync } from '../state/maps/resync.js'
-import { maxEntriesPerPeer } from '../state/own/own-peer.js'
 
 /** One thing that a row or a delta has changed about a peer. */
 export interface PeerChange {
@@ -23,6 +23,11 @@ export interface PeerChange {
 
 /** The parts of the state that a merge reads and changes. */
 export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
+
+/** What a row or a delta says about the life of a peer. */
+type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
+
+const none: readonly PeerChange[] = []
 
 /**
  * Takes the address from a message of the peer itself, or from a newer copy of its state.
@@ -76,8 +81,6 @@ export const mergeRevival = (state: MergeState, delta: Delta): readonly PeerChan
   return isRevival ? mergeHeartbeat(state, peer, heartbeat) : none
 }
 
-const none: readonly PeerChange[] = []
-
 /** A newer heartbeat is a sign of life, unless its sender reports the peer as failed. */
 const mergeSighting = (state: MergeState, peer: Replica, seen: Sighting, sender: PeerName): readonly PeerChange[] => {
   const { status, heartbeat, ageMs } = seen
@@ -124,9 +127,6 @@ const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): rea
   state.peers.refutedMs = state.now.awakeMs
   return [{ kind: 'refuted', peer }]
 }
-
-/** What a row or a delta says about the life of a peer. */
-type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
 
 /**
  * Whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node notes that it gossips
@@ -178,14 +178,10 @@ const acceptsNewPeer = (state: State<'peers'>, peer: Sighting, sender: PeerName)
 }
 
 /** The sender gossips a peer that this node has forgotten. It was suspended, or has a longer `failedGraceMs`. */
-const noteOutdated = (
-  { peers, settings, now }: State<'peers'>,
-  { status, ageMs }: Sighting,
-  sender: PeerName,
-): void => {
+const noteOutdated = ({ peers, settings, now }: State<'peers'>, seen: Sighting, sender: PeerName): void => {
   const replica = peers.get(sender)
-  const restMs = goneGossipMs(settings) - ageMs
-  const forMs = status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs
+  const restMs = goneGossipMs(settings) - seen.ageMs
+  const forMs = seen.status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs
   if (replica !== undefined) replica.outdatedUntilMs = Math.max(replica.outdatedUntilMs, now.monotonicMs + forMs)
 }
 

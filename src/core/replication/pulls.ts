@@ -1,11 +1,11 @@
 import { defer, expand, filter, map, merge, type Observable, type SchedulerLike, takeWhile, timeout, timer } from 'rxjs'
-import { mapToMany } from '../lib/operators.js'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { RowList } from '../state/messages/sizes.js'
+import { mapToMany } from '../lib/operators.js'
 import { isCut } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
 import type { DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
+import { RowList } from '../state/messages/sizes.js'
 import type { Offer, State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
@@ -147,18 +147,11 @@ const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
 
 const beginPull = (state: PullState, source: Source, replicas: readonly Replica[]): Pull => {
   const { sizes, budget, now, requests } = state
-  const { window } = source
-  const list = new RowList(sizes)
+  const all = replicas.map((replica) => digestRowOf(replica, now.monotonicMs))
   // The first row goes out in any case: `digestBytes` may be smaller than a long name.
-  replicas.every((peer, i) => list.add(digestRowOf(peer, now.monotonicMs), i === 0 ? budget.bytes : budget.digestBytes))
-  const { rows } = list
-  const message: PullMessage = {
-    type: 'pull',
-    ...envelopeOf(state),
-    pull: ++requests.last,
-    windowBytes: window.bytes,
-    rows,
-  }
+  const { rows } = new RowList(sizes).addAll(all.slice(0, 1), budget.bytes).addAll(all.slice(1), budget.digestBytes)
+  const windowBytes = source.window.bytes
+  const message: PullMessage = { type: 'pull', ...envelopeOf(state), pull: ++requests.last, windowBytes, rows }
   return (source.pull = { source, message, isLate: false })
 }
 

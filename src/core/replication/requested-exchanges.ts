@@ -1,9 +1,9 @@
 import { filter, map, merge, mergeMap, type Observable, of, type SchedulerLike, take, timer } from 'rxjs'
-import type { Merged } from './incoming-deltas.js'
+import type { Exchange } from '../rounds/exchange.js'
 import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import type { PeerName } from '../state/messages/message.js'
-import type { Exchange } from '../rounds/exchange.js'
+import type { Merged } from './incoming-deltas.js'
 
 /** Two attempts usually suffice. More are needed if messages are lost, and no number does while one side keeps writing. */
 const maxAttempts = 4

@@ -5,18 +5,18 @@ import { mayAnnounce } from '../state/join-progress.js'
 import type { PeerState } from '../state/maps/peer-state.js'
 import type { Delta, PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import { PeerSample } from '../state/peers/peer-sample.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import {
   maxDirectPeers,
   maxStatusPauses,
   minFanout,
-  roundsPerTarget,
   pausesPerRumor,
   pushesWithoutRepetition,
   repeatedLastWrites,
+  roundsPerTarget,
   smallClusterPauses,
 } from '../state/tuning.js'
-import { PeerSample } from '../state/peers/peer-sample.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
 

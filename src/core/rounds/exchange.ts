@@ -2,7 +2,6 @@ import {
   concatMap,
   defer,
   filter,
-  ignoreElements,
   map,
   merge,
   Observable,
@@ -15,6 +14,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Address, formatAddress } from '../lib/address.js'
+import { perform } from '../lib/operators.js'
 import type { Digest } from '../state/digests/digest.js'
 import type { DigestMessage, RefusalMessage, ReplyMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
@@ -183,6 +183,5 @@ export const pendingExchanges = (
     for (const { to, subscriber } of [...pending.values()]) if (to === address) subscriber.next(failure)
   }
 
-  const matching$ = merge(admitted$.pipe(tap(matchMessage)), failures$.pipe(tap(matchFailure))).pipe(ignoreElements())
-  return { sendDigest, matching$ }
+  return { sendDigest, matching$: merge(admitted$.pipe(perform(matchMessage)), failures$.pipe(perform(matchFailure))) }
 }

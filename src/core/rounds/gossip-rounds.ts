@@ -1,16 +1,6 @@
-import {
-  concat,
-  defer,
-  ignoreElements,
-  merge,
-  mergeMap,
-  type Observable,
-  repeat,
-  type SchedulerLike,
-  tap,
-  timer,
-} from 'rxjs'
+import { concat, defer, merge, mergeMap, type Observable, repeat, type SchedulerLike, tap, timer } from 'rxjs'
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
+import { perform } from '../lib/operators.js'
 import { pickSome, randomBelow } from '../lib/random.js'
 import { type Digest, type DigestState, roundDigest } from '../state/digests/digest.js'
 import type { Contact } from '../state/events.js'
@@ -52,8 +42,7 @@ export const gossipRounds = (
         if (kind !== 'replied' && peer !== undefined) view.partners.replace(peer.name)
       }),
     )
-    const contacts$ = initiators$.pipe(tap((name) => view.contactedBy(name)))
-    return merge(outcomes$, contacts$.pipe(ignoreElements()))
+    return merge(outcomes$, initiators$.pipe(perform((name) => view.contactedBy(name))))
   })
 
 /**

@@ -1,9 +1,9 @@
 import { isSameAddress } from '../../lib/address.js'
-import type { PeerTable } from '../peers/peer-table.js'
-import type { Delta, DigestMessage, DigestRow, Sender, Status } from '../messages/message.js'
 import { ageMs, digestGcVersion, digestMaxVersion, digestRowOf, type PeerState } from '../maps/peer-state.js'
-import type { Replica } from '../peers/replica.js'
+import type { Delta, DigestMessage, DigestRow, Sender, Status } from '../messages/message.js'
 import type { State } from '../node-state.js'
+import type { PeerTable } from '../peers/peer-table.js'
+import type { Replica } from '../peers/replica.js'
 import { type Digest, requestRow } from './digest.js'
 
 /**

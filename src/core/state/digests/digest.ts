@@ -1,10 +1,10 @@
 import { pickSome, shuffled } from '../../lib/random.js'
 import { digestRowOf, type PeerState } from '../maps/peer-state.js'
 import type { DigestMessage, DigestRow, PeerName } from '../messages/message.js'
+import { RowList } from '../messages/sizes.js'
 import type { State } from '../node-state.js'
 import type { Replica } from '../peers/replica.js'
 import { recentRounds, restingDigestBytes } from '../tuning.js'
-import { RowList } from '../messages/sizes.js'
 
 /** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
 export type Digest = Pick<DigestMessage, 'complete' | 'rows' | 'declined' | 'from'>

@@ -1,5 +1,5 @@
-import type { Generation } from '../generation.js'
 import type { Address } from '../../lib/address.js'
+import type { Generation } from '../generation.js'
 import type { DigestRow, PeerName, Sender, Status } from '../messages/message.js'
 import type { VersionedMap } from './versioned-map.js'
 

@@ -24,21 +24,19 @@ export interface Sizes {
 export const longestAddress = 'x'.repeat(262)
 
 /** How many bytes this node may use for the parts of a message. */
-export interface MessageBudget {
-  /** All parts together, without the envelope. */
-  readonly bytes: number
-  /** The digest: at most half of a message, so that deltas fit beside it. */
-  readonly digestBytes: number
-  /** The names of the declined peers, which are a part of the digest. */
-  readonly declinedBytes: number
-}
-
-export const messageBudget = (settings: Settings, sizes: Sizes, { name, address }: Sender): MessageBudget => {
+export const messageBudget = (settings: Settings, sizes: Sizes, { name, address }: Sender) => {
   const { cluster, maxMessageBytes, maxDigestBytes } = settings
-  // this node may take a later generation, with more digits
+  // This node may take a later generation, with more digits.
   const envelopeBytes = sizes.envelope(cluster, { name, address, generation: Number.MAX_SAFE_INTEGER }, longestAddress)
   const digestBytes = Math.min(maxDigestBytes, maxMessageBytes / 2 - envelopeBytes)
-  return { bytes: maxMessageBytes - envelopeBytes, digestBytes, declinedBytes: digestBytes / 8 }
+  return {
+    /** All parts together, without the envelope. */
+    bytes: maxMessageBytes - envelopeBytes,
+    /** The digest: at most half of a message, so that deltas fit beside it. */
+    digestBytes,
+    /** The names of the declined peers, which are a part of the digest. */
+    declinedBytes: digestBytes / 8,
+  }
 }
 
 /** The rows of a message, up to a number of bytes. */
@@ -60,7 +58,7 @@ export class RowList {
 
   /** Adds the rows in their order up to the first that does not fit. */
   addAll(rows: readonly DigestRow[], budget: number): this {
-    rows.every((row) => this.add(row, budget))
+    for (const row of rows) if (!this.add(row, budget)) break
     return this
   }
 }

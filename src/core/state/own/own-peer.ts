@@ -1,14 +1,14 @@
-import type { Generation } from '../generation.js'
-import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { Address } from '../../lib/address.js'
+import { LazyDeletionHeap } from '../../lib/heap.js'
 import { type Json, jsonEqual } from '../../lib/json.js'
-import type { PeerName, Status } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
-import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { Generation } from '../generation.js'
 import { type Entry, expired } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
-import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
+import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { PeerName, Status } from '../messages/message.js'
+import type { Sizes } from '../messages/sizes.js'
 import type { Settings } from '../settings.js'
+import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
 
 /** A write of this node. Without a value it deletes the key. */
 export interface Write {

@@ -1,10 +1,10 @@
-import type { Pressure } from '../events.js'
 import type { Json } from '../../lib/json.js'
-import { namespaceOf } from '../maps/peer-state.js'
-import type { OwnPeer, Write } from './own-peer.js'
 import type { Environment } from '../environment.js'
-import { WriteQueue } from './write-queue.js'
+import type { Pressure } from '../events.js'
+import { namespaceOf } from '../maps/peer-state.js'
 import { averageRounds } from '../tuning.js'
+import type { OwnPeer, Write } from './own-peer.js'
+import { WriteQueue } from './write-queue.js'
 
 /** The pressure of a node that has not written anything. */
 export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
