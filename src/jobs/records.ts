@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { isDeepStrictEqual } from 'node:util'
-import { concatMap, defer, filter, map, merge, type Observable, of } from 'rxjs'
+import { concatMap, defer, filter, map, merge, type Observable } from 'rxjs'
 import { copyJson } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { slices$ } from '../lib/slices.js'

@@ -85,7 +85,9 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   }
 
   return Object.assign(valuesOf(replica, codecOf), {
-    ready: async () => void (await firstOf(replica, replica.isCurrent$.pipe(filter(Boolean)))),
+    ready: async () => {
+      await firstOf(replica, replica.isCurrent$.pipe(filter(Boolean)))
+    },
     set: (key, value, expiry) => {
       const { wallMs } = replica.space.clock()
       replica.write(key, encode(key, value), wallMs + expiresInMs(key, expiry, wallMs))

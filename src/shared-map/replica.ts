@@ -126,7 +126,7 @@ export class Replica implements MapContext {
     const ask$ = (holder: Holder) => this.#exchange.confirm$(holder, [this.store.get(key) ?? []].flat())
     return this.isCurrent$.pipe(
       switchMap((isCurrent) => (isCurrent ? this.holders.askAll$(ask$).pipe(toArray()) : EMPTY)),
-      filter(this.isCurrent),
+      filter(() => this.isCurrent()),
       take(1),
       takeUntil(this.closed$),
     )
