@@ -9,7 +9,7 @@ import { ConfigError } from '../lib/errors.js'
 import { idOf, type KeyId, Keyring, plain, readKeys } from '../network/security/keyring.js'
 import { type Sessions, sessionsOf } from '../network/security/session.js'
 import { jsonCodec } from '../network/wire/codec.js'
-import { type Driver, withSafeTeardown } from './driver.js'
+import { type Driver, withSafeTeardown$ } from './driver.js'
 import { changes, type Streams } from './streams.js'
 import type { TrafficCounter } from './traffic.js'
 
@@ -46,7 +46,7 @@ export class Encryption {
     return (this.#opening ??= new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
       const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
-      const lists$ = withSafeTeardown(this.driver.config.keys(), reportTeardown).pipe(
+      const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
         map(readKeys),
         defaultIfEmpty(left('is a stream that completed without a list')),
         catchError((cause: unknown) => of(left(streamFault(cause)))),

@@ -30,7 +30,7 @@ import { filterMap } from '../core/lib/operators.js'
 import { reasonOf } from '../lib/show.js'
 import { lookUpSrv } from '../lib/srv.js'
 import { refuseLoopbackOnNetwork } from './checks.js'
-import { type Driver, withSafeTeardown } from './driver.js'
+import { type Driver, withSafeTeardown$ } from './driver.js'
 import { describeSeeds, type Place } from './local-address.js'
 import { parseSeeds, type SeedSource } from './options/addresses.js'
 
@@ -52,7 +52,7 @@ export function followSeeds(driver: Driver, place: Place, joined$: Observable<un
   const { config, environment } = driver
   // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait before a bootstrap.
   const resolved = new Map<string, readonly string[] | undefined>()
-  const lookUp = (host: string): Observable<unknown> =>
+  const lookUp$ = (host: string): Observable<unknown> =>
     defer(() => environment.transport.resolve?.(host) ?? EMPTY).pipe(
       map((ips) => (ips.length === 0 ? resolved.delete(host) : resolved.set(host, ips.toSorted()))),
       catchError(() => of(resolved.set(host, resolved.get(host)))),
@@ -63,7 +63,7 @@ export function followSeeds(driver: Driver, place: Place, joined$: Observable<un
     switchMap((seeds) => {
       const addresses = seeds.length === 0 || config.settings.isObserver ? [] : [place.advertised, ...seeds]
       const names = [...new Set(addresses.map(({ host }) => host))].filter((host) => isIP(host) === 0)
-      const whileJoining$ = merge(...names.map(lookUp)).pipe(
+      const whileJoining$ = merge(...names.map(lookUp$)).pipe(
         startWith(undefined),
         map(() => describeSeeds(seeds, place, resolved)),
         takeUntil(joined$),
@@ -94,7 +94,7 @@ function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place):
   const reportTeardown = (cause: unknown): void =>
     driver.report({ kind: 'seeds', message: `the teardown of ${subject} threw: ${reasonOf(cause)}` })
   const answers$ = isObservable(seedSource)
-    ? withSafeTeardown(seedSource, reportTeardown).pipe(throwIfEmpty(() => new Error('it completed without a list')))
+    ? withSafeTeardown$(seedSource, reportTeardown).pipe(throwIfEmpty(() => new Error('it completed without a list')))
     : answerOf(seedSource, scheduler).pipe(repeat(later))
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {

@@ -1,5 +1,5 @@
 import { isObservable, type Observable, of } from 'rxjs'
-import type { Settings } from '../../core/state/settings.js'
+import { fixedSettings, type Settings } from '../../core/state/settings.js'
 import { minProbingMs } from '../../core/state/tuning.js'
 import { portsOf } from '../../lib/ports.js'
 import type { Addresses } from './addresses.js'
@@ -38,30 +38,6 @@ export const defaults = {
     tombstoneGraceMs: 600_000,
   },
 } as const satisfies { pauseToleranceMs: number; limits: Required<Limits>; tuning: Required<Tuning> }
-
-/** The settings of the protocol that have no option and do not depend on one. */
-export const fixedSettings = {
-  /** The size of the active view. Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
-  partners: 4,
-  /** How often a peer in doubt is evaluated and probed. Also the resolution at which a node detects its own pauses. */
-  evaluationIntervalMs: 250,
-  /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
-  exchangeTimeoutMs: 2000,
-  /** The longest wait between two attempts at a silent seed. An isolated node rejoins within this time after its seed returns. */
-  seedBackoffCapMs: 4000,
-  /** How many peers receive a goodbye. High, because they may leave at the same moment. */
-  goodbyeFanout: 16,
-  /** How many times each node pushes a rumor. With the default fan-out, about one node in 8,000 misses it. */
-  rumorRepeats: 3,
-  /** The minimum time that a node waits for an ack. It waits longer on a slow network. */
-  probeTimeoutMs: 250,
-  /** About how many nodes probe a silent or suspected peer at a time. */
-  probers: 8,
-  /** How many heartbeat intervals are averaged. */
-  phiWindow: 100,
-  /** The minimum standard deviation of heartbeat intervals. */
-  phiMinDeviationMs: 300,
-}
 
 /** The settings of the protocol that follow from `tuning`. */
 export const derivedSettings = ({

@@ -1,30 +1,46 @@
 import type { IntervalSettings, PhiSettings } from './evidence/phi.js'
 
-/** The settings of the protocol. `src/api/options` has their defaults and explains them. */
-export interface Settings extends IntervalSettings {
+/** The settings of the protocol that have no option and do not depend on one. */
+export const fixedSettings = {
+  /** The size of the active view. Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
+  partners: 4,
+  /** How often a peer in doubt is evaluated and probed. Also the resolution at which a node detects its own pauses. */
+  evaluationIntervalMs: 250,
+  /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
+  exchangeTimeoutMs: 2000,
+  /** The longest wait between two attempts at a silent seed. An isolated node rejoins within this time after its seed returns. */
+  seedBackoffCapMs: 4000,
+  /** How many peers receive a goodbye. High, because they may leave at the same moment. */
+  goodbyeFanout: 16,
+  /** How many times each node pushes a rumor. With the default fan-out, about one node in 8,000 misses it. */
+  rumorRepeats: 3,
+  /** The minimum time that a node waits for an ack. It waits longer on a slow network. */
+  probeTimeoutMs: 250,
+  /** About how many nodes probe a silent or suspected peer at a time. */
+  probers: 8,
+  /** How many heartbeat intervals are averaged. */
+  phiWindow: 100,
+  /** The minimum standard deviation of heartbeat intervals. */
+  phiMinDeviationMs: 300,
+}
+
+/** The settings of the protocol. `src/api/options` has the defaults of the other ones, and explains them. */
+export interface Settings extends IntervalSettings, Readonly<typeof fixedSettings> {
   readonly cluster: string
   /** Whether this node only watches the cluster: see `observe`. */
   readonly isObserver: boolean
   /** After this time without a member, the node bootstraps a cluster; `undefined` for the default rule of `joining`. */
   readonly aloneAfterMs?: number | undefined
   readonly fanout: number
-  readonly partners: number
   readonly roundIntervalMs: number
   readonly roundJitterMs: number
   readonly heartbeatIntervalMs: number
-  readonly evaluationIntervalMs: number
-  readonly exchangeTimeoutMs: number
-  readonly seedBackoffCapMs: number
-  readonly goodbyeFanout: number
   readonly rumorDelayMs: number
   readonly rumorFanout: number
-  readonly rumorRepeats: number
   readonly phi: PhiSettings
   readonly pauseToleranceMs: number
   readonly suspectPhi: number
   readonly probePhi: number
-  readonly probeTimeoutMs: number
-  readonly probers: number
   readonly failedGraceMs: number
   readonly tombstoneGraceMs: number
   readonly maxMessageBytes: number
