@@ -36,7 +36,7 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
 export const replyTimeoutMs = 3500
 
 /**
- * Calls `use` with an observer that already knows the members. Prints the lines that it returns, until they end
+ * Calls `project` with an observer that already knows the members. Prints the lines that it returns, until they end
  * or the signal aborts, and then stops the observer.
  *
  * Throws an error with the most helpful reason if the cluster is not found.
@@ -44,7 +44,7 @@ export const replyTimeoutMs = 3500
 export const observe = async (
   flags: ClusterFlags & { readonly why?: string },
   { stdout, signal }: CommandEnvironment,
-  use: (observer: Observer) => string | Observable<string>,
+  project: (observer: Observer) => string | Observable<string>,
 ): Promise<void> => {
   const { seeds, ...options } = nodeOptions(flags)
   if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
@@ -70,8 +70,8 @@ export const observe = async (
     if (gossip.status.kind !== 'ready') {
       throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
     }
-    const lines = use(observer)
-    const lines$ = typeof lines === 'string' ? of(lines) : lines.pipe(takeUntil(whenAborted(signal)))
+    const output$ = project(observer)
+    const lines$ = typeof output$ === 'string' ? of(output$) : output$.pipe(takeUntil(whenAborted(signal)))
     await lines$.forEach((line) => void stdout.write(`${line}\n`))
   } finally {
     await gossip.stop()

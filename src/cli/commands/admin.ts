@@ -60,7 +60,9 @@ export const leave: AddCommand = (program) =>
   adminCommand(program, 'leave')
     .summary('let a node leave, through its inspector')
     .description('Lets a node leave its cluster. To join again, its process must restart.')
-    .action(async (flags: AdminFlags) => void (await call(flags, 'POST', 'leave')))
+    .action(async (flags: AdminFlags) => {
+      await call(flags, 'POST', 'leave')
+    })
 
 /** After a write to a shared map, returns how many peers hold it. */
 const call = async ({ admin, token }: AdminFlags, method: string, path: string, value?: Json) => {

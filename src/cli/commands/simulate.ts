@@ -85,9 +85,10 @@ export const optionsOf = (assignments: readonly string[] = []): SimulationSetup[
 
 /** The times that have samples. */
 const summariesOf = ({ times }: Pick<Measures, 'times'>) =>
-  Object.entries(times).flatMap(([name, samples]) => {
+  (Object.keys(times) as TimeName[]).flatMap((name) => {
+    const samples = times[name]
     const summary = { min: quantile(samples, 0), median: quantile(samples, 0.5), max: quantile(samples, 1) }
-    return samples.length === 0 ? [] : [[name as TimeName, { ...summary, samples: samples.length }] as const]
+    return samples.length === 0 ? [] : [[name, { ...summary, samples: samples.length }] as const]
   })
 
 /** The same flags give the same document. JSON has `null` in place of `Infinity`. */
