@@ -215,6 +215,7 @@ export class PeerChannel implements Channel, Link {
 
   /** The text of any other fault may quote a frame, so the peer does not get it. */
   #refuse(fault: Refusal | string): void {
+    this.#stage = 'closed' // a subscriber to the report must not write behind the refusal
     const isRefusal = fault instanceof Refusal
     this.#send([refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics")])
     this.#report(isRefusal ? fault.kind : 'refused-message', isRefusal ? fault.message : fault)

@@ -160,11 +160,14 @@ class GossipSession implements Session {
 
   #readRecord(record: Buffer): string | undefined {
     const records = this.#startHandshake()
-    const text = this.#hasBothSalts ? records.unwrap(record).toString() : undefined
-    if (text === undefined) this.#takeSalt(records, record)
-    else if (!text.startsWith(addressMark)) return text
+    if (!this.#hasBothSalts) {
+      this.#takeSalt(records, record)
+      return undefined
+    }
+    const text = records.unwrap(record).toString()
+    if (!text.startsWith(addressMark)) return text
     // Addresses are reused during a deploy, so a connection for another node is not worth a diagnostic.
-    else if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
+    if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
     return undefined
   }
 

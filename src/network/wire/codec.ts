@@ -5,7 +5,7 @@ import type { Message } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
 import { asBuffer } from '../../lib/as-buffer.js'
 import { fitsBytes, wireLimits } from './bytes.js'
-import { describe, firstError, optional, tuple } from './combinators.js'
+import { describe, firstError, object, optional, tuple } from './combinators.js'
 import { messages } from './messages.js'
 import { integer } from './scalars.js'
 
@@ -53,7 +53,7 @@ const versionRange = tuple('a range of versions', [protocolVersion, protocolVers
  * What a node can read of a message in any version. `v` is the version of this message. `vs` is the range that its sender speaks,
  * left out if that is `v` alone.
  */
-const header = t.type({ v: protocolVersion, vs: optional(versionRange), t: t.string }, 'a message')
+const header = object({ v: protocolVersion, vs: optional(versionRange), t: t.string }, 'a message')
 
 const knownType = t.keyof(messages)
 

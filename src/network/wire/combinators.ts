@@ -71,21 +71,20 @@ export const tuple = <const Parts extends readonly t.Mixed[]>(name: string, part
   return compound(name, validate, (t.tuple(parts as unknown as [t.Mixed]) as t.Mixed).encode)
 }
 
-/** Like `t.type`: it ignores unknown properties. */
-export const object = <Props extends t.Props>(props: Props): t.Type<t.TypeOfProps<Props>, unknown> => {
+/** Like `t.type`, but it does not copy unknown properties. */
+export const object = <Props extends t.Props>(props: Props, name = 'an object') => {
   const entries = Object.entries(props)
   const validate: t.Validate<unknown, t.TypeOfProps<Props>> = (input, context) => {
     if (!t.UnknownRecord.is(input)) return t.failure(input, context)
-    const values = { ...input }
+    const values: Record<string, unknown> = {}
     for (const [key, codec] of entries) {
-      if (codec.is(input[key])) continue
       const result = codec.validate(input[key], noPath)
       if (isLeft(result)) return within(context, key, codec, result)
       values[key] = result.right
     }
     return t.success(values as t.TypeOfProps<Props>)
   }
-  return compound('an object', validate, t.type(props).encode)
+  return compound(name, validate, t.type(props).encode)
 }
 
 /** A conversion throws this if its input has the right shape, but breaks a rule. */

@@ -145,6 +145,15 @@ test('an error of the receiver closes only that channel, and its text stays off 
   expect(await second.ask('hello')).toBe('hello')
 })
 
+test('a channel takes no frame from a subscriber to the diagnostic of its fault', async () => {
+  const a = await start('a')
+  const { channel } = await dial(a, await start('b'))
+  const written: boolean[] = []
+  a.gossip.diagnostics$.subscribe(({ kind }) => kind === 'refused-message' && written.push(channel.write(Buffer.of(1))))
+  channel.end('a fault')
+  expect(written).toEqual([false])
+})
+
 test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   ['no key', {}, 'other-key', 'the sender uses no key'],
   ['another key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],

@@ -7,13 +7,12 @@ const frame = Buffer.from('a secret')
 const forged = 'changed, repeated or left out'
 
 const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([key]), 'channel', role === 'dialler')
-const saltOf = ({ saltRecord }: Records): Buffer => saltRecord
 const nextRecord = (sender: Records): Buffer => Buffer.concat(sender.wrap(frame))
 
 const connected = () => {
   const [dialler, acceptor] = [end('dialler'), end('acceptor')]
-  dialler.readSalt(saltOf(acceptor))
-  acceptor.readSalt(saltOf(dialler))
+  dialler.readSalt(acceptor.saltRecord)
+  acceptor.readSalt(dialler.saltRecord)
   return { dialler, acceptor }
 }
 
@@ -52,7 +51,7 @@ test('a record with any one byte changed, or cut at any length, is refused', () 
 
 test('a dialler refuses its own records if an attacker reflects the connection', () => {
   const dialler = end('dialler')
-  dialler.readSalt(saltOf(dialler))
+  dialler.readSalt(dialler.saltRecord)
   expect(() => dialler.unwrap(nextRecord(dialler))).toThrow(forged)
 })
 
@@ -61,20 +60,20 @@ test.each([
   ['acceptor', 'dialler'],
 ] as const)('a recording of the %s is refused by any later %s', (from, to) => {
   const [recorded, later] = [connected()[from], end(to)]
-  later.readSalt(saltOf(recorded))
+  later.readSalt(recorded.saltRecord)
   expect(() => later.unwrap(nextRecord(recorded))).toThrow(forged)
 })
 
 test('a salt has 128 bits, and a shorter one is refused', () => {
-  const salt = saltOf(end('dialler'))
+  const salt = end('dialler').saltRecord
   expect(salt).toHaveLength(1 + 16)
   expect(() => end('acceptor').readSalt(salt.subarray(0, -1))).toThrow('not a salt')
 })
 
 test('gossip refuses the records of a channel', () => {
   const [dialler, acceptor] = [end('dialler'), new Records(new Keyring([key]), 'gossip', false)]
-  dialler.readSalt(saltOf(acceptor))
-  acceptor.readSalt(saltOf(dialler))
+  dialler.readSalt(acceptor.saltRecord)
+  acceptor.readSalt(dialler.saltRecord)
   expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)
 })
 
@@ -112,7 +111,7 @@ test("an end derives one secret for each key and direction, from the dialler's s
     acceptor.unwrap(nextRecord(dialler))
     dialler.unwrap(nextRecord(acceptor))
   }
-  const salts = saltOf(dialler).toString('hex', 1) + saltOf(acceptor).toString('hex', 1)
+  const salts = dialler.saltRecord.toString('hex', 1) + acceptor.saltRecord.toString('hex', 1)
   expect(derive.mock.calls).toEqual(
     ['dialler', 'dialler', 'acceptor', 'acceptor'].map((role) => [salts, `channel ${role}`]),
   )

@@ -118,6 +118,15 @@ describe('the frame reader', () => {
     expect(lines).toEqual(['a\n', 'b\n'])
   })
 
+  test('does not let a small frame keep the memory of the large one before it', () => {
+    const reader = new FrameReader(2_000_000)
+    const frames: Buffer[] = []
+    for (const chunk of ['x'.repeat(1_000_000), '\nsmall\n'])
+      reader.read(Buffer.from(chunk), (one) => frames.push(one) > 0)
+    expect(String(frames[1])).toBe('small\n')
+    expect(frames[1]?.buffer.byteLength).toBeLessThan(100_000)
+  })
+
   test('allocates less than three times the size of a line that arrives byte by byte', () => {
     const allocate = jest.spyOn(Buffer, 'allocUnsafeSlow')
     const reader = new FrameReader(100_000)

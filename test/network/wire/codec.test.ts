@@ -4,7 +4,7 @@ import type { WireError } from '../../../src/core/state/messages/codec.js'
 import type { Delta, Message, DigestRow } from '../../../src/core/state/messages/message.js'
 import { wireLimits } from '../../../src/network/wire/bytes.js'
 import { isOneLine } from '../../../src/network/wire/scalars.js'
-import { guard, list } from '../../../src/network/wire/combinators.js'
+import { guard, list, object } from '../../../src/network/wire/combinators.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { jsonSizes } from '../../../src/network/wire/messages.js'
 import { anyText, message } from './arbitraries.js'
@@ -281,6 +281,12 @@ test('a list reads no item after its first invalid one', () => {
   })
   expect(list(small).decode([1, 20, 30])).toMatchObject(E.left([{ value: 20 }]))
   expect([...seen]).toEqual([1, 20])
+})
+
+test('an object copies no unknown property, because a hostile message may have a million', () => {
+  expect(object({ known: guard('anything', () => true) }).decode({ known: 1, unknown: 2 })).toEqual(
+    E.right({ known: 1 }),
+  )
 })
 
 test('a line may hold every character except control characters and line separators', () => {

@@ -40,19 +40,20 @@ export class FrameReader {
 
   /** Passes each complete frame to `onFrame` until that returns `false`. Returns `false` if a frame is too long. */
   read(chunk: Buffer, onFrame: (frame: Buffer) => boolean): boolean {
-    const searched = this.pendingBytes
-    const bytes = searched === 0 ? chunk : this.#append(chunk)
-    for (let start = 0; start < bytes.length;) {
-      const end = endOfFrame(bytes, start, Math.max(start, searched))
-      if (end - start > this.maxBytes) return false
+    for (let rest = chunk; rest.length > 0;) {
+      const before = this.pendingBytes
+      const bytes = before === 0 ? rest : this.#append(rest)
+      const end = endOfFrame(bytes, before)
+      if (end > this.maxBytes) return false
       if (end > bytes.length) {
-        if (this.pendingBytes === 0) this.#append(bytes.subarray(start))
+        if (before === 0) this.#append(rest)
         break
       }
       this.#buffer = empty
       this.pendingBytes = 0
-      if (!onFrame(bytes.subarray(start, end))) break
-      start = end
+      if (!onFrame(bytes.subarray(0, end))) break
+      // The next frames are parts of the chunk. As parts of `bytes` they would keep a large buffer alive.
+      rest = rest.subarray(end - before)
     }
     return true
   }
@@ -73,11 +74,10 @@ export class FrameReader {
 }
 
 /** If the bytes do not show where the frame ends, it has at least one more. A line has no newline before `searched`. */
-const endOfFrame = (bytes: Buffer, start: number, searched: number): number => {
-  if (bytes[start] !== binaryMark) {
+const endOfFrame = (bytes: Buffer, searched: number): number => {
+  if (!isBinary(bytes)) {
     const end = bytes.indexOf(newline, searched)
     return (end === -1 ? bytes.length : end) + 1
   }
-  const headerEnd = start + binaryHeaderBytes
-  return headerEnd > bytes.length ? bytes.length + 1 : headerEnd + bytes.readUInt32BE(start + 1)
+  return bytes.length < binaryHeaderBytes ? bytes.length + 1 : binaryHeaderBytes + bytes.readUInt32BE(1)
 }
