@@ -30,23 +30,23 @@ export const perfectLink: LinkRule = {
 }
 
 /** What a simulated network counts. The first four count only gossip, and the others count all connections. */
-export interface Traffic {
+export class Traffic {
   /** All messages that were sent, also those that never arrived. */
-  messages: number
+  messages = 0
   /** Their encoded bytes, without encryption and retransmissions. */
-  bytes: number
+  bytes = 0
   /** The part of `bytes` that belongs to rumors, pulls and their answers. */
-  rumorBytes: number
+  rumorBytes = 0
   /** Encoded bytes of the largest message. */
-  largestBytes: number
+  largestBytes = 0
   /** Packets that the rules `loss` and `mtuBytes` dropped. */
-  lost: number
+  lost = 0
   /** Packets that a partition, a cut or `blockInbound` stopped. */
-  cutOff: number
+  cutOff = 0
   /** Packets that waited for bandwidth. */
-  queued: number
+  queued = 0
   /** The longest time that a message spent on its connection. */
-  slowestMs: number
+  slowestMs = 0
 }
 
 /** How a simulated network is made. */
@@ -72,16 +72,7 @@ export type Interceptor = (frame: Encoded, from: Address, to: Address) => readon
 /** The links between hosts. They have the rules for the packets, and observe the traffic. Any name is a valid host. */
 export class Links {
   /** Counters since the network was created. */
-  readonly traffic: Traffic = {
-    messages: 0,
-    bytes: 0,
-    rumorBytes: 0,
-    largestBytes: 0,
-    lost: 0,
-    cutOff: 0,
-    queued: 0,
-    slowestMs: 0,
-  }
+  readonly traffic = new Traffic()
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */
   encodes: boolean
   /** @internal */

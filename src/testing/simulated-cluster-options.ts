@@ -8,11 +8,8 @@ import type { LinkRule } from './link.js'
 /** The values of the nodes. As with `createGossip`, the type argument is either a schema or the types of the values. */
 export type ValuesFor<S extends object> = S extends Schema ? ValuesOf<S> : S
 
-/** What `set` takes on the nodes. */
-export type InputsFor<S extends object> = S extends Schema ? InputsOf<S> : S
-
 /** A node of a simulated cluster. */
-export type NodeFor<S extends object> = Gossip<ValuesFor<S>, InputsFor<S>>
+export type NodeFor<S extends object> = Gossip<ValuesFor<S>, S extends Schema ? InputsOf<S> : S>
 
 /** How a simulated cluster is made. */
 export interface SimulatedClusterOptions<S extends object = Schema> {

@@ -1,5 +1,6 @@
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import { pickOne } from '../core/lib/random.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
@@ -91,11 +92,6 @@ export class SimulatedNetwork extends Links {
   }
 }
 
-/** Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
-type Protocol = 'gossip' | 'channel'
-
-type Take = (connection: FrameConnection) => void
-
 type Port = { readonly sessions: Sessions; readonly bound: Address }
 
 /** One process's port on a simulated network. It opens, keeps and closes connections as the TCP transport does. */
@@ -107,11 +103,12 @@ export class SimulatedTransport implements Transport {
   readonly problems$ = this.#problems.asObservable()
   /** @internal The connections for `grapevine-rx/messages`, once the transport is bound. */
   connections: Connections | undefined
+  /** @internal Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
+  readonly listeners: { gossip?: Listener; channel?: Listener | undefined } = {}
   readonly #owner: SocketOwner
   readonly #gossips = new Set<SimulatedGossip>()
   /** The connection for each dialled address. In order of use, the longest unused first. */
-  readonly #pool = new Map<string, SimulatedGossip>()
-  #acceptChannel: Take | undefined
+  readonly #pool = new BoundedMap<string, SimulatedGossip>(Infinity)
   #port: Port | undefined
   #stage: 'open' | 'closed' | 'crashed' = 'open'
 
@@ -130,11 +127,12 @@ export class SimulatedTransport implements Transport {
     if (this.#port !== undefined) throw refuse('this transport listens already; make another one')
     if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
     const bound = this.network.bind(address, this)
+    this.listeners.gossip = { ...this.#owner, accept: (socket) => this.#gossipOn(socket, sessions).connected() }
     this.#port = { sessions, bound }
     this.connections = {
       listen: (take) => {
-        this.#acceptChannel = take
-        return Promise.resolve(() => Promise.resolve((this.#acceptChannel = undefined)))
+        this.listeners.channel = { ...this.#owner, accept: (socket) => channelOn(socket, take) }
+        return Promise.resolve(() => Promise.resolve((this.listeners.channel = undefined)))
       },
       dial$: (to) =>
         attempt$((succeed, failed) => {
@@ -158,10 +156,7 @@ export class SimulatedTransport implements Transport {
     }
     const pooled = route === 'any' ? this.#pool.get(address) : undefined
     const gossip = pooled ?? this.#dialGossip(this.#port, to, route)
-    if (route === 'any') {
-      this.#pool.delete(address)
-      this.#pool.set(address, gossip)
-    }
+    if (route === 'any') this.#pool.set(address, gossip)
     gossip.send(message)
   }
 
@@ -189,19 +184,9 @@ export class SimulatedTransport implements Transport {
     for (const socket of this.#owner.sockets) socket.reset()
   }
 
-  #dial(socket: SimulatedSocket, protocol: Protocol, events: DialEvents): void {
-    const findListener = (): Listener | undefined => {
-      const transport = this.network.transportAt(socket.remote)
-      return transport === undefined ? undefined : transport.#listener(protocol)
-    }
+  #dial(socket: SimulatedSocket, protocol: 'gossip' | 'channel', events: DialEvents): void {
     if (this.#stage === 'crashed') socket.close()
-    else socket.dial(findListener, events)
-  }
-
-  #listener(protocol: Protocol): Listener | undefined {
-    const [port, take] = [this.#port, this.#acceptChannel]
-    if (protocol === 'channel') return take && { ...this.#owner, accept: (socket) => channelOn(socket, take) }
-    return port && { ...this.#owner, accept: (socket) => this.#gossipOn(socket, port.sessions).connected() }
+    else socket.dial(() => this.network.transportAt(socket.remote)?.listeners[protocol], events)
   }
 
   #dialGossip({ bound, sessions }: Port, to: Address, route: Route): SimulatedGossip {
@@ -243,7 +228,7 @@ export class SimulatedTransport implements Transport {
   }
 }
 
-const channelOn = (socket: SimulatedSocket, take: Take): SocketEvents => {
+const channelOn = (socket: SimulatedSocket, take: (connection: FrameConnection) => void): SocketEvents => {
   const connection: FrameConnection = {
     remote: formatAddress(socket.remote),
     events: ignored,

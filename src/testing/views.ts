@@ -10,9 +10,9 @@ export interface Staleness {
 }
 
 /** The live values of a map, as comparable text by key. */
-const liveEntries = (node: Pick<PeerState, 'entries'>, nowMs: number): Map<string, string> => {
+const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number): Map<string, string> => {
   const live = new Map<string, string>()
-  for (const entry of node.entries) {
+  for (const entry of node?.entries ?? []) {
     if (entry.kind === 'set' && entry.deadlineMs > nowMs) live.set(entry.key, JSON.stringify(entry.value))
   }
   return live
@@ -68,8 +68,7 @@ export const mapDifferences = <S extends object>(
   owner: string,
 ): string[] => {
   const { own } = cluster.node(owner)
-  const replica = cluster.node(observer).peers.get(own.name)
-  const held = replica === undefined ? new Map<string, string>() : liveEntries(replica, cluster.time(observer).now())
+  const held = liveEntries(cluster.node(observer).peers.get(own.name), cluster.time(observer).now())
   const found: string[] = []
   for (const [key, value] of liveEntries(own, cluster.time(owner).now())) {
     if (held.get(key) !== value)

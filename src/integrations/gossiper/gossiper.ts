@@ -66,9 +66,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     return this.started ? this.#gossip.name : nameOf(this.#options)
   }
 
-  /**
-   * The underlying node, with all its streams. A node runs only once, so `stop` replaces it by a new one: subscribe again then.
-   */
+  /** The underlying node, with all its streams. A node runs only once, so `stop` replaces it: subscribe again then. */
   get gossip(): Gossip<AnyValues> {
     return this.#gossip
   }
@@ -79,8 +77,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
    */
   start(callback?: (error: Error | undefined, gossiper?: Gossiper) => void): void {
     const isFirst = this.#starting === undefined
-    this.#starting ??= this.#open()
-    const opened = this.#starting
+    const opened = (this.#starting ??= this.#open())
     callbackify(() => opened)((error: Error | null) => {
       if (error === null) {
         callback?.(undefined, this)

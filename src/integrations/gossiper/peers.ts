@@ -86,7 +86,6 @@ export class Peers {
     return [...names].filter((name) => isAlive === undefined || isAlive === this.#peers.get(name)?.isAlive)
   }
 
-  /** Whether a peer is alive by a protocol. */
   isAlive(protocol: Protocol, name: string): boolean {
     return this.#peers.get(name)?.aliveBy.has(protocol) === true
   }
@@ -119,7 +118,6 @@ export class Peers {
     this.emit('peer_failed', name)
   }
 
-  /** A peer set a key. */
   set(protocol: Protocol, name: string, key: string, value: Json, expiresAt: number | undefined): void {
     const known = this.#sourceOf(protocol, name)
     if (known === undefined) return

@@ -83,13 +83,8 @@ export class SharedTags {
     })
     // In steps, so that the time does not count in which Next.js blocks the event loop to load the application.
     const timeout$ = interval(startTimeoutMs / 50, this.#space.scheduler).pipe(skip(49))
-    this.#started = firstValueFrom(
-      race(
-        ready.catch(() => undefined),
-        timeout$,
-      ),
-      { defaultValue: undefined },
-    )
+    const settled = ready.catch(() => undefined)
+    this.#started = firstValueFrom(race(settled, timeout$), { defaultValue: undefined })
   }
 
   /**

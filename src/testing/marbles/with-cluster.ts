@@ -35,15 +35,6 @@ export interface StreamExpectation {
   readonly toBe: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
 }
 
-/** The helpers that `withCluster` passes to its callback. */
-export interface ClusterStage<S extends object = Schema> {
-  readonly cluster: SimulatedCluster<S>
-  /** What happens when: each letter of the diagram names a function to call. May be called several times. */
-  readonly timeline: (marbles: string, actions: Readonly<Record<string, () => unknown>>) => void
-  /** Subscribes at once. The events are compared after the timeline has ended. */
-  readonly expectStream: (stream$: Observable<unknown>, options?: ExpectOptions) => StreamExpectation
-}
-
 /** A column lasts until just before the next one. */
 const withinColumn = 1 - 1e-9
 
@@ -72,7 +63,7 @@ export const withCluster = <S extends object = Schema>(
   cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
   if (settled) cluster.runUntilSettled()
   const testScheduler = new TestScheduler(() => undefined) // the stage compares the events
-  const stage = new Stage(cluster, columnMs)
+  const stage = new ClusterStage(cluster, columnMs)
   testScheduler.run(({ flush }) => {
     stage.subscriptions.add(cluster.follow(testScheduler, Infinity))
     try {
@@ -90,14 +81,17 @@ export const withCluster = <S extends object = Schema>(
   if (failures.length > 0) throw new Error(failures.join('\n\n'))
 }
 
-class Stage<S extends object> implements ClusterStage<S> {
-  /** The duration of the longest diagram. */
+/** The helpers that `withCluster` passes to its callback. */
+export class ClusterStage<S extends object = Schema> {
+  /** @internal The duration of the longest diagram. */
   lengthMs = 0
-  /** Each describes how one stream differs from its diagram. */
+  /** @internal Each describes how one stream differs from its diagram. */
   readonly checks: (() => string | undefined)[] = []
+  /** @internal */
   readonly subscriptions = new Subscription()
   readonly #startMs: number
 
+  /** @internal */
   constructor(
     readonly cluster: SimulatedCluster<S>,
     private readonly columnMs: number,
@@ -105,7 +99,8 @@ class Stage<S extends object> implements ClusterStage<S> {
     this.#startMs = cluster.scheduler.now()
   }
 
-  readonly timeline: ClusterStage['timeline'] = (marbles, actions) => {
+  /** What happens when: each letter of the diagram names a function to call. May be called several times. */
+  readonly timeline = (marbles: string, actions: Readonly<Record<string, () => unknown>>): void => {
     const { moments, lengthMs } = readDiagram(marbles, this.columnMs)
     this.lengthMs = Math.max(this.lengthMs, lengthMs)
     for (const { atMs, symbol = '' } of moments.filter(({ kind }) => kind === 'next')) {
@@ -115,7 +110,8 @@ class Stage<S extends object> implements ClusterStage<S> {
     }
   }
 
-  readonly expectStream: ClusterStage['expectStream'] = (stream$, options = {}) => {
+  /** Subscribes at once. The events are compared after the timeline has ended. */
+  readonly expectStream = (stream$: Observable<unknown>, options: ExpectOptions = {}): StreamExpectation => {
     const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
     const { scheduler } = this.cluster
     const received: Moment[] = []

@@ -18,21 +18,13 @@ const inheritingTicks = 10
 /** Peers above this limit are ignored. */
 const maxPeers = 16_384
 
-interface Other {
-  readonly map: LegacyMap
-  /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
-  silentFor: number | undefined
-  /** Whether its process speaks the new protocol as well. */
-  speaksNew: boolean
-}
-
 /**
  * A node of the old protocol without its sockets. It answers messages as npm `grapevine` 1.x does, and passes updates to
  * `peers`. Call `tick` once a second.
  */
 export class LegacyNode {
-  readonly #own: LegacyMap
-  readonly #others = new Map<string, Other>()
+  readonly #own: LegacyPeer
+  readonly #others = new Map<string, LegacyPeer>()
   /** Keys taken over from the old process, with the versions that they had there. */
   readonly #inherited = new Map<string, number>()
   #heartbeat: number
@@ -49,10 +41,10 @@ export class LegacyNode {
     readonly peers: Peers,
     private readonly inherit: (key: string, value: Json, expiresAt: number | undefined) => void,
   ) {
-    this.#own = new LegacyMap(name, startedAtMs)
+    this.#own = new LegacyPeer(name, startedAtMs)
     this.#heartbeat = startedAtMs
     this.#beat()
-    for (const seed of seeds) this.#add(seed)
+    for (const seed of seeds) this.#others.set(seed, new LegacyPeer(seed))
   }
 
   /** The other nodes that are thought to be alive, or those that are not. */
@@ -78,7 +70,7 @@ export class LegacyNode {
     this.#beat()
     this.#own.expire(nowMs)
     for (const [name, other] of this.#others) {
-      for (const key of other.map.expire(nowMs)) this.peers.remove('legacy', name, key)
+      for (const key of other.expire(nowMs)) this.peers.remove('legacy', name, key)
       if (other.silentFor === undefined) continue
       other.silentFor += 1
       if (other.silentFor === silentTicks) this.peers.down('legacy', name)
@@ -87,7 +79,7 @@ export class LegacyNode {
 
   /** The message that begins an exchange. */
   request(): Request {
-    const maps = [this.#own, ...[...this.#others.values()].map(({ map }) => map)]
+    const maps = [this.#own, ...this.#others.values()]
     const digest = maps.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
     return { type: 0, digest: Object.fromEntries(digest) }
   }
@@ -106,14 +98,14 @@ export class LegacyNode {
     for (const update of message.updates) if (!isExpired(update, nowMs)) this.#learn(update)
     if (message.type === 2) return undefined
     const requests = Object.entries(message.request_digest)
-    return { type: 2, updates: requests.flatMap(([name, version]) => this.#mapOf(name)?.after(version) ?? []) }
+    return { type: 2, updates: requests.flatMap(([name, version]) => this.#peerNamed(name)?.after(version) ?? []) }
   }
 
   #answer({ digest }: Request): Answer {
     const requests: [string, number][] = []
     const updates: Update[][] = []
     for (const [name, { maxVersionSeen }] of Object.entries(digest)) {
-      const map = this.#mapOf(name) ?? this.#meet(name)
+      const map = this.#peerNamed(name) ?? this.#meet(name)
       if (map === undefined) continue
       if (map === this.#own) {
         if (this.#ticks < inheritingTicks && maxVersionSeen > 0) requests.push([name, 0])
@@ -129,8 +121,8 @@ export class LegacyNode {
     const [name, key, value, version, expiresAt] = update
     if (name === this.#own.name) return this.#inheritFrom(update)
     const other = this.#others.get(name)
-    if (other === undefined || version <= other.map.maxVersion) return
-    other.map.write(key, value, expiresAt, version)
+    if (other === undefined || version <= other.maxVersion) return
+    other.write(key, value, expiresAt, version)
     if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
     other.silentFor = 0
     other.speaksNew = typeof value === 'number' && value >= minNewVersion
@@ -147,23 +139,19 @@ export class LegacyNode {
     this.#inherited.set(key, version)
   }
 
-  #mapOf(name: string): LegacyMap | undefined {
-    return name === this.#own.name ? this.#own : this.#others.get(name)?.map
+  #peerNamed(name: string): LegacyPeer | undefined {
+    return name === this.#own.name ? this.#own : this.#others.get(name)
   }
 
   /** Adds a peer that another node knows, if its name is an address. */
-  #meet(name: string): LegacyMap | undefined {
+  #meet(name: string): LegacyPeer | undefined {
     const address = parseAddress(name)
     if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined
-    const map = this.#add(name, 0)
+    const other = new LegacyPeer(name)
+    other.silentFor = 0
+    this.#others.set(name, other)
     this.peers.up('legacy', name)
-    return map
-  }
-
-  #add(name: string, silentFor?: number): LegacyMap {
-    const map = new LegacyMap(name, 0)
-    this.#others.set(name, { map, silentFor, speaksNew: false })
-    return map
+    return other
   }
 
   #beat(): void {
@@ -174,33 +162,36 @@ export class LegacyNode {
 
 const isExpired = ([, , , , expiresAt]: Update, nowMs: number): boolean => expiresAt !== null && expiresAt <= nowMs
 
-/** The map of one peer as old nodes keep it. */
-class LegacyMap {
-  /** The latest update of each key. */
+/** One peer and its map, as old nodes keep it. */
+class LegacyPeer {
+  /** The latest update of each key, in the order of their versions. */
   readonly entries = new Map<string, Update>()
+  /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
+  silentFor: number | undefined
+  /** Whether its process speaks the new protocol as well. */
+  speaksNew = false
 
   constructor(
     readonly name: string,
-    public maxVersion: number,
+    public maxVersion = 0,
   ) {}
 
   /** Writes a key. Its owner does so with the next version. */
   write(key: string, value: Json, expiresAt: number | null, version = this.maxVersion + 1): void {
     this.maxVersion = version
+    this.entries.delete(key)
     this.entries.set(key, [this.name, key, value, version, expiresAt])
   }
 
   /** Writes all keys again, with versions above the given one. */
   raiseAbove(version: number): void {
     this.maxVersion = version
-    for (const [, key, value, , expiresAt] of this.entries.values()) this.write(key, value, expiresAt)
+    for (const [, key, value, , expiresAt] of [...this.entries.values()]) this.write(key, value, expiresAt)
   }
 
   /** The entries above a version, in ascending order. Old nodes ignore an entry that follows a higher version. */
   after(version: number): Update[] {
-    return [...this.entries.values()]
-      .filter((update) => versionOf(update) > version)
-      .sort((a, b) => versionOf(a) - versionOf(b))
+    return [...this.entries.values()].filter(([, , , ofEntry]) => ofEntry > version)
   }
 
   /** Removes the expired entries and returns their keys. */
@@ -210,5 +201,3 @@ class LegacyMap {
     return expired
   }
 }
-
-const versionOf = ([, , , version]: Update): number => version

@@ -11,13 +11,6 @@ import { type GossipStatus, type Link, linkOf, type Packet, queueTopic, rpcError
 
 type Pattern = Parameters<ClientProxy['normalizePattern']>[0]
 
-/** A packet that is ready to leave. */
-interface Outgoing {
-  readonly subject: string
-  readonly json: string
-  readonly headers: Record<string, string> | undefined
-}
-
 /** As long as a call waits for a handler. */
 const connectTimeoutMs = 10_000
 
@@ -69,7 +62,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 
   protected publish(packet: ReadPacket<unknown>, callback: (packet: WritePacket) => void): () => void {
-    const call = this.#call$(this.#encode(packet)).subscribe({
+    const call = this.#call$(packet).subscribe({
       next: (reply) => callback(JSON.parse(reply) as WritePacket),
       error: (error: unknown) => callback({ err: rpcErrorOf(error) ?? error }),
       complete: () => callback({ isDisposed: true }),
@@ -84,7 +77,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   /** Like Nest's own clients, this does not wait for the handlers. */
   protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
     const { messages } = this.#link
-    const { subject, json, headers } = this.#encode(packet)
+    const [subject, json] = this.#encode(packet)
     const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
     const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
     const matching = this.#link.matching(subject)
@@ -95,8 +88,8 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
       if (queue === undefined) broadcasts.add(pattern)
       else queues.add(queueTopic(pattern, queue))
     }
-    for (const topic of broadcasts) messages.broadcast(topic, json, { headers, includeSelf: true })
-    for (const topic of queues) messages.requestAny(topic, json, { headers }).subscribe({ error })
+    for (const topic of broadcasts) messages.broadcast(topic, json, { headers: packet.metadata, includeSelf: true })
+    for (const topic of queues) messages.requestAny(topic, json, { headers: packet.metadata }).subscribe({ error })
     return Promise.resolve(undefined as T)
   }
 
@@ -114,17 +107,18 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
     }
   }
 
-  #encode({ pattern, data, metadata }: ReadPacket<unknown>): Outgoing {
+  #encode({ pattern, data }: ReadPacket<unknown>): [subject: string, json: string] {
     const subject = this.normalizePattern(pattern as Pattern)
-    return { subject, json: JSON.stringify({ pattern: subject, data } satisfies Packet), headers: metadata }
+    return [subject, JSON.stringify({ pattern: subject, data } satisfies Packet)]
   }
 
   /**
    * Until a handler is known, the call waits for one with the exact pattern, and moves when one with wildcards appears. It cannot run
    * twice, because a process publishes its route before it answers.
    */
-  #call$({ subject, json, headers }: Outgoing): Observable<string> {
-    const link = this.#link
+  #call$(packet: ReadPacket<unknown>): Observable<string> {
+    const [subject, json] = this.#encode(packet)
+    const [link, headers] = [this.#link, packet.metadata]
     const findTopic = (): string | undefined => link.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
     const replies$ = (topic: string): Observable<string> => link.messages.streamAny(topic, json, { headers })
     const topic = findTopic()
