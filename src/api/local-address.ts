@@ -84,9 +84,10 @@ export const describeSeeds = (
   return seeds.flatMap((seed) => {
     const isUnresolved = resolved.has(seed.host) && resolved.get(seed.host) === undefined
     const name = resolved.has(seed.host) && !isUnresolved && !isLoopback(seed.host) ? seed.host : undefined
-    return hostsOf(seed.host).map((host, _, hosts) => {
-      // One machine may have an address of each IP version.
-      const isOneOfSeveral = name !== undefined && hosts.some((other) => other !== host && isIP(other) === isIP(host))
+    const hosts = hostsOf(seed.host)
+    // One machine may have an address of each IP version.
+    const isOneOfSeveral = name !== undefined && new Set(hosts).size > new Set(hosts.map(isIP)).size
+    return hosts.map((host) => {
       const isLocal = isLoopback(host) || advertisedHosts.includes(host)
       return { ...seed, host, name, isOneOfSeveral, isUnresolved, isOwn: isOwn(host, seed.port), isLocal }
     })

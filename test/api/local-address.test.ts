@@ -4,7 +4,7 @@ import { parseOptions } from '../../src/api/options/parse.js'
 import type { GossipOptions } from '../../src/api/options/options.js'
 import type { Address } from '../../src/core/lib/address.js'
 import { BindError, ConfigError } from '../../src/lib/errors.js'
-import { advertisedAddress, movedHost } from '../../src/api/local-address.js'
+import { advertisedAddress, describeSeeds, movedHost } from '../../src/api/local-address.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 jest.mock('node:os')
@@ -127,4 +127,15 @@ describe('while the process has no file descriptor to list its interfaces', () =
     exhaustDescriptors()
     await expect(new VirtualCluster().start('a', { host: '0.0.0.0' })).rejects.toThrow(BindError)
   })
+})
+
+test.each([
+  [['10.0.0.1', 'fd00::1'], false],
+  [['10.0.0.1', '10.0.0.2'], true],
+  [['10.0.0.1', 'fd00::2', 'fd00::3'], true],
+])('whether a name with the addresses %j stands for several machines is %s for each of them', (hosts, isSeveral) => {
+  machineHas('10.0.0.5')
+  const place = { advertised: bound, bound: { host: '::', port: 9000 } }
+  const seeds = describeSeeds([{ host: 'nodes', port: 9000 }], place, new Map([['nodes', hosts]]))
+  expect(seeds.map(({ isOneOfSeveral }) => isOneOfSeveral)).toEqual(hosts.map(() => isSeveral))
 })
