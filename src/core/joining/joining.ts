@@ -108,7 +108,8 @@ export const membersOfSoleSeed = (
 ): Observable<{ readonly kind: 'members-known' }> => {
   const { joining } = state
   return timer(settleMs, scheduler).pipe(
-    filter(() => (joining.awaitsMembers &&= joining.hasJoined)), // a later join has waited long enough
+    tap(() => (joining.awaitsMembers &&= joining.hasJoined)), // a later join has waited long enough
+    filter(() => joining.awaitsMembers),
     tap(() => awaitHeardVersions(state)),
     switchMap(() => steps$),
     filter(() => awaitedPeers(state).length === 0),
