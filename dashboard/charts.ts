@@ -1,6 +1,6 @@
 import { Component, computed, inject } from '@angular/core'
 import { type ByPeer, type Counts, highest, peersPerSample } from '../src/integrations/inspector/message.js'
-import { formatDuration } from '../src/lib/words.js'
+import { formatDuration } from '../src/core/lib/clock.js'
 import { Chart, type ChartOptions, type Line } from './chart.js'
 import { History } from './history.js'
 import { Nodes, notableLagMs } from './nodes.js'

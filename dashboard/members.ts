@@ -1,6 +1,6 @@
 import { Component, computed, inject, signal, untracked } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
-import { formatDuration } from '../src/lib/words.js'
+import { formatDuration } from '../src/core/lib/clock.js'
 import { byUrgency, type Node, Nodes } from './nodes.js'
 import { type Entry, firstEntries } from './values.js'
 import { View } from './view.js'

@@ -1,6 +1,7 @@
 import { Component, computed, inject, input } from '@angular/core'
 import { explainFailure } from '../src/core/state/events.js'
-import { formatCount, formatDuration, stateOf } from '../src/lib/words.js'
+import { formatDuration } from '../src/core/lib/clock.js'
+import { formatCount, stateOf } from '../src/lib/words.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'
 import { Nodes } from './nodes.js'

@@ -1,6 +1,7 @@
 import { Component, computed, inject, Injectable, input } from '@angular/core'
 import { injectCluster, type MemberView } from '../src/integrations/angular/index.js'
-import { formatAge, formatDuration, stateOf } from '../src/lib/words.js'
+import { formatDuration } from '../src/core/lib/clock.js'
+import { formatAge, stateOf } from '../src/lib/words.js'
 import { byName } from './format.js'
 import { History } from './history.js'
 import { labelsOf } from './labels.js'

@@ -1,6 +1,7 @@
 import { Component, computed, inject } from '@angular/core'
 import { addCounts, type Counts } from '../src/integrations/inspector/message.js'
-import { formatAge, formatCount, formatDuration } from '../src/lib/words.js'
+import { formatDuration } from '../src/core/lib/clock.js'
+import { formatAge, formatCount } from '../src/lib/words.js'
 import { errorsOf } from './charts.js'
 import { isProblem, lastAtOf } from './events.js'
 import { formatBytes } from './format.js'

@@ -1,4 +1,5 @@
 // The words that the command line and the dashboard share. Browsers get this file, too.
+import { formatDuration } from '../core/lib/clock.js'
 
 /** What a member does: its status, and for a live one whether it takes work. The most urgent state comes first. */
 export const memberStates = ['failed', 'starting', 'draining', 'ready', 'left'] as const
@@ -10,14 +11,6 @@ export const stateOf = (member: {
 }): (typeof memberStates)[number] => {
   if (member.status !== 'alive') return member.status
   return member.isDraining ? 'draining' : member.isReady ? 'ready' : 'starting'
-}
-
-/** A duration in the one unit that suits it, such as `0.4 s` or `5 min`. */
-export const formatDuration = (ms: number): string => {
-  if (ms < 10_000) return `${Math.max(0, Math.round(ms / 100) / 10)} s`
-  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
-  if (ms < 2 * 3_600_000) return `${Math.round(ms / 60_000)} min`
-  return ms < 2 * 86_400_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} days`
 }
 
 const inWholeSeconds = (ms: number): string => formatDuration(Math.round(ms / 1000) * 1000)

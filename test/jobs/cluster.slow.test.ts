@@ -17,7 +17,7 @@ describe('a long job', () => {
     expect(overlapping(fleet.calls)).toEqual([])
     expect(fleet.seconds).toEqual(range(1, 10))
     expect(
-      fleet.diagnostics.map(({ message }) => Number(/:(\d\d).000Z" starts \d+ s late/.exec(message)?.[1])),
+      fleet.diagnostics.map(({ message }) => Number(/:(\d\d).000Z" starts [\d.]+ s late/.exec(message)?.[1])),
     ).toEqual(range(5, 10))
   })
 

@@ -27,30 +27,22 @@ const latestDateMs = 8.64e15
 export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant): number =>
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
 
+/** Smaller jumps of the wall clock are ordinary corrections. */
+const minSuspensionMs = 1000
+
 /**
  * For how long the machine was suspended between two instants. Its monotonic clock stands still meanwhile, and its wall clock jumps
- * forward. A wall clock that somebody sets forward looks the same. Jumps below a second are ordinary corrections.
+ * forward. A wall clock that somebody sets forward looks the same.
  */
 export const suspendedMsBetween = (before: Instant, now: Instant): number => {
   const jumpMs = now.wallMs - now.monotonicMs - (before.wallMs - before.monotonicMs)
-  return jumpMs < 1000 ? 0 : jumpMs
+  return jumpMs < minSuspensionMs ? 0 : jumpMs
 }
 
-const units = [
-  ['d', 86_400],
-  ['h', 3600],
-  ['min', 60],
-  ['s', 1],
-] as const
-
-/** A duration in its two largest units, such as `3 d 4 h`. */
+/** A duration in the one unit that suits it, such as `0.4 s` or `5 min`. */
 export const formatDuration = (ms: number): string => {
-  let seconds = Math.max(0, Math.floor(ms / 1000))
-  const parts: string[] = []
-  for (const [unit, size] of units) {
-    const count = Math.floor(seconds / size)
-    seconds -= count * size
-    if (count > 0 || parts.length > 0 || unit === 's') parts.push(`${count} ${unit}`)
-  }
-  return parts.slice(0, 2).join(' ')
+  if (ms < 10_000) return `${Math.max(0, Math.round(ms / 100) / 10)} s`
+  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
+  if (ms < 2 * 3_600_000) return `${Math.round(ms / 60_000)} min`
+  return ms < 2 * 86_400_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} days`
 }

@@ -84,7 +84,12 @@ test('members prints names, addresses and values, and no member sees the command
   ada.membership$.subscribe((event) => events.push(event))
   const { status, out, err } = await run(['members', '--values', ...flags])
   expect({ status, err }).toEqual({ status: 0, err: '' })
-  expect(out.replace(/:\d+/g, ':PORT').replace(/\d+ s/g, 'N s').replace(/ +/g, ' ')).toBe(
+  expect(
+    out
+      .replace(/:\d+/g, ':PORT')
+      .replace(/[\d.]+ s/g, 'N s')
+      .replace(/ +/g, ' '),
+  ).toBe(
     'NAME ADDRESS STATUS UPTIME VALUES\n' +
       'ada 127.0.0.1:PORT ready N s load=0.5\n' +
       'bob 127.0.0.1:PORT ready N s role="api"\n',
