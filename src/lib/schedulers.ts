@@ -1,4 +1,5 @@
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import { maxTimerMs } from './arguments.js'
 import { inEmptyContext } from './async-context.js'
 
 /** The function that a scheduler calls. */
@@ -64,7 +65,7 @@ const fewSlots = 8
 export const toSlot = (delayMs: number): number => {
   if (delayMs < fewSlots * slotMs) return Math.max(0, delayMs) // Node 22 and later warn about a negative delay
   const nowMs = performance.now()
-  return Math.ceil((nowMs + delayMs) / slotMs) * slotMs - nowMs
+  return Math.min(maxTimerMs, Math.ceil((nowMs + delayMs) / slotMs) * slotMs - nowMs)
 }
 
 /**

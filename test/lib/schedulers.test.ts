@@ -1,3 +1,4 @@
+import { maxTimerMs } from '../../src/lib/arguments.js'
 import { processScheduler, toSlot } from '../../src/lib/schedulers.js'
 
 beforeEach(() => jest.useFakeTimers({ now: 0 }))
@@ -22,6 +23,10 @@ test('the scheduler does not change a short delay', () => {
 
 test('a delay is never negative, because newer Node versions would print a warning', () => {
   expect(toSlot(-2)).toBe(0)
+})
+
+test('the longest delay is not extended to a slot, because Node would fire the timer at once', () => {
+  expect(toSlot(maxTimerMs)).toBe(maxTimerMs)
 })
 
 test('long timers that start at different times fire together, within a slot after their deadlines', () => {
