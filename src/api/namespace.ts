@@ -88,6 +88,7 @@ export const keySpace = <V extends object>(
   const checked = (key: string): string => values.checked(fullKeyOf(key))
   const jsonIn = (state: PeerState | undefined, fullKey: string): Json | undefined =>
     state?.entries.live(fullKey, clock().monotonicMs)?.value
+  const ownValue = (fullKey: string): unknown => values.read('this node', fullKey, own.get(fullKey)).value
   const valueOf = (member: PeerName, fullKey: string): unknown =>
     values.read(member, fullKey, jsonIn(stateOf(driver.node, member), fullKey)).value
 
@@ -115,7 +116,7 @@ export const keySpace = <V extends object>(
     set: (key, value, expiry) => own.set(fullKeyOf(key), value, expiry),
     delete: (key) => own.delete(fullKeyOf(key)),
     sink: (key) => sinkInto(checked(key), own, driver),
-    get: (key) => values.read('this node', prefix + key, own.get(checked(key))).value,
+    get: (key) => ownValue(checked(key)),
     value: (member, key) => valueOf(member, checked(key)),
     visibleValue: (member, key) => (includes(prefix + key) ? valueOf(member, prefix + key) : undefined),
     scan,

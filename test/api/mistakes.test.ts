@@ -84,6 +84,7 @@ describe('a key that cannot be published', () => {
   test('is refused if it is not a string', async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set(5 as never, 1)).toThrow('a key must be a string, not number')
+    expect(() => a.get(Object.create(null) as never)).toThrow('a key must be a string, not object')
   })
 
   test('causes a ValueError if it is too long', async () => {
