@@ -20,10 +20,10 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { hasMethod, isThenable } from '../lib/arguments.js'
+import { hasMethod, isThenable, maxTimerMs } from '../lib/arguments.js'
 import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
-import { type Driver, maxDelayMs } from './driver.js'
+import type { Driver } from './driver.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
 
 /** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
@@ -89,7 +89,7 @@ export class Draining {
   /** Completes when the work has ended, at once if there is none. After `timeoutMs` it reports the rest, and completes, too. */
   untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<never> {
     const { scheduler } = this.driver.environment
-    const limitMs = Math.min(timeoutMs, maxDelayMs)
+    const limitMs = Math.min(timeoutMs, maxTimerMs)
     const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
     const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
     const withHandovers$ = (shared$: Observable<never>): Observable<never> => {

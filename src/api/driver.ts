@@ -6,14 +6,12 @@ import type { Instant } from '../core/lib/clock.js'
 import type { GossipNode } from '../core/node.js'
 import type { Diagnostic } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
+import { maxTimerMs } from '../lib/arguments.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { Received, TransportProblem } from '../network/transport/transport.js'
 import { admitted } from './admission.js'
 import type { GossipEnvironment } from './environment.js'
 import type { Config } from './options/config.js'
-
-/** One day. Node's timers overflow after 24 days. */
-export const maxDelayMs = 86_400_000
 
 /** Runs the node: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
 export class Driver {
@@ -115,7 +113,7 @@ export class Driver {
       this.#immediate ??= scheduler.schedule(() => this.#wake(() => (this.#immediate = undefined)))
     } else if (wakeMs !== this.#timer?.wakeMs) {
       this.#timer?.action.unsubscribe()
-      const delayMs = Math.max(0, Math.min(maxDelayMs, Math.ceil(wakeMs - clock().monotonicMs)))
+      const delayMs = Math.max(0, Math.min(maxTimerMs, Math.ceil(wakeMs - clock().monotonicMs)))
       this.#timer = { wakeMs, action: scheduler.schedule(() => this.#wake(() => (this.#timer = undefined)), delayMs) }
     }
   }
