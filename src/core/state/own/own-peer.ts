@@ -1,5 +1,4 @@
 import type { Address } from '../../lib/address.js'
-import { LazyDeletionHeap } from '../../lib/heap.js'
 import { type Json, jsonEqual } from '../../lib/json.js'
 import type { Generation } from '../generation.js'
 import { type Entry, expired } from '../maps/entry.js'
@@ -162,10 +161,9 @@ export class OwnPeer implements PeerState {
 class TombstoneQueue {
   /** How many tombstones were added since the owner last reset this number. */
   addedCount = 0
-  readonly #byAge = new LazyDeletionHeap<{ readonly entry: Entry; readonly sinceMs: number }>(
-    (a, b) => (a.sinceMs - b.sinceMs || a.entry.version - b.entry.version) < 0,
-    ({ entry }) => this.entries.holds(entry),
-  )
+  /** The tombstones from `#head` on, the oldest first. Some are obsolete. A heap would make each deletion nearly twice as slow. */
+  #byAge: { readonly entry: Entry; readonly sinceMs: number }[] = []
+  #head = 0
   /** The tombstones that were written up to this time go together, because the oldest of them has had its grace time. */
   #batchEndMs = -Infinity
 
@@ -177,6 +175,7 @@ class TombstoneQueue {
   add(entry: Entry, sinceMs: number): void {
     this.#byAge.push({ entry, sinceMs })
     this.addedCount += 1
+    this.#compact()
   }
 
   /** Whether the map has more tombstones than peers accept. */
@@ -189,12 +188,21 @@ class TombstoneQueue {
   firstDue(nowMs: number): Entry | undefined {
     const { tombstoneGraceMs: graceMs, roundIntervalMs } = this.settings
     const { tombstoneCount, valueCount } = this.entries
-    const oldest = this.#byAge.firstCurrent()
+    this.#compact()
+    let oldest = this.#byAge[this.#head]
+    while (oldest !== undefined && !this.entries.holds(oldest.entry)) oldest = this.#byAge[++this.#head]
     if (oldest === undefined) return undefined
     const ageMs = nowMs - oldest.sinceMs
     if (ageMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
     const isSurplus =
       tombstoneCount > Math.max(valueCount, minSurplusTombstones) && ageMs >= minTombstoneRounds * roundIntervalMs
     return oldest.sinceMs <= this.#batchEndMs || isSurplus || this.isOverLimit ? oldest.entry : undefined
+  }
+
+  /** Releases the obsolete tombstones once they are the majority. */
+  #compact(): void {
+    if (this.#byAge.length <= 2 * this.entries.tombstoneCount) return
+    this.#byAge = this.#byAge.slice(this.#head).filter(({ entry }) => this.entries.holds(entry))
+    this.#head = 0
   }
 }
