@@ -7,6 +7,7 @@ import { exactScheduler, processScheduler } from '../lib/schedulers.js'
 import { messageOf } from '../lib/show.js'
 import type { Channel, Channels } from '../network/channels/channel.js'
 import { Answers } from './calls/answers.js'
+import { drained$ } from './calls/drain.js'
 import { Requests } from './calls/requests.js'
 import type { DeliveryEvents, MessagesContext, Settings } from './context.js'
 import { absenceGaps$ } from './delivery/absences.js'
@@ -71,7 +72,9 @@ export class MessageNode implements DeliveryEvents {
     this.requests = new Requests(context, this.outbox)
     this.answers = new Answers(context, this.outbox)
 
-    const lastRequests$ = defer(() => this.requests.whenDrained$(this.answers.hasOffered ? silentPeerMs : undefined))
+    const lastRequests$ = defer(() =>
+      drained$(context, this.requests, this.answers.hasOffered ? silentPeerMs : undefined),
+    )
     const confirmed$ = defer(() => this.outbox.whenConfirmed$())
     const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
     const joined$ = gossip.status$.pipe(

@@ -1,7 +1,8 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { interval, isEmpty, map, NEVER, of, throwError, timer } from 'rxjs'
+import * as t from 'io-ts'
+import { interval, isEmpty, map, NEVER, type Observable, of, throwError, timer } from 'rxjs'
 import { advanceAsync, attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
@@ -171,6 +172,21 @@ describe('closing', () => {
     expect([b.received, a.lost, outcomeOf(a.peers$)]).toEqual([[1], [], [new Set([c.name])]])
   })
 
+  test.each(['lost$', 'gaps$'] as const)(
+    'an invalid message is reported even if a subscriber of %s closes',
+    (stream) => {
+      const { cluster, a } = startThree()
+      cluster.start('d')
+      const d = attach(cluster, 'd', { schema: { x: t.string } })
+      cluster.advanceBy(5000)
+      const events$: Observable<unknown> = d[stream]
+    events$.subscribe(() => void d.close())
+      a.send(d.name, 'x', 1)
+      cluster.advanceBy(100)
+      expect(d.diagnostics).toMatchObject([{ kind: 'messages-missed', count: 1 }])
+    },
+  )
+
   test('the first message after close is reported', async () => {
     const { cluster, a } = startThree()
     const diagnostics = outcomeOf(cluster.gossip('a').diagnostics$)
@@ -197,6 +213,14 @@ describe('createMessages', () => {
     cluster.start('a').set('only', 1)
     expect(() => attach(cluster, 'a')).toThrow(ValueError)
     expect(() => attach(cluster, 'a')).toThrow(ValueError)
+  })
+
+  test('refuses a second object also before the start, until the first one has closed', async () => {
+    const gossip = new SimulatedCluster().prepare('a')
+    const first = createMessages(gossip)
+    expect(() => createMessages(gossip)).toThrow('this node has messages already')
+    await first.close()
+    expect(() => createMessages(gossip)).not.toThrow()
   })
 
   test('starts nothing, and its messages and calls wait until the node has joined', async () => {

@@ -1,6 +1,8 @@
 import {
   catchError,
+  EMPTY,
   finalize,
+  forkJoin,
   map,
   NEVER,
   type Observable,
@@ -189,4 +191,13 @@ test('streamAny spreads streams over the nodes that answer, and fails after 10 s
   expect(outcomes[1]).toEqual([])
   cluster.advanceBy(200)
   expect(outcomes.sort()).toEqual([['NO_HANDLER'], [b.name, b.name], [c.name, c.name]])
+})
+
+test('a stream whose subscriber has already ended does not start', () => {
+  const { cluster, a, b } = startThree()
+  const handler = jest.fn(() => NEVER)
+  b.answerStream('never', handler)
+  forkJoin([EMPTY, a.stream(b.name, 'never')]).subscribe()
+  cluster.advanceBy(100)
+  expect(handler).not.toHaveBeenCalled()
 })

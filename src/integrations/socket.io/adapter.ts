@@ -1,5 +1,5 @@
 import { Adapter, type BroadcastFlags, type BroadcastOptions, type Room } from 'socket.io-adapter'
-import type { Command, LocalSockets, Namespaces } from './namespaces.js'
+import type { Ack, Command, Count, LocalSockets, Namespaces } from './namespaces.js'
 import type { Operations } from './operations.js'
 import type { Recovery } from './recovery.js'
 import type { Routes } from './routes.js'
@@ -99,17 +99,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     else this.parts.operations.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
   }
 
-  override broadcastWithAck(
-    packet: Packet,
-    options: BroadcastOptions,
-    count: (clients: number) => void,
-    ack: (answer: unknown) => void,
-  ): void {
-    // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
-    this.parts.servers.live.forEach(() => count(0))
-    this.parts.operations.emitWithAck(this.#selectionOf(options), packet.data, options.flags ?? {}, (report) =>
-      report[0] === 'count' ? count(report[1]) : ack(report[1]),
-    )
+  override broadcastWithAck(packet: Packet, options: BroadcastOptions, count: Count, ack: Ack): void {
+    this.parts.operations.emitWithAck(this.#selectionOf(options), packet.data, options.flags ?? {}, count, ack)
   }
 
   override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
@@ -142,7 +133,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
 
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void] {
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): [number, () => void] {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
     super.broadcastWithAck(packet, this.#optionsOf(selection, flags), (count) => (clients = count), ack)

@@ -4,12 +4,16 @@ import type { Data, IoNamespace, IoSocket, Selection } from './socket-io.js'
 /** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
 export type Command = readonly ['join' | 'leave', rooms: Room[]] | readonly ['disconnect', closesConnection: boolean]
 
+/** The callbacks of an event that asks for acknowledgements: for its receivers on one server, and for each answer. */
+export type Count = (clients: number) => void
+export type Ack = (answer: unknown) => void
+
 /** The sockets of one namespace on this server. */
 export interface LocalSockets {
   readonly nsp: IoNamespace
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void
   /** Returns the number of receivers, and a function that ends the wait for their answers. */
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void]
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): [number, () => void]
   execute(selection: Selection, command: Command): void
   find(selection: Selection): Promise<IoSocket[]>
 }

@@ -1,7 +1,7 @@
-import { firstValueFrom, map, Observable, takeUntil, tap, timer } from 'rxjs'
+import { firstValueFrom, map, Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
-import type { Command, Namespaces } from './namespaces.js'
+import type { Ack, Command, Count, Namespaces } from './namespaces.js'
 import type { Routes } from './routes.js'
 import { type Call, codeOf, isGone, type Servers } from './servers.js'
 import type { Sessions } from './sessions.js'
@@ -93,36 +93,36 @@ export class Operations {
     void gathered.then(([error, answers]) => this.servers.guard(() => ack(error, answers)))
   }
 
-  /** Sends an event that asks for acknowledgements. Reports one count, when all servers have told theirs. */
-  emitWithAck(selection: Selection, data: Data, flags: BroadcastFlags, report: (report: Report) => void): void {
+  emitWithAck(selection: Selection, data: Data, flags: BroadcastFlags, count: Count, ack: Ack): void {
     const { servers, routes } = this
+    // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
+    servers.live.forEach(() => count(0))
+    // The sum waits for this server, for the list of the others, and then for each of them.
+    let [missingCounts, clients] = [flags.local === true ? 1 : 2, 0]
+    const add = (further: number): void => {
+      clients += further
+      if (--missingCounts === 0) servers.guard(() => count(clients))
+    }
     // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
     const end$ = timer(Math.max(flags.timeout ?? 0, defaultTimeoutMs), servers.keys.scheduler)
-    let [missingCounts, clients] = [2, 0]
-    const take = (next: Report): void => {
-      if (next[0] === 'count') clients += next[1]
-      if (next[0] === 'ack') servers.guard(() => report(next))
-      else if (--missingCounts === 0) servers.guard(() => report(['count', clients]))
-    }
     const follow = (reports$: Observable<Report>): void => {
       let hasCount = false
+      const next = (report: Report): void => {
+        hasCount = true
+        if (report[0] === 'count') add(report[1])
+        else servers.guard(() => ack(report[1]))
+      }
       // After any other failure the count or an answer stays missing, so Socket.IO gives the application a timeout.
-      const error = (cause: unknown) => (isGone(cause) && !hasCount ? take(['count', 0]) : servers.reportLoss(cause))
-      reports$
-        .pipe(
-          tap(() => (hasCount = true)),
-          takeUntil(end$),
-        )
-        .subscribe({ next: take, error })
+      const error = (cause: unknown) => (isGone(cause) && !hasCount ? add(0) : servers.reportLoss(cause))
+      reports$.pipe(takeUntil(end$)).subscribe({ next, error })
     }
     const askPeers = (): void => {
       const peers = routes.select(selection) ?? servers.live
       missingCounts += peers.length
       for (const peer of peers) follow(this.#askClients$(peer, [selection, data, flags]))
-      take(['count', 0])
+      add(0)
     }
-    if (flags.local === true) missingCounts -= 1
-    else servers.whenStarted(askPeers)
+    if (flags.local !== true) servers.whenStarted(askPeers)
     follow(this.#askLocalClients$(selection, data, flags))
   }
 

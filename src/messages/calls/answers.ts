@@ -1,4 +1,4 @@
-import { filter, firstValueFrom, isObservable, map, merge, Observable, Subject, Subscription, take } from 'rxjs'
+import { filter, firstValueFrom, isObservable, merge, Observable, Subject, Subscription, take } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
 import { isThenable, maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
@@ -9,6 +9,7 @@ import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
 import { drainTopic } from '../topics.js'
 import type { Caller, MessageHeaders } from '../types.js'
+import { drainReply$ } from './drain.js'
 import { type RemoteError, remoteErrorOf, type RequestError } from './request-error.js'
 
 type Kind = Opening[0]
@@ -64,12 +65,7 @@ export class Answers {
     private readonly context: MessagesContext,
     private readonly outbox: Outbox,
   ) {
-    const handler: Handler = (_, { peer }) =>
-      context.gossip.peers$.pipe(
-        filter((peers) => peers.get(peer)?.isReady !== true),
-        map(() => [...context.directory.livePeers]),
-      )
-    this.#handlers.set(drainTopic, { kind: 'request', handler })
+    this.#handlers.set(drainTopic, { kind: 'request', handler: (_, { peer }) => drainReply$(context, peer) })
   }
 
   add(kind: Kind, topic: string, handler: Handler): Subscription {

@@ -1,19 +1,4 @@
-import {
-  catchError,
-  concat,
-  EMPTY,
-  expand,
-  filter,
-  from,
-  interval,
-  mergeAll,
-  Observable,
-  type Observer,
-  type Subscription,
-  take,
-  takeUntil,
-  timer,
-} from 'rxjs'
+import { interval, Observable, type Observer, type Subscription } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
@@ -24,7 +9,6 @@ import type { Opening, Payload, Reply } from '../delivery/envelope.js'
 import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
 import type { Entry } from '../delivery/queue.js'
-import { drainTopic } from '../topics.js'
 import type { RequestOptions } from '../types.js'
 import { Balancer } from './balancer.js'
 import { type RemoteError, RequestError } from './request-error.js'
@@ -84,6 +68,7 @@ export class Requests {
       throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimerMs}, not ${show(timeoutMs)}`)
     const payload = topics.encode(topic, 'request', value, headers)
     return new Observable((subscriber) => {
+      if (subscriber.closed) return // `forkJoin` subscribes to its later sources even if an earlier one has ended it
       const observer = boundToContext(subscriber) as Observer<unknown>
       const search = target === anyNode ? { balancer: this.#balancerOf(topic), tried: [], waitedMs: 0 } : undefined
       const peer = target === anyNode ? undefined : target
@@ -133,32 +118,6 @@ export class Requests {
   reroute(peer: PeerName): void {
     for (const call of this.#open.get(peer)?.values() ?? [])
       if (call.search && !call.entry?.wasWritten) this.#fail(call, errorOf(call, 'GONE', 'the peer cannot be reached'))
-  }
-
-  /**
-   * Completes when no request runs in either direction, and no further one is on its way. A peer replies about `drainTopic` once it knows
-   * that this node drains, and so after the last request that it has routed here. The reply names its own peers, because one
-   * that has just joined may know this node before this node knows it.
-   *
-   * @param noticeTimeoutMs How long to wait for these replies. `undefined` if no peer can have routed a request here.
-   */
-  whenDrained$(noticeTimeoutMs: number | undefined): Observable<unknown> {
-    const { directory, gossip, scheduler, runningRequests } = this.context
-    const asked = new Set([gossip.name])
-    const ask$ = (peer: unknown): Observable<unknown> => {
-      if (typeof peer !== 'string' || asked.has(peer)) return EMPTY
-      asked.add(peer)
-      return this.call$<unknown[]>('request', peer, drainTopic, undefined, {}).pipe(
-        mergeAll(),
-        catchError(() => EMPTY),
-      )
-    }
-    const idle$ = runningRequests.pipe(
-      filter((count) => count === 0),
-      take(1),
-    )
-    if (noticeTimeoutMs === undefined) return idle$
-    return concat(from(directory.livePeers).pipe(expand(ask$), takeUntil(timer(noticeTimeoutMs, scheduler))), idle$)
   }
 
   /** Makes one attempt. */

@@ -67,15 +67,16 @@ export class Losses {
   }
 
   /** Messages of a peer are missing. A gap that may be empty causes no diagnostic, because each crash causes one. */
-  missed({ peer, count }: Gap, explanation = gapAdvice): void {
-    if (peer !== undefined && count !== undefined) this.#tally('messages-missed', peer, count, explanation)
+  missed({ peer, count }: Gap): void {
+    if (peer !== undefined && count !== undefined) this.#tally('messages-missed', peer, count, gapAdvice)
     inEmptyContext(() => this.#gaps.next({ peer, count }))
   }
 
-  /** A message of a peer fails validation. */
+  /** A message of a peer fails validation. It counts before the subscribers run, because they may close the messages. */
   invalid(peer: PeerName, topic: string, detail: string): void {
+    this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
-    this.missed({ peer, count: 1 }, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
+    inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
   }
 
   delayed(peer: PeerName, detail: string): void {

@@ -1,15 +1,4 @@
-import {
-  BehaviorSubject,
-  distinctUntilChanged,
-  EMPTY,
-  interval,
-  Observable,
-  repeat,
-  type Subject,
-  type Subscription,
-  switchMap,
-  timer,
-} from 'rxjs'
+import { interval, Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
 import { isSameAddress } from '../../core/lib/address.js'
 import { Backoff } from '../../core/lib/pacing.js'
 import type { PeerName } from '../../index.js'
@@ -61,8 +50,10 @@ export class Outgoing {
   /** The peer has failed and its queue was given up. Further messages are lost at once. */
   isSuspended = false
   readonly queue: Queue
-  readonly #endpoints: BehaviorSubject<Endpoint | undefined>
-  #delivery: Subscription | undefined
+  /** `undefined` until the directory knows the peer. */
+  endpoint: Endpoint | undefined
+  #ticks: Subscription | undefined
+  #dials: Subscription | undefined
   #connection: Connection | undefined
   /** These four describe the time since the last new confirmation. */
   readonly #backoff = new Backoff(firstRedialMs, maxRedialMs)
@@ -77,13 +68,8 @@ export class Outgoing {
     private readonly senders: Senders,
   ) {
     this.queue = new Queue(senders)
-    this.#endpoints = new BehaviorSubject(context.directory.find(peer))
+    this.endpoint = context.directory.find(peer)
     senders.byPeer.set(peer, this)
-  }
-
-  /** `undefined` until the directory knows the peer. */
-  get endpoint(): Endpoint | undefined {
-    return this.#endpoints.value
   }
 
   get isReconnecting(): boolean {
@@ -103,7 +89,8 @@ export class Outgoing {
     if (now === undefined) return directory.isDown(this.peer) ? this.end(causes.gone) : undefined
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isSettled) this.#stop()
-    this.#endpoints.next(now)
+    this.endpoint = now
+    if (this.#ticks !== undefined && !isSameRoute(before, now)) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) events.interrupted(this.peer, causes.failed.detail)
     this.senders.shrunk.next()
   }
@@ -111,7 +98,7 @@ export class Outgoing {
   /** Writes what waits, and connects if necessary. */
   flush(toFrame = frameOf): void {
     if (this.queue.isSettled || this.isSuspended) return
-    if (this.#delivery?.closed !== false) return this.#start()
+    if (this.#ticks === undefined) return this.#start()
     const connection = this.#connection
     while (connection?.state === 'ready') {
       const envelopes = this.queue.nextFrame()
@@ -151,21 +138,24 @@ export class Outgoing {
 
   /** Releases the connection and all timers. */
   #stop(): void {
-    this.#delivery?.unsubscribe()
+    this.#ticks?.unsubscribe()
+    this.#ticks = undefined
+    this.#dials?.unsubscribe()
     this.#waitedMs = this.#idleMs = 0
   }
 
   #start(): void {
+    this.#ticks = interval(tickMs, this.context.scheduler).subscribe(() => this.#tick())
+    this.#dial()
+  }
+
+  /** Replaces the connection, and again whenever it ends. */
+  #dial(): void {
     const { scheduler } = this.context
     const redial$ = (): Observable<unknown> => timer(this.#backoff.failed(scheduler.now()), scheduler)
-    const connections$ = this.#endpoints.pipe(
-      distinctUntilChanged(isSameRoute),
-      switchMap((endpoint) =>
-        endpoint === undefined ? EMPTY : this.#connect$(endpoint).pipe(repeat({ delay: redial$ })),
-      ),
-    )
-    this.#delivery = interval(tickMs, scheduler).subscribe(() => this.#tick())
-    this.#delivery.add(connections$.subscribe())
+    this.#dials?.unsubscribe()
+    const connections$ = this.endpoint && this.#connect$(this.endpoint).pipe(repeat({ delay: redial$ }))
+    this.#dials = connections$?.subscribe()
   }
 
   /** One connection. Completes when it has closed or stalled. */
@@ -239,8 +229,8 @@ export class Outgoing {
 }
 
 /** The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once. */
-const isSameRoute = (a: Endpoint | undefined, b: Endpoint | undefined): boolean =>
-  a !== undefined && a.isAlive === b?.isAlive && isSameAddress(a.address, b.address)
+const isSameRoute = (a: Endpoint | undefined, b: Endpoint): boolean =>
+  a !== undefined && a.isAlive === b.isAlive && isSameAddress(a.address, b.address)
 
 /** Counts one tick without a confirmation. Each further connection gets more time, because the link may just be slow. */
 const hasStalled = (connection: Connection, waitedMs: number): boolean => {
