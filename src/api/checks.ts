@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { type Address, formatAddress, isSameAddress } from '../core/lib/address.js'
 import type { Diagnostic } from '../core/state/events.js'
-import { longestAddress } from '../core/state/messages/sizes.js'
+import { longestAddress } from '../core/state/messages/codec.js'
 import { ConfigError } from '../lib/errors.js'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
 import type { Transport } from '../network/transport/transport.js'

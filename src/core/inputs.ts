@@ -52,7 +52,6 @@ export type Input =
   /** A diagnostic of the layers around the core, reported in order with all others. `about`: the peer, if its address differs each time. */
   | { readonly kind: 'reported'; readonly diagnostic: Diagnostic; readonly about?: string }
 
-/** Returns the stream of the inputs of one kind. */
 export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
 
 /** Carries out a write of the application. `goodbyes` handles `leave`. */

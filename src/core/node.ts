@@ -33,9 +33,7 @@ export interface WatchedNode {
  * same inputs always give the same effects.
  */
 export class GossipNode implements WatchedNode {
-  /** This node's own state. */
   readonly own: OwnPeer
-  /** The state of all peers. */
   readonly peers: PeerTable
   /** The application's writes, published or waiting. */
   readonly writes: WriteThrottle
@@ -97,7 +95,6 @@ export class GossipNode implements WatchedNode {
     return this.own.address
   }
 
-  /** Whether this node only watches the cluster. */
   get isObserver(): boolean {
     return this.#state.settings.isObserver
   }

@@ -34,13 +34,12 @@ import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind, perform } from './lib/operators.js'
 import { answers, pullAnswers } from './replication/answers.js'
-import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
-import { hasOnlyWrites, hearsayChecks, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
+import { hearsayChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
+import { goodbyes, pushes, throttling } from './replication/pushes.js'
+import { hasOnlyWrites, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
-import { pushes, throttling } from './replication/pushes.js'
-import { requestedExchanges } from './replication/requested-exchanges.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
-import { resyncMerges, upkeep } from './replication/upkeep.js'
+import { heartbeatTicks, resyncMerges, upkeep } from './replication/upkeep.js'
 import {
   askThrough,
   type Exchange,
@@ -50,7 +49,6 @@ import {
   type Request,
 } from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
-import { heartbeatTicks } from './rounds/heartbeat-ticks.js'
 import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'

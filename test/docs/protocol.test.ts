@@ -1,7 +1,7 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/core/state/messages/message.js'
-import { protocolVersions } from '../../src/core/state/messages/version.js'
+import { protocolVersions } from '../../src/core/state/messages/codec.js'
 import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'

@@ -4,7 +4,7 @@ import { phiEvaluations } from '../../src/core/detection/phi-evaluations.js'
 import { GossipNode } from '../../src/core/node.js'
 import { incomingDeltas } from '../../src/core/replication/incoming-deltas.js'
 import { gossipRounds } from '../../src/core/rounds/gossip-rounds.js'
-import { heartbeatTicks } from '../../src/core/rounds/heartbeat-ticks.js'
+import { heartbeatTicks } from '../../src/core/replication/upkeep.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { jsonSizes } from '../../src/network/wire/messages.js'
 import { senderOf } from '../core/support/scene.js'
@@ -17,7 +17,7 @@ function watched(path: string): object {
 }
 
 jest.mock('../../src/core/rounds/gossip-rounds.js', () => watched('../../src/core/rounds/gossip-rounds.js'))
-jest.mock('../../src/core/rounds/heartbeat-ticks.js', () => watched('../../src/core/rounds/heartbeat-ticks.js'))
+jest.mock('../../src/core/replication/upkeep.js', () => watched('../../src/core/replication/upkeep.js'))
 jest.mock('../../src/core/replication/incoming-deltas.js', () =>
   watched('../../src/core/replication/incoming-deltas.js'),
 )

@@ -16,7 +16,7 @@ import {
 import { perform } from '../lib/operators.js'
 import type { Arrival, Merged } from '../replication/incoming-deltas.js'
 import type { Request } from '../rounds/exchange.js'
-import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
+import { raiseHeartbeat } from '../replication/upkeep.js'
 import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'

@@ -5,7 +5,7 @@ import { declinedNames, type DigestState } from '../state/digests/digest.js'
 import { isCut, minUsefulBytes, packDepthFirst, packInOrder } from '../state/digests/scuttle-depth.js'
 import { isFetching } from '../state/join-progress.js'
 import type { Delta, DeltasMessage, DigestMessage, DigestRow, Message, PullMessage } from '../state/messages/message.js'
-import { RowList } from '../state/messages/sizes.js'
+import { RowList } from '../state/messages/codec.js'
 import type { State } from '../state/node-state.js'
 import { envelopeOf, type Outgoing, replyTo } from '../state/routing.js'
 import { maxWindowBytes, minWindowBytes, turnPauseMs } from '../state/tuning.js'
@@ -54,7 +54,6 @@ const goodbyesFor = (state: AnswerState, heard: readonly (DigestRow | Delta)[]):
 const deltasMessage = (state: State<'own'>, deltas: readonly Delta[]): DeltasMessage[] =>
   deltas.length === 0 ? [] : [{ type: 'deltas', ...envelopeOf(state), deltas }]
 
-/** Packs deltas into the rest of a message. */
 const pack = (state: AnswerState, missing: readonly MissingDelta[], usedBytes = 0): Delta[] =>
   packDepthFirst(withoutSecrets(state, missing), state.budget.bytes - usedBytes, state)
 

@@ -1,22 +1,10 @@
-import { defer, map, type Observable } from 'rxjs'
-import { BoundedMap } from '../lib/bounded-map.js'
-import { filterMap } from '../lib/operators.js'
+import { map, type Observable } from 'rxjs'
 import type { Request } from '../rounds/exchange.js'
-import { digestOfRows, requestRow } from '../state/digests/digest.js'
-import { digestRowOf } from '../state/maps/peer-state.js'
 import type { Delta, DigestRow, InnerMessage, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Incoming } from '../state/routing.js'
-import { manyNewPeers, maxRequested } from '../state/tuning.js'
-import {
-  acceptsDelta,
-  mergeAddress,
-  mergeDelta,
-  mergeRevival,
-  mergeRow,
-  type MergeState,
-  type PeerChange,
-} from './merge.js'
+import { manyNewPeers } from '../state/tuning.js'
+import { mergeAddress, mergeDelta, mergeRevival, mergeRow, type MergeState, type PeerChange } from './merge.js'
 
 type IncomingState = MergeState & State<'offers'>
 
@@ -42,12 +30,7 @@ export interface Merged extends Arrival {
   readonly hasAllPeers: boolean
 }
 
-/**
- * Merges the rows and deltas of each message into the replicas, and emits what has changed: once for each message, however many entries
- * it has.
- *
- * Each subscription merges again, so share the result. Completes with its source.
- */
+/** Merges each message into the replicas, and emits once what it has changed. Each subscription merges again, so share the result. */
 export const incomingDeltas = (arrivals$: Observable<Arrival>, state: IncomingState): Observable<Merged> =>
   arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
 
@@ -66,7 +49,7 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
   const news: PeerChange[] = []
   const aboutOwnName: (DigestRow | Delta)[] = []
   const hearsay: Delta[] = []
-  const record = (found: readonly PeerChange[], isNews: boolean): void => {
+  const record = (isNews: boolean, found: readonly PeerChange[]): void => {
     for (const change of found) {
       changes.push(change)
       if (isNews || change.kind === 'refuted') news.push(change)
@@ -75,7 +58,7 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
   // A certificate already proves who the sender is.
   const isHearsay = (name: PeerName): boolean =>
     request === undefined && name !== sender && origin.names === undefined && peers.get(name) === undefined
-  // A cut delta that no rumor has announced is old state, which the other nodes have.
+  // A cut delta that no rumor has announced is old state, which the other nodes have. Ask before the delta is merged.
   const isNews = ({ name, toVersion, senderMaxVersion }: Delta): boolean =>
     message.type === 'rumor' ||
     request?.isForRumor === true ||
@@ -86,44 +69,16 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
   const rows = message.type === 'digest' || message.type === 'reply' ? message.rows : []
   mergeAddress(state, message.sender, rows)
   for (const row of rows) {
-    if (row.name !== own.name) record(mergeRow(state, row, sender), false)
+    if (row.name !== own.name) record(false, mergeRow(state, row, sender))
     else if (row.generation !== 0) aboutOwnName.push(row)
   }
   const deltas = 'deltas' in message ? message.deltas : []
-  if (peers.failed.size > 0) for (const delta of deltas) record(mergeRevival(state, delta), false)
+  if (peers.failed.size > 0) for (const delta of deltas) record(false, mergeRevival(state, delta))
   for (const delta of deltas) {
     if (delta.name === own.name) aboutOwnName.push(delta)
     else if (isHearsay(delta.name)) hearsay.push(delta)
-    else {
-      const wasNews = isNews(delta)
-      record(mergeDelta(state, delta, sender), wasNews)
-    }
+    else record(isNews(delta), mergeDelta(state, delta, sender))
   }
   const hasAllPeers = request !== undefined && request.purpose !== 'probe' && peers.size - peersBefore < manyNewPeers
   return { message, origin, request, changes, news, aboutOwnName, hearsay, hasAllPeers }
 }
-
-/**
- * Checks hearsay: the node requests each unknown peer at the sender's address, and believes the reply. So a chain of such replies leads
- * from each live peer to a node that has heard from that peer directly.
- */
-export const hearsayChecks = (
-  merged$: Observable<Merged>,
-  state: State<'own' | 'peers' | 'budget' | 'roundTrips'>,
-): Observable<Request> =>
-  defer(() => {
-    const { own, now, roundTrips } = state
-    // Several nodes send the same rumor, and one reply is enough.
-    const requestedMs = new BoundedMap<PeerName, number>(maxRequested)
-    const isDue = (name: PeerName): boolean =>
-      now.awakeMs - (requestedMs.get(name) ?? -Infinity) >= roundTrips.timeoutMs
-    return merged$.pipe(
-      filterMap(({ hearsay, message: { sender, type } }): Request | undefined => {
-        const wanted = hearsay.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
-        if (wanted.length === 0) return undefined
-        for (const { name } of wanted) requestedMs.set(name, now.awakeMs)
-        const rows = [...wanted.map(({ name }) => requestRow(name)), digestRowOf(own, now.monotonicMs)]
-        return { purpose: 'probe', to: sender.address, digest: digestOfRows(state, rows), isForRumor: type === 'rumor' }
-      }),
-    )
-  })

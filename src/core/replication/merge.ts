@@ -21,7 +21,6 @@ export interface PeerChange {
   readonly peer: Replica
 }
 
-/** The parts of the state that a merge reads and changes. */
 export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
 
 /** What a row or a delta says about the life of a peer. */

@@ -5,7 +5,7 @@ import { isCut } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
 import type { DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
-import { RowList } from '../state/messages/sizes.js'
+import { RowList } from '../state/messages/codec.js'
 import type { Offer, State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
@@ -21,7 +21,6 @@ import type { Merged } from './incoming-deltas.js'
 
 type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
 
-/** A node from which this node pulls. */
 interface Source {
   sender: Sender
   /** The connection that the node has opened. It needs no new one, and works behind a firewall. */

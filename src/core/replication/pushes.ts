@@ -7,13 +7,17 @@ import {
   filter,
   ignoreElements,
   merge,
+  mergeMap,
   type Observable,
   of,
   type SchedulerLike,
+  startWith,
   switchMap,
   timer,
+  withLatestFrom,
 } from 'rxjs'
-import { mapToMany } from '../lib/operators.js'
+import { distinct } from '../lib/address.js'
+import { filterMap, mapToMany } from '../lib/operators.js'
 import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import { entryBytesOf } from '../state/maps/entry.js'
@@ -23,9 +27,10 @@ import { PushTarget } from '../state/peers/push-target.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import { entriesPerTurn, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
-import { reachesAllPeers, type Rumor } from './rumors.js'
+import type { Merged } from './incoming-deltas.js'
+import { packRumor, reachesAllPeers, type Rumor, rumorBytes } from './rumors.js'
 
-export type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
+type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
 
 /** A message with one delta of this node, and the end and the size of that delta. */
 interface Push {
@@ -79,20 +84,6 @@ export const pushes = (
 /** The targets of this node's writes: all peers of a small cluster, and otherwise `rumorFanout` that rarely change. */
 export const directTargets = (state: PushState): Replica[] =>
   state.settings.rumorFanout > 0 && reachesAllPeers(state) ? [...state.peers.live] : state.pushTargets.members
-
-/** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
-export const lastPushes = (state: PushState): Outgoing[] =>
-  directTargets(state).flatMap((peer) => {
-    const messages: Outgoing[] = []
-    let { sentVersion } = pushedTo(state, peer)
-    while (messages.length < maxLastPushes && sentVersion < state.own.maxVersion) {
-      const push = pack(state, sentVersion)
-      if (push === undefined) break
-      messages.push(sendTo(peer, push.message))
-      sentVersion = push.toVersion
-    }
-    return messages
-  })
 
 /** A new target is assumed to have the writes of the last push, and pulls them otherwise. */
 const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): PushTarget => {
@@ -177,3 +168,58 @@ export const throttling = (
     ignoreElements(),
   )
 }
+
+/**
+ * The last messages of a node that leaves: its unsent writes, and its goodbye. A node whose name is contested sends none, because the
+ * peers do not know its generation, and another process may be using the name.
+ */
+export const goodbyes = (
+  leaves$: Observable<unknown>,
+  merged$: Observable<Merged>,
+  state: PushState,
+): Observable<Outgoing> => {
+  // The last initiator knows this node, even if this node has not added it as a peer.
+  const lastInitiator$ = merged$.pipe(
+    filterMap(({ message }) => (message.type === 'digest' ? [message.sender] : undefined)),
+    startWith([]),
+  )
+  return leaves$.pipe(
+    filter(() => state.claim.holder === undefined),
+    withLatestFrom(lastInitiator$),
+    mergeMap(([, initiators]) => leave(state, initiators)),
+  )
+}
+
+const leave = (state: PushState, alsoTo: readonly Sender[]): Outgoing[] => {
+  const { own, peers, writes, sizes, now, random, settings } = state
+  writes.release()
+  let freeBytes = rumorBytes(state)
+  const pushes = sizes.deltaHeader(own) + own.entries.bytes > freeBytes ? lastPushes(state) : []
+  own.leave(now.monotonicMs)
+  // Peers that leave at the same moment may have said goodbye only to this node.
+  const justLeft = peers.left.filter(({ changedMs }) => now.monotonicMs - changedMs < settings.roundIntervalMs)
+  const deltas: Delta[] = []
+  for (const peer of [own, ...justLeft]) {
+    const packed = packRumor(state, peer, freeBytes)
+    if (packed === undefined || packed.bytes > freeBytes) continue
+    deltas.push(packed.delta)
+    freeBytes -= packed.bytes
+  }
+  const message: RumorMessage = { type: 'rumor', ...envelopeOf(state), deltas }
+  const addresses = [...peers.live.pick(random, settings.goodbyeFanout), ...alsoTo].map(({ address }) => address)
+  return [...pushes, ...distinct(addresses).map((to): Outgoing => ({ kind: 'send', to, message }))]
+}
+
+/** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
+const lastPushes = (state: PushState): Outgoing[] =>
+  directTargets(state).flatMap((peer) => {
+    const messages: Outgoing[] = []
+    let { sentVersion } = pushedTo(state, peer)
+    while (messages.length < maxLastPushes && sentVersion < state.own.maxVersion) {
+      const push = pack(state, sentVersion)
+      if (push === undefined) break
+      messages.push(sendTo(peer, push.message))
+      sentVersion = push.toVersion
+    }
+    return messages
+  })

@@ -1,4 +1,4 @@
-import { filter, map, type Observable, type SchedulerLike } from 'rxjs'
+import { filter, interval, map, type Observable, type SchedulerLike } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
 import { paced } from '../lib/operators.js'
@@ -6,6 +6,19 @@ import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { emitUpdates, forgetGone, mergeResync } from '../state/peers/status-changes.js'
 import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
+import type { Heartbeat } from '../state/events.js'
+
+/** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
+export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
+  interval(state.settings.heartbeatIntervalMs, scheduler).pipe(map(() => raiseHeartbeat(state)))
+
+/** Raises this node's heartbeat: by one, or above the heartbeat of a suspicion. */
+export const raiseHeartbeat = ({ own, journal }: State<'own'>, above = own.heartbeat): Heartbeat => {
+  own.heartbeat = above + 1
+  const heartbeat = { generation: own.generation, heartbeat: own.heartbeat }
+  journal.emit({ kind: 'heartbeat', heartbeat })
+  return heartbeat
+}
 
 /** The work that is due about once a second. It runs with the heartbeat, because a timer of its own would wake an idle process. */
 export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {

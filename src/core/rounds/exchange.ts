@@ -66,7 +66,6 @@ export type Outcome = (Answer | { readonly kind: Silence }) & {
   readonly after: Silence | undefined
 }
 
-/** The reply to an exchange. */
 export type Reply = Outcome & { readonly kind: 'replied' }
 
 /** Starts an exchange for each subscriber. Emits the silences, if any, and then the answer or `abandoned`. Completes after that. */

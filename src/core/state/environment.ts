@@ -1,7 +1,7 @@
 import type { NodeTime } from '../lib/clock.js'
 import type { Random } from '../lib/random.js'
 import type { Journal } from './journal.js'
-import type { Sizes } from './messages/sizes.js'
+import type { Sizes } from './messages/codec.js'
 import type { Settings } from './settings.js'
 
 /** What any function of a node may use. None of it is state of the protocol. */

@@ -1,5 +1,5 @@
 import type { SeedAddress } from '../lib/address.js'
-import { messageBudget } from './messages/sizes.js'
+import { messageBudget } from './messages/codec.js'
 import type { Environment } from './environment.js'
 import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'

@@ -1,7 +1,7 @@
 import type { Address } from '../lib/address.js'
 import { type PeerState, senderOf } from './maps/peer-state.js'
 import type { DigestMessage, InnerMessage, Message, RefusalMessage, RumorMessage, Sender } from './messages/message.js'
-import type { Sizes } from './messages/sizes.js'
+import type { Sizes } from './messages/codec.js'
 import type { Settings } from './settings.js'
 
 /** The connection over which a message arrived. */

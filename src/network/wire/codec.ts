@@ -1,8 +1,14 @@
 import { type Either, flatMap, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
-import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.js'
+import {
+  type Codec,
+  commonVersion,
+  type Encoded,
+  formatVersions,
+  protocolVersions,
+  type WireError,
+} from '../../core/state/messages/codec.js'
 import type { Message } from '../../core/state/messages/message.js'
-import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
 import { asBuffer } from '../../lib/as-buffer.js'
 import { fitsBytes, wireLimits } from './bytes.js'
 import { describe, firstError, object, optional, tuple } from './combinators.js'

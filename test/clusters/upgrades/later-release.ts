@@ -1,7 +1,6 @@
 import { isRight, left } from 'fp-ts/lib/Either.js'
 import { formatAddress } from '../../../src/core/lib/address.js'
-import type { Codec } from '../../../src/core/state/messages/codec.js'
-import { commonVersion, type VersionRange } from '../../../src/core/state/messages/version.js'
+import { type Codec, commonVersion, type VersionRange } from '../../../src/core/state/messages/codec.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 
 interface Parsed {

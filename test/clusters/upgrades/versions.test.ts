@@ -1,4 +1,4 @@
-import { commonVersion, type VersionRange } from '../../../src/core/state/messages/version.js'
+import { commonVersion, type VersionRange } from '../../../src/core/state/messages/codec.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
 import type * as Session from '../../../src/network/security/session.js'
 import { sessionsOf } from '../../../src/network/security/session.js'

@@ -1,5 +1,6 @@
 import { map, NEVER } from 'rxjs'
-import { goodbyes, missedGoodbyeChecks } from '../../../src/core/replication/goodbye.js'
+import { missedGoodbyeChecks } from '../../../src/core/replication/extra-exchanges.js'
+import { goodbyes } from '../../../src/core/replication/pushes.js'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import type { RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { NodeState } from '../../../src/core/state/node-state.js'

@@ -1,10 +1,6 @@
 import { map } from 'rxjs'
-import {
-  type Arrival,
-  hearsayChecks,
-  incomingDeltas,
-  type Merged,
-} from '../../../src/core/replication/incoming-deltas.js'
+import { hearsayChecks } from '../../../src/core/replication/extra-exchanges.js'
+import { type Arrival, incomingDeltas, type Merged } from '../../../src/core/replication/incoming-deltas.js'
 import type { PeerChange } from '../../../src/core/replication/merge.js'
 import type { Request } from '../../../src/core/rounds/exchange.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'

@@ -6,12 +6,16 @@ import { initialState, type NodeState } from '../../../src/core/state/node-state
 import type { Replica } from '../../../src/core/state/peers/replica.js'
 import type { Settings } from '../../../src/core/state/settings.js'
 import { seededRandom } from '../../../src/lib/random.js'
-import { createNodeState, type NodeStateOptions } from '../../../src/protocol/create-node-state.js'
+import { createNodeState, type NodeStateOptions } from '../../../src/protocol/index.js'
 import { delta } from './make.js'
 
 /** The state of the node `me`, whose clocks follow the scheduler. */
 export const stateOn = (scheduler: SchedulerLike, options: Partial<NodeStateOptions> = {}, seed = 1): NodeState =>
-  createNodeState({ cluster: 'test', name: 'me', host: 'me', port: 1, ...options }, scheduler, seededRandom(seed))
+  createNodeState(
+    { cluster: 'test', name: 'me', host: 'me', port: 1, ...options },
+    scheduler,
+    seededRandom(seed),
+  ) as NodeState
 
 /** Such a state with settings that no option allows, such as timeouts that fit into a marble diagram. Its first request has the number 1. */
 export const stateWith = (scheduler: SchedulerLike, changed: Partial<Settings> = {}, seed = 1): NodeState => {

@@ -22,22 +22,16 @@ export interface MissingDelta {
   readonly isUnknownPeer?: true
 }
 
-/** The differences between another node's digest and the state of this node. */
-interface Comparison {
-  /** Rows that request what this node lacks. */
-  readonly requests: readonly DigestRow[]
-  /** Rows of peers of which this node knows a newer heartbeat or status, and its own if the other node declines its writes. */
-  readonly newer: readonly DigestRow[]
-  /** What the other node lacks. */
-  readonly missing: readonly MissingDelta[]
-}
-
 /** Compares the rows of another node with the state of this one. A complete digest lacks all peers that it does not list. */
 export const compare = (
   { own, peers, now }: State<'own' | 'peers'>,
   { rows, declined = [], complete = false }: Pick<Digest, 'rows' | 'declined'> & { readonly complete?: boolean },
-): Comparison => {
-  const [requests, newer, missing] = [[] as DigestRow[], [] as DigestRow[], [] as MissingDelta[]]
+) => {
+  /** Rows that request what this node lacks. */
+  const requests: DigestRow[] = []
+  /** Rows of peers of which this node knows a newer heartbeat or status, and its own if the other node declines its writes. */
+  const newer: DigestRow[] = []
+  const missing: MissingDelta[] = []
   for (const row of rows) {
     const peer = peers.stateOf(row.name)
     if (peer === undefined || !peers.isGossiped(peer)) {

@@ -1,7 +1,7 @@
 import { pickSome, shuffled } from '../../lib/random.js'
 import { digestRowOf, type PeerState } from '../maps/peer-state.js'
 import type { DigestMessage, DigestRow, PeerName } from '../messages/message.js'
-import { RowList } from '../messages/sizes.js'
+import { RowList } from '../messages/codec.js'
 import type { State } from '../node-state.js'
 import type { Replica } from '../peers/replica.js'
 import { recentRounds, restingDigestBytes } from '../tuning.js'
@@ -9,7 +9,6 @@ import { recentRounds, restingDigestBytes } from '../tuning.js'
 /** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
 export type Digest = Pick<DigestMessage, 'complete' | 'rows' | 'declined' | 'from'>
 
-/** The parts of the state that a digest describes. */
 export type DigestState = State<'own' | 'peers' | 'offers' | 'budget'>
 
 /** The digest of a round. It is large only while peers come and go, so the traffic at rest does not grow with the cluster. */

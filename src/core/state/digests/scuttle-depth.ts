@@ -3,7 +3,7 @@ import type { Environment } from '../environment.js'
 import { deltaEntryOf } from '../maps/entry.js'
 import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { Sizes } from '../messages/codec.js'
 import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
 import type { MissingDelta } from './comparison.js'
 

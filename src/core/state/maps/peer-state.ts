@@ -1,13 +1,8 @@
-import type { Address } from '../../lib/address.js'
-import type { Generation } from '../generation.js'
-import type { DigestRow, PeerName, Sender, Status } from '../messages/message.js'
+import type { DigestRow, Sender, Status } from '../messages/message.js'
 import type { VersionedMap } from './versioned-map.js'
 
 /** The state of one node as this node knows it. This node's own state has the same form. */
-export interface PeerState {
-  readonly name: PeerName
-  readonly address: Address
-  readonly generation: Generation
+export interface PeerState extends Sender {
   readonly heartbeat: number
   readonly status: Status
   /** When the status last changed, on the monotonic clock. */

@@ -1,7 +1,6 @@
 import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { PeerName } from '../messages/message.js'
-import type { Entry } from './entry.js'
-import { EntryLog } from './entry-log.js'
+import { type Entry, EntryLog } from './entry.js'
 
 /** The log is compacted when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
@@ -16,10 +15,11 @@ const spare = 16
  * Two reads of one entry may return different objects. Use `holds` to see whether an entry is current.
  */
 export class VersionedMap {
+  /** An upper bound of the encoded bytes, tombstones included. */
+  bytes = 0
+  valueCount = 0
   readonly #versions = new Map<string, number>()
   #log = new EntryLog()
-  #bytes = 0
-  #valueCount = 0
 
   /** @param watch Gets each new entry that will expire. */
   constructor(private readonly watch?: (entry: Entry) => void) {}
@@ -29,17 +29,8 @@ export class VersionedMap {
     return this.#versions.size
   }
 
-  get valueCount(): number {
-    return this.#valueCount
-  }
-
   get tombstoneCount(): number {
-    return this.size - this.#valueCount
-  }
-
-  /** An upper bound of the encoded bytes, tombstones included. */
-  get bytes(): number {
-    return this.#bytes
+    return this.size - this.valueCount
   }
 
   get(key: string): Entry | undefined {
@@ -50,7 +41,7 @@ export class VersionedMap {
   /** The entry of a key, if it is a value that has not expired. */
   live(key: string, nowMs: number): Entry | undefined {
     const entry = this.get(key)
-    return entry !== undefined && entry.kind === 'set' && entry.deadlineMs > nowMs ? entry : undefined
+    return entry?.kind === 'set' && entry.deadlineMs > nowMs ? entry : undefined
   }
 
   /** Whether this is the current entry of its key. */
@@ -102,8 +93,8 @@ export class VersionedMap {
   clear(): void {
     this.#log = new EntryLog()
     this.#versions.clear()
-    this.#valueCount = 0
-    this.#bytes = 0
+    this.valueCount = 0
+    this.bytes = 0
   }
 
   /** About how many entries are above `version`: overwritten ones may count as well. */
@@ -140,8 +131,8 @@ export class VersionedMap {
   }
 
   #count(entry: Entry, sign: 1 | -1): void {
-    this.#bytes += sign * entry.bytes
-    if (entry.kind === 'set') this.#valueCount += sign
+    this.bytes += sign * entry.bytes
+    if (entry.kind === 'set') this.valueCount += sign
   }
 
   #compact(): void {
@@ -149,7 +140,6 @@ export class VersionedMap {
   }
 }
 
-/** An entry that will expire, and the map that contains it. */
 interface Deadline {
   readonly owner: PeerName
   readonly map: VersionedMap

@@ -1,6 +1,16 @@
 import type { Either } from 'fp-ts/lib/Either.js'
-import type { Message, RefusalMessage } from './message.js'
-import type { VersionRange } from './version.js'
+import type { Json } from '../../lib/json.js'
+import type { Settings } from '../settings.js'
+import type {
+  Delta,
+  DigestRow,
+  IndirectProbe,
+  Message,
+  PeerName,
+  RefusalMessage,
+  Sender,
+  SuspicionReport,
+} from './message.js'
 
 /** Why something from the network is not a message that this node accepts. */
 export interface WireError {
@@ -32,4 +42,80 @@ export interface Codec {
   readonly decode: (data: Encoded) => Either<WireError, Message>
   /** The maximum size of an encoded message from any node, in bytes of UTF-8. */
   readonly maxMessageBytes: number
+}
+
+/** The lowest and the highest protocol version that a node speaks. It speaks all versions between them, too. */
+export type VersionRange = readonly [min: number, max: number]
+
+/** The versions that this release speaks, for gossip and for messages. Read docs/internals/protocol.md before you change them. */
+export const protocolVersions: VersionRange = [1, 1]
+
+/** The version that two nodes use with each other: the highest one that both speak. `undefined` if there is none. */
+export const commonVersion = (theirs: VersionRange, ours: VersionRange = protocolVersions): number | undefined => {
+  const version = Math.min(theirs[1], ours[1])
+  return version >= Math.max(theirs[0], ours[0]) ? version : undefined
+}
+
+export const formatVersions = ([min, max]: VersionRange): string =>
+  min === max ? `protocol version ${min}` : `protocol versions ${min} to ${max}`
+
+/** Upper bounds for the encoded size of each part, in bytes. They are all that the core knows about the wire format. */
+export interface Sizes {
+  /** A message with empty lists and without optional properties. */
+  readonly envelope: (cluster: string, sender: Sender, to: string) => number
+  readonly row: (row: DigestRow) => number
+  /** An empty list of names. */
+  readonly names: number
+  readonly name: (name: PeerName) => number
+  /** An empty list of suspicions. */
+  readonly suspicions: number
+  readonly suspicion: (suspicion: SuspicionReport) => number
+  /** A list with one indirect probe in it. */
+  readonly indirectProbe: (probe: IndirectProbe) => number
+  /** A delta without its entries. */
+  readonly deltaHeader: (delta: Pick<Delta, 'name' | 'address'>) => number
+  readonly entry: (key: string, value: Json) => number
+}
+
+/** An envelope names the address that was dialled. This is the longest one. */
+export const longestAddress = 'x'.repeat(262)
+
+/** How many bytes this node may use for the parts of a message. */
+export const messageBudget = (settings: Settings, sizes: Sizes, { name, address }: Sender) => {
+  const { cluster, maxMessageBytes, maxDigestBytes } = settings
+  // This node may take a later generation, with more digits.
+  const envelopeBytes = sizes.envelope(cluster, { name, address, generation: Number.MAX_SAFE_INTEGER }, longestAddress)
+  const digestBytes = Math.min(maxDigestBytes, maxMessageBytes / 2 - envelopeBytes)
+  return {
+    /** All parts together, without the envelope. */
+    bytes: maxMessageBytes - envelopeBytes,
+    /** The digest: at most half of a message, so that deltas fit beside it. */
+    digestBytes,
+    /** The names of the declined peers, which are a part of the digest. */
+    declinedBytes: digestBytes / 8,
+  }
+}
+
+/** The rows of a message, up to a number of bytes. */
+export class RowList {
+  readonly rows: DigestRow[] = []
+  /** An upper bound of the encoded bytes. */
+  bytes = 0
+
+  constructor(private readonly sizes: Sizes) {}
+
+  /** Adds a row if the list then takes at most `budget` bytes. Returns whether it did. */
+  add(row: DigestRow, budget: number): boolean {
+    const bytes = this.bytes + this.sizes.row(row)
+    if (bytes > budget) return false
+    this.bytes = bytes
+    this.rows.push(row)
+    return true
+  }
+
+  /** Adds the rows in their order up to the first that does not fit. */
+  addAll(rows: readonly DigestRow[], budget: number): this {
+    for (const row of rows) if (!this.add(row, budget)) break
+    return this
+  }
 }

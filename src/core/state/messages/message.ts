@@ -35,10 +35,7 @@ export interface DeltaEntry {
 }
 
 /** What a node lacks of one peer's state, by ascending version. */
-export interface Delta {
-  readonly name: PeerName
-  readonly address: Address
-  readonly generation: Generation
+export interface Delta extends Sender {
   readonly heartbeat: number
   readonly status: Status
   readonly ageMs: number
@@ -53,7 +50,7 @@ export interface Delta {
   readonly entries: readonly DeltaEntry[]
 }
 
-/** The sender of a message. */
+/** One generation of a node, and its address: the sender of a message, or the owner of a state. */
 export interface Sender {
   readonly name: PeerName
   readonly address: Address

@@ -5,7 +5,7 @@ import { type Entry, expired } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
 import type { PeerName, Status } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { Sizes } from '../messages/codec.js'
 import type { Settings } from '../settings.js'
 import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
 
@@ -121,7 +121,7 @@ export class OwnPeer implements PeerState {
     this.writtenMs = nowMs
   }
 
-  /** This node leaves. The status is final for this generation. */
+  /** The status is final for this generation. */
   leave(nowMs: number): void {
     this.heartbeat += 1
     this.status = 'left'

@@ -3,8 +3,8 @@ import type { Environment } from '../environment.js'
 import type { Pressure } from '../events.js'
 import { namespaceOf } from '../maps/peer-state.js'
 import { averageRounds } from '../tuning.js'
+import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { OwnPeer, Write } from './own-peer.js'
-import { WriteQueue } from './write-queue.js'
 
 /** The pressure of a node that has not written anything. */
 export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
@@ -26,7 +26,6 @@ export class WriteThrottle {
   /** The application's writes up to a time. Each counts less the older it is. */
   #wanted = { count: 0, atMs: -Infinity }
   #limitPerSecond = Infinity
-  /** The last pressure that was emitted. */
   #emitted = noPressure
 
   constructor(
@@ -146,5 +145,69 @@ export class WriteThrottle {
   get #recentWrites(): number {
     const { count, atMs } = this.#wanted
     return count * Math.exp((atMs - this.environment.now.monotonicMs) / this.#averageMs)
+  }
+}
+
+/** One in this many published writes is the oldest waiting one. Otherwise constantly renewed keys would starve the others. */
+const oldestOneIn = 4
+
+interface Slot {
+  write: Write
+  /** When the published value of the key expires. */
+  readonly publishedUntilMs: number
+}
+
+/**
+ * The writes of one namespace that wait during congestion: at most one for each key, because a later write replaces an earlier one.
+ *
+ * First come the keys whose published value expires soonest, so that no value expires on other nodes although the application renewed
+ * it. Then the others follow in the order of their writes.
+ */
+export class WriteQueue {
+  readonly #slots = new Map<string, Slot>()
+  readonly #expiring = new LazyDeletionHeap<Slot>(
+    (a, b) => a.publishedUntilMs < b.publishedUntilMs,
+    (slot) => this.#slots.get(slot.write.key) === slot,
+  )
+  /** Stays before the oldest slot. A new iterator would first have to skip all deleted ones. */
+  readonly #byAge = this.#slots.values()
+  #taken = 0
+
+  get size(): number {
+    return this.#slots.size
+  }
+
+  get(key: string): Write | undefined {
+    return this.#slots.get(key)?.write
+  }
+
+  /** Adds a write, or replaces the waiting one of the same key. `publishedUntilMs`: when the published value expires. */
+  put(write: Write, publishedUntilMs = Infinity): void {
+    const waiting = this.#slots.get(write.key)
+    if (waiting !== undefined) {
+      waiting.write = write
+      return
+    }
+    const slot = { write, publishedUntilMs }
+    this.#slots.set(write.key, slot)
+    if (publishedUntilMs !== Infinity) this.#expiring.push(slot)
+  }
+
+  /** Lets the values that wait expire `byMs` sooner. */
+  shortenLeases(byMs: number): void {
+    for (const slot of this.#slots.values()) slot.write = { ...slot.write, deadlineMs: slot.write.deadlineMs - byMs }
+  }
+
+  take(): Write | undefined {
+    this.#taken += 1
+    const expiring = this.#taken % oldestOneIn === 0 ? undefined : this.#expiring.firstCurrent()
+    // An iterator that has reached the end would not see later slots.
+    const slot = expiring ?? (this.size === 0 ? undefined : this.#byAge.next().value)
+    if (slot !== undefined) this.drop(slot.write.key)
+    return slot?.write
+  }
+
+  drop(key: string): void {
+    this.#slots.delete(key)
   }
 }

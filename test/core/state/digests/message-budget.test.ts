@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { longestAddress } from '../../../../src/core/state/messages/sizes.js'
+import { longestAddress } from '../../../../src/core/state/messages/codec.js'
 import { senderOf } from '../../../../src/core/state/maps/peer-state.js'
 import { stateWith } from '../../support/state.js'
 
