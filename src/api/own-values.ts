@@ -1,4 +1,5 @@
 import { types } from 'node:util'
+import { defer, type Observable, of, retry, timer } from 'rxjs'
 import type { Command } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
@@ -6,10 +7,10 @@ import { namespaceOf } from '../core/state/maps/peer-state.js'
 import type { PeerTable } from '../core/state/peers/peer-table.js'
 import type { Settings } from '../core/state/settings.js'
 import { ValueError } from '../lib/errors.js'
-import { show } from '../lib/show.js'
+import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import type { TypedValues } from './typed-values.js'
-import type { Expiry } from './types.js'
+import type { Expiry, Namespace } from './types.js'
 
 /** A write that the core has not handled yet. `value` is `undefined` for a deletion, and `expiresAt` is in Unix ms. */
 interface WaitingWrite {
@@ -93,6 +94,18 @@ export class OwnValues {
       'stop writing when status$ emits "stopped"'
     this.driver.report({ kind: 'stopped', message, key })
   }
+}
+
+/**
+ * Makes a write for which no caller could catch a refusal, and emits when it has succeeded. A full node reports the first refusal, and
+ * tries again each second.
+ */
+export const written$ = ({ report, scheduler }: Namespace, write: () => unknown): Observable<unknown> => {
+  const delay = (cause: unknown, count: number): Observable<unknown> => {
+    if (count === 1) report({ kind: 'sink', message: `${messageOf(cause)}; this node keeps trying` })
+    return timer(1000, scheduler)
+  }
+  return defer(() => of(write())).pipe(retry({ delay }))
 }
 
 /** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */

@@ -1,4 +1,5 @@
 import { AsyncSubject, auditTime, merge, Subscription, switchMap, takeUntil, tap, timer } from 'rxjs'
+import { written$ } from '../api/own-values.js'
 import type { Schema, TypeOf } from '../api/schema.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import type { Gossip } from '../index.js'
@@ -62,6 +63,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
   const handover$ = holder.handover$(() => dispatcher.isIdle).pipe(tap(retire))
   const publishCounts = (counts?: Holder['counts']): void =>
     keys.set('shards', { ...(keys.get('shards') as object), [type]: counts })
+  const counts$ = written$(keys, () => publishCounts(holder.counts))
 
   const closed = new AsyncSubject<void>()
   const subscriptions = new Subscription()
@@ -71,19 +73,26 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     if (holder.hasEntities)
       report('entities-not-handed-over', 'this process ends, and no other process or database has taken all of them')
     retire()
-    if (gossip.status.kind !== 'stopped') publishCounts()
+    if (gossip.status.kind !== 'stopped' && keys.get('shards') !== undefined) publishCounts()
     dispatcher.close()
     closed.next()
     closed.complete()
   }
   subscriptions.add(keys.membersKnown$.pipe(switchMap(work$)).subscribe())
-  subscriptions.add(holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => publishCounts(holder.counts)))
+  subscriptions.add(
+    holder.changed$
+      .pipe(
+        auditTime(1000, scheduler),
+        switchMap(() => counts$),
+      )
+      .subscribe(),
+  )
   subscriptions.add(gossip.delayLeave(`the handover of the entities ${show(type)}`, handover$, { isHandover: true }))
   subscriptions.add(gossip.status$.subscribe({ complete: end }))
 
   const close = async (): Promise<void> => {
     if (!subscriptions.closed) {
-      placement.publish({ isClosing: true })
+      subscriptions.add(placement.publish$({ isClosing: true }).subscribe())
       subscriptions.add(handover$.pipe(takeUntil(timer(settings.timeoutMs, scheduler))).subscribe({ complete: end }))
     }
     await closed.forEach(() => undefined)

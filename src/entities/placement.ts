@@ -9,10 +9,12 @@ import {
   merge,
   type Observable,
   startWith,
+  switchMap,
   take,
   tap,
 } from 'rxjs'
 import { toolRole } from '../api/members.js'
+import { written$ } from '../api/own-values.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/hash.js'
@@ -55,8 +57,8 @@ export class Placement {
   }
 
   /** A process that closes gives up its shards, as one that drains does. */
-  publish(change?: Partial<Marker>): void {
-    this.keys.set(this.#key, Object.assign(this.#marker, change))
+  publish$(change?: Partial<Marker>): Observable<unknown> {
+    return written$(this.keys, () => this.keys.set(this.#key, Object.assign(this.#marker, change)))
   }
 
   withdraw(): void {
@@ -81,9 +83,12 @@ export class Placement {
 
   /** Publishes this process, and follows the members and their markers. */
   follow$(): Observable<unknown> {
+    this.self = `${this.#marker.id} ${this.gossip.name}`
+    return this.publish$().pipe(switchMap(() => this.#followMembers$()))
+  }
+
+  #followMembers$(): Observable<unknown> {
     const { gossip, keys } = this
-    this.self = `${this.#marker.id} ${gossip.name}`
-    this.publish()
     const peers = [...gossip.peers.keys()]
     const heard$ = merge(...peers.map((peer) => this.#hearFrom$(peer)))
     const unheard$ = heard$.pipe(ignoreElements(), startWith(peers), endWith([]))

@@ -141,10 +141,12 @@ export class Exchange {
     return this.messages.request(holder.name, 'compare', { root: store.root, ...(introduces && { id }) }).pipe(
       mergeMap((response) => {
         this.#take(holder, response)
-        if (introduces) this.holders.publish()
         for (const other of response.holders ?? []) this.#welcome(other, false)
         const pull$ = defer(() => this.#pullMissing$(holder, response))
-        return concat(turn$, pull$).pipe(ignoreElements(), endWith(response.forgottenMs !== undefined))
+        return concat(introduces ? this.holders.publish$() : EMPTY, turn$, pull$).pipe(
+          ignoreElements(),
+          endWith(response.forgottenMs !== undefined),
+        )
       }),
     )
   }

@@ -18,6 +18,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
@@ -76,8 +77,9 @@ export class Holders {
   }
 
   /** Not before a holder has answered, or a process in a crash loop that never connects would make all others wait. */
-  publish(): void {
-    this.context.space.set(idKey, this.context.id)
+  publish$(): Observable<unknown> {
+    const { space, id } = this.context
+    return written$(space, () => space.set(idKey, id))
   }
 
   /**

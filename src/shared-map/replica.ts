@@ -3,6 +3,7 @@ import {
   catchError,
   concat,
   defer,
+  delayWhen,
   distinctUntilChanged,
   EMPTY,
   endWith,
@@ -26,6 +27,7 @@ import {
   timer,
   toArray,
 } from 'rxjs'
+import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
 import { type Gossip, type Json, type Namespace, type Peer, type PeerName, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
@@ -207,7 +209,7 @@ const keepCurrent = (context: MapContext, holders: Holders, exchange: Exchange, 
     const compareAll$ = holders.askAll$((holder) => exchange.compare$(holder, true), answered)
     return compareAll$.pipe(
       toArray(),
-      tap(() => holders.publish()),
+      delayWhen(() => holders.publish$()),
       mergeMap((haveCopy) => (haveCopy.includes(true) ? EMPTY : concat(meetAll$(), compareAll$))),
       tap({ complete: () => (exchange.hasCopy = true) }),
       ignoreElements(),
@@ -237,14 +239,14 @@ const keepCurrent = (context: MapContext, holders: Holders, exchange: Exchange, 
   // A sole seed admits nodes before its members have dialled it again. These nodes must wait for its answer.
   const alone$ = gossip.status$.pipe(
     filter(({ kind }) => (kind === 'starting' || kind === 'ready') && gossip.peers.size === 0),
-    tap(() => holders.publish()),
+    exhaustMap(() => holders.publish$()),
   )
   const running$ = defer(() => {
     lastTick = space.clock()
-    exchange.answerComparisons()
     return merge(catchUps$, comparisons$)
   })
-  const work$ = merge(alone$, concat(loaded$, space.membersKnown$, running$))
+  const answering$ = written$(space, () => exchange.answerComparisons())
+  const work$ = merge(alone$, concat(loaded$, space.membersKnown$, answering$, running$))
   work$.pipe(takeUntil(closed$)).subscribe()
   return { isCurrent, isCurrent$: hasCaughtUp.pipe(map(isCurrent), distinctUntilChanged(), takeUntil(closed$)) }
 }

@@ -1,0 +1,63 @@
+import { config } from 'rxjs'
+import { type Gossip, ValueError } from 'grapevine-rx'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Fleet } from './fleet.js'
+
+const options = { limits: { maxKeysPerPeer: 30 } }
+
+/** Takes all free keys. Returns a function that frees them. */
+const fill = (gossip: Gossip): (() => void) => {
+  const spaces = Array.from({ length: 30 }, (_, i) => gossip.namespace(`filler-${i}`))
+  expect(() => spaces.forEach((space) => space.set('key', true))).toThrow(ValueError)
+  return () => spaces.forEach((space) => space.delete('key'))
+}
+
+const unhandled = jest.fn()
+beforeAll(() => void (config.onUnhandledError = unhandled))
+afterAll(() => void (config.onUnhandledError = null))
+afterEach(async () => {
+  await new Promise((resolve) => setTimeout(resolve, 5))
+  expect(unhandled.mock.calls.splice(0)).toEqual([])
+})
+
+test('a node without room for the counts of its shards reports that, serves, and closes', async () => {
+  const fleet = new Fleet([], {}, { options })
+  const counters = fleet.start('a')
+  fleet.cluster.runUntil(
+    () => fleet.cluster.gossip('a').namespace('entities').get('process/counter') !== undefined,
+    5000,
+    10,
+  )
+  fill(fleet.cluster.gossip('a'))
+  fleet.cluster.advanceBy(5000)
+  expect(await fleet.addToAll('a')).toEqual([1])
+  expect(fleet.diagnostics.map(({ kind }) => kind)).toContain('sink')
+  await fleet.cluster.settle(counters.close())
+})
+
+test('a node without room for its marker reports that, and serves entities once it has room', async () => {
+  const fleet = new Fleet([], {}, { options })
+  fleet.cluster.start('a', { seeds: ['b'] })
+  fleet.create('a')
+  const free = fill(fleet.cluster.gossip('a'))
+  fleet.cluster.start('b', { seeds: [] })
+  fleet.cluster.advanceBy(10_000)
+  expect(fleet.diagnostics.map(({ kind }) => kind)).toContain('sink')
+  free()
+  expect(await fleet.addToAll('a')).toEqual([1])
+})
+
+test('a shared map on a node without room for its id reports that, and is ready once it has room', async () => {
+  const cluster = new SimulatedCluster({ options })
+  const gossip = cluster.start('a', { seeds: ['b'] })
+  const [map, kinds, ready] = [createSharedMap(gossip, 'flags'), new Set<string>(), jest.fn()]
+  gossip.diagnostics$.subscribe(({ kind }) => kinds.add(kind))
+  const free = fill(gossip)
+  const whenReady = map.ready().then(ready)
+  cluster.start('b', { seeds: [] })
+  await cluster.runUntilAsync(() => kinds.has('sink'), 20_000, 100)
+  expect(ready).not.toHaveBeenCalled()
+  free()
+  await cluster.settle(whenReady)
+})
