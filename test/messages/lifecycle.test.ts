@@ -180,7 +180,7 @@ describe('closing', () => {
       const d = attach(cluster, 'd', { schema: { x: t.string } })
       cluster.advanceBy(5000)
       const events$: Observable<unknown> = d[stream]
-    events$.subscribe(() => void d.close())
+      events$.subscribe(() => void d.close())
       a.send(d.name, 'x', 1)
       cluster.advanceBy(100)
       expect(d.diagnostics).toMatchObject([{ kind: 'messages-missed', count: 1 }])
@@ -221,6 +221,19 @@ describe('createMessages', () => {
     expect(() => createMessages(gossip)).toThrow('this node has messages already')
     await first.close()
     expect(() => createMessages(gossip)).not.toThrow()
+  })
+
+  test('reports it if a full node cannot update that key', () => {
+    const cluster = new SimulatedCluster({ options: { limits: { maxStateBytes: 90_000 } } })
+    const gossip = cluster.start('a')
+    const [messages, diagnostics] = [createMessages(gossip), outcomeOf(gossip.diagnostics$)]
+    expect(() => {
+      for (let i = 0; ; i++) messages.answer(`${'topic'.repeat(20)}${i}`, () => 1)
+    }).toThrow(ValueError)
+    gossip.set('filler', 'x'.repeat(8000))
+    cluster.advanceBy(1000)
+    messages.broadcast('x', 1)
+    expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'sink' }))
   })
 
   test('starts nothing, and its messages and calls wait until the node has joined', async () => {

@@ -4,7 +4,7 @@ import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
-import { show } from '../../lib/show.js'
+import { messageOf, show } from '../../lib/show.js'
 import { isCount, isEndpointId } from './envelope.js'
 
 /** One result of `createMessages` in some process. */
@@ -109,7 +109,7 @@ export class Directory {
   /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */
   publish(broadcasts: number): void {
     const number = broadcasts === 0 || this.gossip.status.kind === 'draining' ? broadcasts : null
-    if (number !== this.#publishedBroadcasts) this.#writeListing((this.#publishedBroadcasts = number), false)
+    if (number !== this.#publishedBroadcasts) this.#updateListing((this.#publishedBroadcasts = number), false)
   }
 
   /** The receivers of a broadcast. They include failed peers. */
@@ -172,10 +172,19 @@ export class Directory {
   }
 
   close(broadcasts: number): void {
-    this.#writeListing(broadcasts, true)
+    this.#updateListing(broadcasts, true)
     this.#subscriptions.unsubscribe()
     this.#live.next(new Set())
     this.#live.complete()
+  }
+
+  /** A full node may refuse a listing that has grown. That must not stop a drain or `close`. */
+  #updateListing(broadcasts: number | null, isClosed: boolean): void {
+    try {
+      this.#writeListing(broadcasts, isClosed)
+    } catch (cause) {
+      this.keys.report({ kind: 'sink', message: `peers may not notice lost broadcasts: ${messageOf(cause)}` })
+    }
   }
 
   #writeListing(broadcasts: number | null, isClosed: boolean): void {
