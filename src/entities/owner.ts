@@ -29,8 +29,7 @@ import { messageOf, reasonOf, show } from '../lib/show.js'
 import { remoteErrorOf } from '../messages/calls/request-error.js'
 import type { Respond } from './bundles.js'
 import type { EntitiesContext } from './context.js'
-import type { Copy, Held } from './copy.js'
-import { type Batch, type Process, type Refusal, type Row, textOf } from './protocol.js'
+import { type Batch, type Copy, type Held, type Process, type Refusal, type Row, textOf } from './protocol.js'
 import type { CommandContext } from './types.js'
 
 /** The owner leaves the rest of a batch to the next one when it has produced this much text. */

@@ -22,10 +22,9 @@ import {
 import type { PeerName } from '../index.js'
 import type { StepHandler } from './bundles.js'
 import type { EntitiesContext } from './context.js'
-import { Copy } from './copy.js'
-import { Owner } from './owner.js'
 import {
   type Config,
+  Copy,
   type Head,
   holdersIn,
   nameOf,
@@ -36,6 +35,7 @@ import {
   type Topics,
   type Vote,
 } from './protocol.js'
+import { Owner } from './owner.js'
 
 /** A process that leaves checks this often whether its handover is complete. */
 const handoverCheckMs = 50

@@ -20,10 +20,9 @@ import { nextTurn$ } from '../lib/slices.js'
 import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
 import { claims$, reportGap, retryDelayMs } from './claims.js'
-import { ClusterClock } from './cluster-clock.js'
+import { ClusterClock, Timetable } from './timetable.js'
 import { Job } from './job.js'
 import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
-import { Timetable } from './timetable.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
 /** The work of `once` has failed. On the node that ran it, `cause` is what it threw. */

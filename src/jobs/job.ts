@@ -1,9 +1,8 @@
 import { type Observable, Subscription } from 'rxjs'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import type { Replica } from '../shared-map/replica.js'
-import type { ClusterClock } from './cluster-clock.js'
+import type { ClusterClock, Timetable } from './timetable.js'
 import type { Records, RunRecord } from './records.js'
-import type { Timetable } from './timetable.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
 /** What all jobs of a node share. */

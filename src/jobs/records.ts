@@ -6,7 +6,7 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { slices$ } from '../lib/slices.js'
 import type { Replica } from '../shared-map/replica.js'
 import { type Entry, maxDepth } from '../shared-map/store.js'
-import type { ClusterClock } from './cluster-clock.js'
+import type { ClusterClock } from './timetable.js'
 import type { JobStatus } from './types.js'
 
 /** A record expires when its job has been due for this long, because then no node has the job any more. */
