@@ -4,7 +4,7 @@
  * @see docs/guides/getting-started.md
  * @module
  */
-export { createGossip } from './api/create-gossip.js'
+export { createGossip } from './api/gossip.js'
 export type { Diagnostic } from './api/diagnostic.js'
 export type { GossipEnvironment } from './api/environment.js'
 export type {

@@ -1,15 +1,13 @@
 import type { Diagnostic as Reported } from '../core/state/events.js'
 
-/**
- * - `error`: this node cannot do its work until somebody acts.
- * - `warning`: something is wrong, and the node works around it.
- * - `info`: expected now and then, for example during a restart.
- */
-export type Severity = 'info' | 'warning' | 'error'
-
 /** A problem that a node reports instead of throwing, with advice. */
 export interface Diagnostic extends Reported {
-  readonly severity: Severity
+  /**
+   * - `error`: this node cannot do its work until somebody acts.
+   * - `warning`: something is wrong, and the node works around it.
+   * - `info`: expected now and then, for example during a restart.
+   */
+  readonly severity: 'info' | 'warning' | 'error'
 }
 
 /** All kinds that are in neither list are warnings. */

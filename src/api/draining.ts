@@ -7,7 +7,6 @@ import {
   filter,
   from,
   ignoreElements,
-  map,
   merge,
   mergeMap,
   Observable,
@@ -112,8 +111,7 @@ export class Draining {
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),
-        map(() => (running -= 1)),
-        takeWhile((left) => left > 0),
+        takeWhile(() => --running > 0),
         ignoreElements(),
       )
     })

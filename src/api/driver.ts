@@ -20,7 +20,6 @@ export class Driver {
   /** A private field, so that logging a gossip object does not print the state of the cluster. */
   #node: GossipNode | undefined
   readonly #sources = new Subscription()
-  /** The timer for the next deadline. */
   #timer: { readonly wakeMs: number; readonly action: Subscription } | undefined
   /** Set while a deadline before that of the timer has passed, and the node waits for the end of the turn. */
   #immediate: Subscription | undefined
@@ -86,13 +85,12 @@ export class Driver {
     if (node === undefined || this.#isClosed) return
     const effects = node.step(input, now)
     this.environment.watch(node, input, effects)
-    for (const effect of effects) this.#perform(effect)
+    for (const effect of effects) this.#performOnNetwork(effect)
     this.#wakeAt(node.nextWakeMs, now)
     this.stepped(effects)
   }
 
-  /** Carries out the effects that concern the network. */
-  #perform(effect: Effect): void {
+  #performOnNetwork(effect: Effect): void {
     const { transport } = this.environment
     if (effect.kind === 'send') transport.send(effect.to, effect.message, effect.route)
     else if (effect.kind === 'reply') effect.origin.reply(effect.message)

@@ -13,10 +13,7 @@ import { type Driver, withSafeTeardown$ } from './driver.js'
 import { changes, type Streams } from './streams.js'
 import type { TrafficCounter } from './traffic.js'
 
-/**
- * The entry under which a node with keys publishes their ids, in order. Applications neither see nor write it. One byte, as every
- * node accepts keys of one byte.
- */
+/** The reserved key under which a node publishes its key ids, in order. One byte, because every node accepts that length. */
 const keyIdsEntry = '\0'
 const keyIds = t.array(t.string)
 
@@ -27,7 +24,6 @@ const keyIds = t.array(t.string)
  * what the stream emitted or threw, as it may contain a key.
  */
 export class Encryption {
-  /** See `Gossip.otherKeys$`. */
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly KeyId[]>>
   #keyring: Keyring | undefined
   #opening: Promise<void> | undefined
@@ -70,7 +66,6 @@ export class Encryption {
     throw new ConfigError('option "encryptionKeys" is a stream that has not emitted a list yet')
   }
 
-  /** The wire format, encrypted if there are keys. */
   sessions(traffic: TrafficCounter): Sessions {
     const { driver } = this
     return sessionsOf({

@@ -26,8 +26,6 @@ export interface GossipEnvironment {
   readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
 }
 
-const systemClock: Clock = () => ({ monotonicMs: performance.now(), wallMs: Date.now() })
-
 /** Adds the default for each missing part. Throws a `ConfigError` if a part is unknown or invalid. */
 export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
   checkValue('an environment', given, anObject)
@@ -35,7 +33,7 @@ export const completeEnvironment = (given: Overrides<GossipEnvironment>): Gossip
   return {
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
-    clock: given.clock ?? systemClock,
+    clock: given.clock ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
     random: given.random ?? systemRandom,
     watch: given.watch ?? (() => undefined),
   }

@@ -1,3 +1,4 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
 import { endWith, filter, ignoreElements, interval, map, merge, type Observable, share, takeUntil, tap } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { GossipNode } from '../core/node.js'
@@ -5,15 +6,54 @@ import type { Failure } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { noPressure } from '../core/state/own/write-throttle.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
-import { LifecycleError } from '../lib/errors.js'
+import type { Overrides } from '../lib/arguments.js'
+import { ConfigError, LifecycleError } from '../lib/errors.js'
 import { NodeChannels } from './channels.js'
+import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
 import { membersOf, ownership, peersOf } from './members.js'
 import { keySpace, namespaces } from './namespace.js'
+import type { GossipOptions } from './options/options.js'
+import { parseOptions } from './options/parse.js'
+import type { InputsOf, Schema, ValuesOf } from './schema.js'
 import { changes, type KeyChange } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { isReserved } from './typed-values.js'
-import type { Gossip, Peer, PhiSample } from './types.js'
+import type { AnyValues, Gossip, Peer, PhiSample } from './types.js'
+
+/**
+ * Makes a node of a gossip cluster. It opens nothing before `start`.
+ *
+ * @param options Where the node listens, how it finds the cluster, and a schema for its values.
+ * @param environment Replaces the transport, the scheduler, the clock or the random numbers.
+ * @throws `ConfigError`, which names the option, or the part of the environment, and its valid values.
+ * @example
+ * const schema = { load: t.number }
+ * const gossip = createGossip({ cluster: 'orders', host: '10.0.0.2', port: 9000, seeds: ['10.0.0.1:9000'], schema })
+ * await gossip.start()
+ * gossip.set('load', 0.3)
+ */
+export function createGossip<S extends Schema>(
+  options: GossipOptions<S> & { readonly schema: S },
+  environment?: Overrides<GossipEnvironment>,
+): Gossip<ValuesOf<S>, InputsOf<S>>
+/**
+ * Makes a node without a schema. The type argument only informs the compiler: nothing checks the values that peers publish.
+ *
+ * @example const gossip = createGossip<{ load: number }>({ cluster: 'orders' })
+ */
+export function createGossip<V extends object = AnyValues>(
+  options: GossipOptions,
+  environment?: Overrides<GossipEnvironment>,
+): Gossip<V>
+export function createGossip<V extends object>(
+  options: GossipOptions,
+  environment: Overrides<GossipEnvironment> = {},
+): Gossip<V> {
+  const config = parseOptions(options)
+  if (isLeft(config)) throw new ConfigError(misplacedPart(options) ?? config.left)
+  return new GossipInstance<V>(config.right, completeEnvironment(environment))
+}
 
 /** The object that `createGossip` returns. `Gossip` documents its members. */
 export class GossipInstance<V extends object> extends Lifecycle implements Gossip<V> {
@@ -29,7 +69,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly updates$ = this.#keys.updates$
   readonly namespace = namespaces(this.parts)
 
-  readonly #ownership = ownership(this.driver, this.streams, this.parts.tracker)
+  readonly #ownership = ownership(this.parts)
   readonly owner = this.#ownership.owner
   readonly owners = this.#ownership.owners
   readonly owner$ = this.#ownership.owner$

@@ -27,8 +27,6 @@ export interface DelayLeaveOptions {
   /**
    * Marks work that passes the state of this node to its peers. It begins when all other work has ended, and at the latest after
    * three quarters of the timeout. `drain` does not begin it.
-   *
-   * @defaultValue `false`
    */
   readonly isHandover?: boolean | undefined
 }
@@ -38,8 +36,6 @@ export interface DrainOptions {
   /**
    * Makes `drain` also wait for running work, as `leave` does, for at most this long. In milliseconds, 0 or more. Use it before you
    * close something that the work needs, such as a database.
-   *
-   * @defaultValue `drain` does not wait for work.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -63,10 +59,7 @@ export interface LeaveOptions {
 export interface GossipLifecycle {
   /** The lifecycle state of this node. */
   readonly status: NodeStatus
-  /**
-   * Emits the current `status`, and then each change. The status that ends `joining` follows the events of the join.
-   * Ends with `stopped`.
-   */
+  /** Emits the current `status`, and then each change up to `stopped`. The end of `joining` follows the events of the join. */
   readonly status$: Observable<NodeStatus>
 
   /**
@@ -116,9 +109,7 @@ export interface GossipLifecycle {
    * Drains, waits for running work, sends the latest values and a goodbye, and stops. The other nodes see `left`, not `failed`.
    *
    * The entry points of this package register their work, and `delayLeave` adds yours. Work that outlasts the timeout is reported as
-   * `leave-timeout` on `diagnostics$`. Of several calls, the one whose timeout ends first counts.
-   *
-   * Rejects with a `ValueError` for an invalid timeout.
+   * `leave-timeout`. Of several calls, the one whose timeout ends first counts. Rejects with a `ValueError` for an invalid timeout.
    */
   leave(options?: LeaveOptions): Promise<void>
   /**

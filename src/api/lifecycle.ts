@@ -12,14 +12,21 @@ import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/messages.js'
 import type { NodeChannels } from './channels.js'
-import { diagnosticsAtStart, refuseLoopbackOnNetwork, refuseTooSmallMessages } from './checks.js'
+import {
+  addressMoves$,
+  advertisedAddress,
+  diagnosticsAtStart,
+  identityOf,
+  isDiscovered,
+  type Place,
+  refuseLoopbackOnNetwork,
+  refuseTooSmallMessages,
+} from './local-address.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { Driver } from './driver.js'
 import { Encryption } from './encryption.js'
 import type { GossipEnvironment } from './environment.js'
 import type { DrainOptions, GossipLifecycle, LeaveOptions, NodeStatus } from './lifecycle-types.js'
-import { addressMoves$, advertisedAddress, identityOf, isDiscovered, type Place } from './local-address.js'
-import type { NodeParts } from './namespace.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { followSeeds } from './seed-lookup.js'
@@ -46,6 +53,14 @@ const stoppedWhileStarting = (): Error => new LifecycleError('stopped while star
 
 /** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
 const transportOwners = new WeakMap<Transport, object>()
+
+export interface NodeParts {
+  readonly driver: Driver
+  readonly streams: Streams
+  readonly tracker: StatusTracker
+  readonly values: TypedValues
+  readonly own: OwnValues
+}
 
 /** The part of `GossipInstance` that puts a node together, starts it and stops it. */
 export abstract class Lifecycle implements GossipLifecycle {
@@ -152,16 +167,13 @@ export abstract class Lifecycle implements GossipLifecycle {
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
   run(bound: Address): void {
     const { config, environment, driver } = this
+    const { random } = environment
     const place = { advertised: advertisedAddress(config, bound), bound }
     refuseLoopbackOnNetwork(config, place.advertised)
     refuseTooSmallMessages(config, place.advertised)
     const now = environment.clock()
-    const identity = identityOf(config, place, environment.random, now)
-    const node = new GossipNode(
-      { settings: config.settings, random: environment.random, sizes: jsonSizes },
-      identity,
-      now,
-    )
+    const identity = identityOf(config, place, random, now)
+    const node = new GossipNode({ settings: config.settings, random, sizes: jsonSizes }, identity, now)
     this.#channels = this.createChannels(node, bound)
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.

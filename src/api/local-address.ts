@@ -1,18 +1,22 @@
+// The addresses of a node: which one it advertises, which seeds are its own, and whether its options suit them.
 import { isIP, isIPv4, isIPv6 } from 'node:net'
-import { networkInterfaces } from 'node:os'
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
 import { auditTime, interval, merge, mergeMap, type Observable } from 'rxjs'
-import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
+import { type Address, formatAddress, isSameAddress, type SeedAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
+import type { Diagnostic } from '../core/state/events.js'
 import { makeGeneration } from '../core/state/generation.js'
+import { longestAddress } from '../core/state/messages/codec.js'
 import type { NodeIdentity } from '../core/state/node-state.js'
 import { BindError, ConfigError } from '../lib/errors.js'
 import { canonicalIp, isLoopback, isWildcard } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
+import type { Transport } from '../network/transport/transport.js'
+import { jsonSizes } from '../network/wire/messages.js'
 import type { Driver } from './driver.js'
 import type { Config } from './options/config.js'
 
-/** The two addresses of a node. */
 export interface Place {
   readonly advertised: Address
   readonly bound: Address
@@ -105,7 +109,7 @@ const isOfThisMachine = (host: string): boolean => {
   if (isLoopback(host)) return true
   if (isIP(host) === 0) return false
   try {
-    return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
+    return interfaces().some(({ address }) => address === host)
   } catch {
     return false // no file descriptor is left; a joining node asks again with its next lookup
   }
@@ -125,17 +129,15 @@ const reachedHost = (bound: Address): string => {
 
 /** The machine's external IPv4 addresses. If it has none and the node listens on IPv6, too: its global IPv6 addresses. */
 const externalHosts = (bound: Address): string[] => {
-  const external = Object.values(listInterfaces()).flatMap((addresses) =>
-    (addresses ?? []).filter(({ internal }) => !internal).map(({ address }) => address),
-  )
+  const external = interfaces().flatMap(({ internal, address }) => (internal ? [] : [address]))
   const ofIPv4 = external.filter(isIPv4)
   return ofIPv4.length > 0 || !bound.host.includes(':') ? ofIPv4 : external.filter(isGlobalIPv6)
 }
 
 /** Throws a `BindError` if the system call fails, as it does while the process has no file descriptor left. */
-const listInterfaces = (): ReturnType<typeof networkInterfaces> => {
+const interfaces = (): readonly NetworkInterfaceInfo[] => {
   try {
-    return networkInterfaces()
+    return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
   } catch (cause) {
     const advice = 'check the limit of open files, or set "advertise"'
     throw new BindError(`cannot list the addresses of this machine (${messageOf(cause)}); ${advice}`, { cause })
@@ -144,3 +146,60 @@ const listInterfaces = (): ReturnType<typeof networkInterfaces> => {
 
 /** Link-local addresses (fe80::/10) mean nothing without the name of an interface. */
 const isGlobalIPv6 = (address: string): boolean => isIPv6(address) && !/^fe[89ab]/i.test(address)
+
+/** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
+export const refuseTooSmallMessages = ({ name: given, settings }: Config, address: Address): void => {
+  const { cluster, maxMessageBytes, maxEntryBytes, maxDigestBytes } = settings
+  const name = given ?? formatAddress(address)
+  const max = Number.MAX_SAFE_INTEGER
+  const row = { name, generation: max, heartbeat: max, maxVersion: max, gcVersion: max } as const
+  const rowBytes = jsonSizes.row({ ...row, status: 'alive', ageMs: 0 })
+  if (rowBytes > maxDigestBytes) {
+    throw new ConfigError(
+      `option "limits.maxDigestBytes" (${maxDigestBytes}) is too small for names this long: at least ${rowBytes} are needed`,
+    )
+  }
+  const forRow = jsonSizes.envelope(cluster, { name, address, generation: max }, longestAddress) + rowBytes
+  const forEntry = jsonSizes.deltaHeader({ name, address }) + maxEntryBytes
+  const needed = 2 * Math.max(forRow, forEntry)
+  if (needed <= maxMessageBytes) return
+  throw new ConfigError(
+    `option "limits.maxMessageBytes" (${maxMessageBytes}) is too small for names this long and entries of maxEntryBytes = ` +
+      `${maxEntryBytes}: at least ${needed} are needed, or shorter names, or a smaller maxEntryBytes`,
+  )
+}
+
+/** What a node reports about valid options that may be a mistake. */
+export function* diagnosticsAtStart(
+  { seeds, keys }: Config,
+  { advertised, bound }: Place,
+  { isProtected }: Transport,
+): Iterable<Diagnostic> {
+  if (seeds.length > 0 && seeds.every((seed) => isSameAddress(seed, advertised))) {
+    const address = formatAddress(advertised)
+    const message = `the only seed, ${address}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
+    yield { kind: 'self-as-seed', message, address }
+  }
+  // A network reaches a node that listens there, or whose advertised address a proxy forwards.
+  const exposed = [advertised, bound].find(({ host }) => !isLoopback(host))
+  if (keys !== undefined || isProtected === true || exposed === undefined) return
+  const message =
+    'messages are not encrypted: anybody who reaches this port can read and forge them; set "encryptionKeys" (npx grapevine-rx key), or ' +
+    'encryptionKeys: ["plain"] if the network is trusted'
+  yield { kind: 'unencrypted', message, address: formatAddress(exposed) }
+}
+
+/**
+ * Throws if a node with a remote seed advertises a loopback address. Its peers would dial themselves.
+ *
+ * Only seeds with an IP address are checked, because DNS names are not resolved yet.
+ */
+export const refuseLoopbackOnNetwork = ({ seeds, settings }: Config, address: Address): void => {
+  if (settings.isObserver) return // no peer dials an observer
+  const seed = seeds.find(({ host }) => isIP(host) !== 0 && !isLoopback(host) && !isWildcard(host))
+  if (seed === undefined || !isLoopback(address.host)) return
+  throw new ConfigError(
+    `the seed ${formatAddress(seed)} is on a network, where nobody can reach this node at ${formatAddress(address)}: set ` +
+      '"host" to an address of this machine on that network, or to "0.0.0.0" (and "advertise" where others use another address)',
+  )
+}

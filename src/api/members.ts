@@ -7,9 +7,8 @@ import type { PeerName } from '../core/state/messages/message.js'
 import { ValueError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/hash.js'
 import { show } from '../lib/show.js'
-import type { Driver } from './driver.js'
-import type { StatusTracker } from './status.js'
-import { changes, type Streams } from './streams.js'
+import type { NodeParts } from './lifecycle.js'
+import { changes } from './streams.js'
 import type { Gossip, Peer, ValuesOptions } from './types.js'
 
 /** The peers that `membership$` has announced. */
@@ -53,11 +52,7 @@ export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) 
 export const toolRole = 'tool'
 
 /** Chooses the owners of keys among the members. `Gossip.owner` documents the rules. */
-export const ownership = (
-  driver: Driver,
-  streams: Streams,
-  tracker: StatusTracker,
-): Pick<Gossip, 'owner' | 'owners' | 'owner$'> => {
+export const ownership = ({ driver, streams, tracker }: NodeParts): Pick<Gossip, 'owner' | 'owners' | 'owner$'> => {
   // An application may ask with each request, so the lists are kept. This subscription precedes those of the application.
   const byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
   const clear = (): void => byRole.clear()

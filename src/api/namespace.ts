@@ -4,12 +4,10 @@ import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { GossipError, UnknownKeyError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
-import type { Driver } from './driver.js'
+import type { NodeParts } from './lifecycle.js'
 import { byName, memberFilter, stateOf } from './members.js'
-import type { OwnValues } from './own-values.js'
-import type { StatusTracker } from './status.js'
-import { changes, type Streams } from './streams.js'
-import { isReserved, type TypedValues } from './typed-values.js'
+import { changes } from './streams.js'
+import { isReserved } from './typed-values.js'
 import type { AnyValues, Gossip, Namespace, Sink } from './types.js'
 
 /** Returns a key or a topic of the application. It may come from a client, so it must not name one of the library. */
@@ -24,16 +22,6 @@ export const prefixOf = (name: string): string => {
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
 
-/** The parts of a node through which it reads and writes keys. */
-export interface NodeParts {
-  readonly driver: Driver
-  readonly streams: Streams
-  readonly tracker: StatusTracker
-  readonly values: TypedValues
-  readonly own: OwnValues
-}
-
-/** Returns `Gossip.namespace`. */
 export const namespaces = (parts: NodeParts): Gossip['namespace'] => {
   const { driver, streams, tracker } = parts
   const { scheduler, clock, random } = driver.environment
@@ -78,10 +66,8 @@ interface KeySpace<V extends object> extends Pick<Gossip<V>, CommonMember>, Pick
 type CommonMember = 'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 
 /** Reads and writes the keys that begin with a prefix. Those of the application have none. */
-export const keySpace = <V extends object>(
-  prefix: string,
-  { driver, streams, values, own }: NodeParts,
-): KeySpace<V> => {
+export const keySpace = <V extends object>(prefix: string, parts: NodeParts): KeySpace<V> => {
+  const { driver, streams, values, own } = parts
   const { clock } = driver.environment
   const includes = (fullKey: string): boolean => (prefix === '' ? !isReserved(fullKey) : fullKey.startsWith(prefix))
   const fullKeyOf = (key: string): string => (prefix === '' ? unreserved(key) : prefix + key)
@@ -115,7 +101,7 @@ export const keySpace = <V extends object>(
   const space: KeySpace<Record<string, unknown>> = {
     set: (key, value, expiry) => own.set(fullKeyOf(key), value, expiry),
     delete: (key) => own.delete(fullKeyOf(key)),
-    sink: (key) => sinkInto(checked(key), own, driver),
+    sink: (key) => sinkInto(checked(key), parts),
     get: (key) => ownValue(checked(key)),
     value: (member, key) => valueOf(member, checked(key)),
     visibleValue: (member, key) => (includes(prefix + key) ? valueOf(member, prefix + key) : undefined),
@@ -144,7 +130,7 @@ export const keySpace = <V extends object>(
   return space as KeySpace<V> // the schema has checked the values, or the application vouches for them
 }
 
-const sinkInto = (key: string, own: OwnValues, { report }: Driver): Sink<unknown> => ({
+const sinkInto = (key: string, { own, driver: { report } }: NodeParts): Sink<unknown> => ({
   next: (value) => {
     try {
       own.set(key, value)

@@ -170,7 +170,6 @@ class Shares {
     this.#bytes += addedBytes
   }
 
-  /** A key has been deleted, or has expired. */
   release(key: string): void {
     const [bytes, usage] = [this.#bytesByKey.get(key), this.#usages.get(namespaceOf(key))]
     if (bytes === undefined || usage === undefined) return

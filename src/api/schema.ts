@@ -23,7 +23,6 @@ const isStandardSchema = (entry: unknown): entry is StandardSchema => {
   return typeof standard === 'object' && standard !== null && 'validate' in standard
 }
 
-/** Whether an option is an io-ts codec or a Standard Schema validator. */
 export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
 
@@ -56,10 +55,8 @@ export interface ValueCodec {
   readonly fallback?: () => unknown
 }
 
-/** The codec of values without a schema. */
 export const anyValue: ValueCodec = { encode: (value) => value, decode: (json) => json }
 
-/** The codec of an entry of the application's schema. */
 export const valueCodecOf = (entry: Schema[string]): ValueCodec => {
   const codec = isStandardSchema(entry) ? ofStandardSchema(entry) : ofIoTs(entry)
   let absent: { readonly value: unknown } | undefined
@@ -97,7 +94,6 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
   },
 })
 
-/** The result of a Standard Schema validator. */
 type Answer =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }

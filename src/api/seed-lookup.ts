@@ -1,3 +1,4 @@
+import { NODATA, NOTFOUND, Resolver } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
@@ -25,14 +26,12 @@ import {
   timeout,
   timer,
 } from 'rxjs'
-import { formatAddress, type SeedAddress } from '../core/lib/address.js'
+import { type Address, formatAddress, isDialable, type SeedAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
 import { reasonOf } from '../lib/show.js'
-import { lookUpSrv } from '../lib/srv.js'
-import { refuseLoopbackOnNetwork } from './checks.js'
 import { type Driver, withSafeTeardown$ } from './driver.js'
-import { describeSeeds, type Place } from './local-address.js'
-import { parseSeeds, type SeedSource } from './options/addresses.js'
+import { describeSeeds, type Place, refuseLoopbackOnNetwork } from './local-address.js'
+import { parseSeeds, type SeedSource, type SrvName } from './options/addresses.js'
 
 /** How often a joining node asks for seeds and for their addresses. Service discovery shows a new instance late. */
 const joiningIntervalMs = 1000
@@ -134,3 +133,33 @@ function answerOf(asked: Exclude<SeedSource, Observable<unknown>>, scheduler: Sc
   })
   return answer$.pipe(timeout({ first: answerTimeoutMs, scheduler, with: () => noAnswer$ }))
 }
+
+/**
+ * Returns the `host:port` of each SRV record, or none if the name server says that there is no record. Rejects if it gives no answer.
+ *
+ * Priorities and weights do not count, because a node must try all seeds before it bootstraps a cluster.
+ */
+export const lookUpSrv = async ({ name, server }: SrvName, signal: AbortSignal): Promise<readonly string[]> => {
+  const resolver = new Resolver({ timeout: 1000, tries: 2 })
+  if (server !== undefined) resolver.setServers([server])
+  signal.addEventListener('abort', () => resolver.cancel())
+  const records = await orNone(resolver.resolveSrv(name))
+  const targets = records.map(({ name: host, port }) => ({ host, port })).filter(isDialable)
+  // The transport resolves a host name when it needs one. But it asks the system, which does not know the names of another server.
+  if (server === undefined) return targets.map(formatAddress)
+  const addresses = await Promise.all(targets.map((target) => addressesOf(target, resolver)))
+  return addresses.flat().map(formatAddress)
+}
+
+const addressesOf = async ({ host, port }: Address, resolver: Resolver): Promise<readonly Address[]> => {
+  const ipv4 = await orNone(resolver.resolve4(host))
+  const ips = ipv4.length > 0 ? ipv4 : await orNone(resolver.resolve6(host))
+  return ips.map((ip) => ({ host: ip, port }))
+}
+
+const orNone = <T>(query: Promise<readonly T[]>): Promise<readonly T[]> =>
+  query.catch((error: unknown) => {
+    const { code } = error as NodeJS.ErrnoException
+    if (code === NOTFOUND || code === NODATA) return []
+    throw error
+  })

@@ -1,14 +1,4 @@
-import {
-  distinctUntilChanged,
-  filter,
-  firstValueFrom,
-  map,
-  type Observable,
-  take,
-  takeUntil,
-  takeWhile,
-  timer,
-} from 'rxjs'
+import { distinctUntilChanged, filter, firstValueFrom, type Observable, take, takeUntil, takeWhile, timer } from 'rxjs'
 import { firstReportMs, reportIntervalMs } from '../core/joining/joining.js'
 import { formatDuration } from '../core/lib/clock.js'
 import { LifecycleError } from '../lib/errors.js'
@@ -117,12 +107,9 @@ export class StatusTracker {
     if (this.#pending.size === 0) return
     this.driver.command({ kind: 'starting', isOver: false })
     const { scheduler } = this.driver.environment
-    const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(
-      map((count) => ({ count, names: this.#names })),
-      takeWhile(({ names }) => names.length > 0),
-    )
-    this.driver.follow(reports$, ({ count, names }) => {
-      const reason = this.#failure?.message ?? `it waits for ${names.map(show).join(', ')} (delayReady)`
+    const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(takeWhile(() => this.#pending.size > 0))
+    this.driver.follow(reports$, (count) => {
+      const reason = this.#failure?.message ?? `it waits for ${this.#names.map(show).join(', ')} (delayReady)`
       const waited = formatDuration(firstReportMs + count * reportIntervalMs)
       this.driver.report({ kind: 'not-ready', message: `this node is not ready after ${waited}: ${reason}` })
     })

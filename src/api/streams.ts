@@ -34,7 +34,7 @@ export interface KeyChange {
 }
 
 /**
- * Turns the effects of each step into the streams of the application, in the order that `Gossip` documents.
+ * Turns the effects of each step into the streams of the application, in the order of docs/reference/streams.md.
  *
  * The streams of state emit in the order of their subscriptions. `withLatestFrom` subscribes to its arguments before its source, so it
  * sees the new state in either direction. No fixed order of the streams could give that.

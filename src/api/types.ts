@@ -32,33 +32,17 @@ export interface Peer {
 
 /** Restricts the candidates for the owner of a key. */
 export interface OwnerOptions {
-  /**
-   * Only members with this role are candidates.
-   *
-   * @defaultValue All members except those with the role `'tool'`.
-   */
+  /** Only members with this role are candidates. By default, all except those with the role `'tool'`. */
   readonly role?: string | undefined
 }
 
-/** Restricts the members whose values `values$` shows. */
+/** Restricts the members whose values `values$` shows. By default, all live members count. */
 export interface ValuesOptions {
-  /**
-   * Only members with this role count.
-   *
-   * @defaultValue Members with any roles.
-   */
+  /** Only members with this role count. */
   readonly role?: string | undefined
-  /**
-   * Whether members count that drain. Set it to `false` when you choose a member for new work.
-   *
-   * @defaultValue `true`
-   */
+  /** `false` leaves out the members that drain. Use it when you choose a member for new work. */
   readonly includeDraining?: boolean | undefined
-  /**
-   * Whether members count that still wait for `delayReady`.
-   *
-   * @defaultValue `true`
-   */
+  /** `false` leaves out the members that still wait for `delayReady`. */
   readonly includeStarting?: boolean | undefined
 }
 
@@ -124,14 +108,8 @@ export type PhiSample = ReadonlyMap<PeerName, number>
  * All streams are hot and never error. They complete when the node stops, except `diagnostics$`. A stream of state gives a new
  * subscriber the current state first. A stream of events does not replay them, so subscribe before `start` to get them all.
  *
- * The node handles one message, timer or call at a time, and each such step follows one order:
- *
- * 1. The getters show the result of the step.
- * 2. The streams of state emit, each at most once, in the order of their subscriptions.
- * 3. The streams of events emit, in the order in which they happened.
- * 4. The calls that subscribers have made take effect. A subscriber may call any method.
- *
- * So `updates$.pipe(withLatestFrom(peers$))` sees the current peers, and so does `values$(key).pipe(withLatestFrom(peers$))`.
+ * After each message, timer or call, the getters change first, then the streams of state emit, and then those of events. A subscriber
+ * may call any method, which takes effect after that. docs/reference/streams.md describes the order.
  *
  * The node freezes the values that it returns. To change one, `set` a copy.
  */
@@ -153,9 +131,7 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
 
   /**
    * Publishes a value to the cluster. `get` returns it at once. Before `start`, the value waits for the start. Setting an equal value
-   * again changes nothing, unless one of the two expires.
-   *
-   * After the node has stopped, writes are ignored, and the first one is reported on `diagnostics$`.
+   * again changes nothing, unless one of the two expires. A stopped node ignores writes, and reports the first on `diagnostics$`.
    *
    * @param expiry When the value disappears, on all nodes. By default it stays.
    * @throws `UnknownKeyError` or `ValueError`: the key is reserved, or the value fails validation, is not JSON, is too large or too deep, exceeds the
@@ -197,13 +173,12 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
   readonly members: ReadonlyMap<PeerName, Peer>
 
   /**
-   * The member that is responsible for a key: this node or a peer. Nodes that see the same members give the same answer, without a
-   * message. A node that becomes ready takes over its share of the keys. A node that drains, leaves or fails gives up its keys, and no other
-   * key moves. After a pause above `pauseToleranceMs`, a node owns nothing until it has heard from a peer.
+   * The member that is responsible for a key. Nodes that see the same members give the same answer, without a message. When a member
+   * becomes ready, drains, leaves or fails, only its own keys move. This is not a lock: while two nodes see different peers, a key
+   * may have two owners or none that is alive.
    *
-   * `undefined` if there is no candidate, before this node has joined, and after it has stopped.
-   *
-   * This is not a lock. While two nodes see different peers, a key may have two owners or none that is alive.
+   * `undefined` if there is no candidate, before this node has joined, and after it has stopped. After a pause above
+   * `pauseToleranceMs`, a node owns nothing until it has heard from a peer.
    *
    * @throws `ValueError` if the key or the role is not a string.
    * @example messages.request(gossip.owner(sku, { role: 'worker' }), 'price', sku)
@@ -212,14 +187,9 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
   /**
    * All candidates for a key in their order of succession: first the owner, then the member that would take over, and so on. Empty
    * where `owner` is `undefined`. Filter the list for a rule of your own, or take the first few for replicas.
-   *
-   * @example gossip.owners('report').find((name) => gossip.value(name, 'hasPrinter'))
    */
   owners(key: string, options?: OwnerOptions): readonly PeerName[]
-  /**
-   * The owner of a key, as soon as there is one, and then each change. Emits `undefined` when there is no owner any more, also before
-   * it completes on `stop`.
-   */
+  /** Emits the first `owner` of a key, and then each change: `undefined` when there is none any more, also on `stop`. */
   owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined>
   /**
    * Reports that a peer could not be reached, for example because its HTTP port refuses connections. This node then probes the peer
@@ -246,15 +216,11 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
    */
   values$<K extends keyof V & string>(key: K, options?: ValuesOptions): Observable<ReadonlyMap<PeerName, V[K]>>
   /**
-   * Emits the live peers whose `encryptionKeys` differ from those of this node: the current map, and then one for each change. Each
-   * peer has the ids of its keys or `'plain'`, beginning with the one that encrypts. A step of a key rotation is complete when this
-   * node has taken it and the map is empty.
+   * Emits the live peers whose `encryptionKeys` differ from those of this node, at once and on each change. Each has the ids of its
+   * keys or `'plain'`, beginning with the one that encrypts. docs/guides/security.md uses it to follow a key rotation.
    */
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly string[]>>
-  /**
-   * Emits an event for each problem, with advice. It never completes, so that it can also report a write to a node that has stopped.
-   * docs/reference/diagnostics.md explains each kind.
-   */
+  /** Emits each problem with advice, also after the stop. docs/reference/diagnostics.md explains each kind. */
   readonly diagnostics$: Observable<Diagnostic>
   /** Emits an event for each gossip round, which says whom this node has contacted, and why. */
   readonly rounds$: Observable<Round>
@@ -270,9 +236,8 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
 }
 
 /**
- * A separate set of keys for a library that builds on a node. The members work like those of {@link Gossip}, with any JSON as values.
- *
- * The application does not see these keys, and its schema does not apply to them. They have their own share of the node's limits.
+ * The result of {@link Gossip.namespace}. Its members work like those of the node, with any JSON as values. Its keys have their own
+ * share of the node's limits.
  */
 export interface Namespace extends Pick<
   Gossip<AnyValues>,

@@ -7,7 +7,8 @@ import { show } from './show.js'
 /** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
 export const checkNode = (caller: string, gossip: { readonly status: { kind: string; reason?: Error } }): void => {
   if (!hasMethod(gossip, 'namespace')) {
-    throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
+    const given = types.isPromise(gossip) ? 'a promise' : show(gossip)
+    throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${given}`)
   }
   const { kind, reason } = gossip.status
   if (kind === 'stopped') throw new LifecycleError(`${caller} needs a node that has not stopped`, { cause: reason })
@@ -17,8 +18,6 @@ export const hasMethod = (value: unknown, name: string): boolean =>
   typeof (value as Partial<Record<string, unknown>> | null | undefined)?.[name] === 'function'
 
 export const isThenable = (value: unknown): value is PromiseLike<unknown> => hasMethod(value, 'then')
-
-const describe = (value: unknown): string => (types.isPromise(value) ? 'a promise' : show(value))
 
 /** Refuses an unknown option. A mistyped one would silently do nothing: a map without its file, or a job without its lock. */
 export const checkOptionNames = (caller: string, options: object, known: readonly string[]): void => {
@@ -77,11 +76,9 @@ export type Overrides<T> = { readonly [K in keyof T]?: T[K] | undefined }
 
 /** The known word that is closest to a mistyped one, if any is close. */
 export const nearest = (typed: string, words: readonly string[]): string | undefined => {
-  const closest = words
-    .map((word) => ({ word, distance: distance(typed, word) }))
-    .sort((a, b) => a.distance - b.distance)
-    .at(0)
-  return closest !== undefined && closest.distance <= Math.max(1, typed.length / 3) ? closest.word : undefined
+  const distances = words.map((word) => distance(typed, word))
+  const least = Math.min(...distances)
+  return least <= Math.max(1, typed.length / 3) ? words[distances.indexOf(least)] : undefined
 }
 
 /** How many letters must be added, dropped or changed (Levenshtein). */

@@ -21,17 +21,13 @@ export class BindError extends GossipError {
   readonly code = 'BIND'
 }
 
+type LimitName = 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes' | 'maxValueBytes' | 'maxMapBytes'
+
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
   /** The limit of the node or of a shared map that the write exceeds, or whose share it exceeds. `undefined` if the write is invalid for another reason. */
-  readonly limit:
-    | {
-        readonly name:
-          'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes' | 'maxValueBytes' | 'maxMapBytes'
-        readonly max: number
-      }
-    | undefined
+  readonly limit: { readonly name: LimitName; readonly max: number } | undefined
 
   constructor(message: string, options?: ErrorOptions & { readonly limit?: ValueError['limit'] }) {
     super(message, options)

@@ -15,24 +15,17 @@ export const portsOf = (ports: unknown): readonly number[] | undefined => {
   return Array.from({ length: last - first + 1 }, (_, i) => first + i)
 }
 
-/** Describes the valid values in error messages. */
 export const portsDescription = 'a whole number from 0 to 65535, or a range like "9000-9015"'
 
 /** Listens on the first port that is not in use. Rejects with the `BindError` of the last one. */
-export const listenOnFirstFree = async <T>(
-  ports: readonly number[],
-  listen: (port: number) => Promise<T>,
-): Promise<T> => {
-  const [port = 0, ...others] = ports
-  try {
-    return await listen(port)
-  } catch (cause) {
-    const isInUse =
-      cause instanceof BindError && (cause.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'
-    if (!isInUse || others.length === 0) throw cause
-    return listenOnFirstFree(others, listen)
-  }
-}
+export const listenOnFirstFree = <T>(ports: readonly number[], listen: (port: number) => Promise<T>): Promise<T> =>
+  listen(ports[0] ?? 0).catch((error: unknown) => {
+    if (ports.length > 1 && isInUse(error)) return listenOnFirstFree(ports.slice(1), listen)
+    throw error
+  })
+
+const isInUse = (error: unknown): boolean =>
+  error instanceof BindError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'
 
 /** Says what to change so that listening on `bind` can succeed. */
 export const bindError = (bind: Address, cause: NodeJS.ErrnoException): BindError =>

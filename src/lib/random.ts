@@ -2,7 +2,6 @@ import { uniformInt } from 'pure-rand/distribution/uniformInt'
 import { xoroshiro128plus } from 'pure-rand/generator/xoroshiro128plus'
 import type { Random } from '../core/lib/random.js'
 
-/** The default source of random numbers. */
 export const systemRandom: Random = () => Math.random()
 
 /** How many numbers to discard. Similar seeds begin with similar numbers. */

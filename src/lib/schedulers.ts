@@ -2,7 +2,6 @@ import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { maxTimerMs } from './arguments.js'
 import { inEmptyContext } from './async-context.js'
 
-/** The function that a scheduler calls. */
 export type Work<T> = (this: SchedulerAction<T>, state?: T) => void
 
 /** The timers of a scheduler, in real or in virtual time. */
@@ -59,8 +58,6 @@ const fewSlots = 8
  * Timer coalescing: extends a long delay to the next slot, so that the timers of this process fire together.
  *
  * For an idle node, waking up costs as much CPU as the work that follows. A timer that fired early would have to wake it again.
- *
- * @example setTimeout(look, toSlot(6_000))
  */
 export const toSlot = (delayMs: number): number => {
   if (delayMs < fewSlots * slotMs) return Math.max(0, delayMs) // Node 22 and later warn about a negative delay

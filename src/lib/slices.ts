@@ -1,16 +1,4 @@
-import {
-  concat,
-  defer,
-  filter,
-  interval,
-  map,
-  type Observable,
-  of,
-  type SchedulerLike,
-  share,
-  take,
-  takeWhile,
-} from 'rxjs'
+import { defer, first, interval, map, type Observable, type SchedulerLike, share, startWith, takeWhile } from 'rxjs'
 import { entriesPerTurn } from '../core/state/tuning.js'
 
 /**
@@ -25,7 +13,8 @@ export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn
       for (let next; slice.length < perTurn && (next = rest.next()).done !== true;) slice.push(next.value)
       return slice
     }
-    return concat(of(0), interval(0, scheduler)).pipe(
+    return interval(0, scheduler).pipe(
+      startWith(0),
       map(takeSlice),
       takeWhile(({ length }) => length === perTurn, true),
     )
@@ -39,6 +28,5 @@ export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable
   interval(0, scheduler).pipe(
     map(() => ({ free: perTurn })),
     share(),
-    filter((turn) => turn.free-- > 0),
-    take(1),
+    first((turn) => turn.free-- > 0),
   )

@@ -7,8 +7,7 @@
  */
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { Observable, SchedulerLike } from 'rxjs'
-import { refuseTooSmallMessages } from '../api/checks.js'
-import { identityOf } from '../api/local-address.js'
+import { identityOf, refuseTooSmallMessages } from '../api/local-address.js'
 import type { AllOptions, SeedList } from '../api/options/options.js'
 import { parseOptions } from '../api/options/parse.js'
 import { phiEvaluations as evaluations } from '../core/detection/phi-evaluations.js'

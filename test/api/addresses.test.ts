@@ -1,5 +1,5 @@
 import type { Address } from '../../src/core/lib/address.js'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 

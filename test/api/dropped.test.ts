@@ -1,5 +1,5 @@
 import type { Diagnostic } from '../../src/core/state/events.js'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
 

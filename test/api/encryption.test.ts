@@ -1,12 +1,11 @@
 import { inspect } from 'node:util'
 import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } from 'rxjs'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip, type GossipInstance } from '../../src/api/gossip.js'
 import type { Diagnostic } from '../../src/core/state/events.js'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
 import type { KeyTexts } from '../../src/api/options/options.js'
 import { generateKey, readKey } from '../../src/network/security/keyring.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
-import type { GossipInstance } from '../../src/api/gossip.js'
 import type { AnyValues } from '../../src/api/types.js'
 
 const key = generateKey()

@@ -1,4 +1,4 @@
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import type { Transport } from '../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { next } from '../network/transport/sockets.js'

@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Json } from '../../src/core/lib/json.js'
 import type { Gossip } from '../../src/api/types.js'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import { BindError, LifecycleError, NameConflictError } from '../../src/lib/errors.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import type { Transport } from '../../src/network/transport/transport.js'

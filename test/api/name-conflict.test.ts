@@ -1,5 +1,5 @@
 import { firstValueFrom } from 'rxjs'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { NameConflictError } from '../../src/lib/errors.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'

@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import type { Diagnostic } from '../../src/core/state/events.js'
 import { ConfigError } from '../../src/lib/errors.js'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import type { Gossip } from '../../src/api/types.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'

@@ -1,4 +1,4 @@
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import type { Json } from '../../src/core/lib/json.js'
 import type { Update } from '../../src/api/types.js'
 import { seededRandom } from '../../src/lib/random.js'

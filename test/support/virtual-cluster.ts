@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { AllOptions, GossipOptions } from '../../src/api/options/options.js'
 import type { Schema, ValuesOf } from '../../src/api/schema.js'
-import { createGossip } from '../../src/api/create-gossip.js'
+import { createGossip } from '../../src/api/gossip.js'
 import type { GossipEnvironment } from '../../src/api/environment.js'
 import type { Gossip } from '../../src/api/types.js'
 import { seededRandom } from '../../src/lib/random.js'

@@ -6,10 +6,8 @@ import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } 
 import { isWildcard } from '../../lib/hosts.js'
 import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
-import type { SrvName } from '../../lib/srv.js'
 import type { AllOptions } from './options.js'
 
-/** The options `host`, `advertise` and `seeds`. */
 export interface Addresses {
   /** The address to listen on, without a port. */
   readonly host: string
@@ -23,8 +21,15 @@ export interface Addresses {
 /** Gives lists of seeds while the node runs. The lists are not checked yet. */
 export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
 
+/** A DNS name with SRV records (RFC 2782). */
+export interface SrvName {
+  readonly name: string
+  /** The name server to ask, as `ip:port`. By default those of the system. */
+  readonly server: string | undefined
+}
+
 /** A `Left` holds the error message. */
-type Parsed<T> = E.Either<string, T>
+export type Parsed<T> = E.Either<string, T>
 
 /** Loopback, so that a node listens on a network only if the application asks for it. */
 const defaultHost = '127.0.0.1'

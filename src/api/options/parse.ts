@@ -3,14 +3,14 @@ import { pipe } from 'fp-ts/lib/function.js'
 import * as t from 'io-ts'
 import { isObservable } from 'rxjs'
 import { fixedSettings } from '../../core/state/settings.js'
-import { aFunction, nearest, numberIn, where, wholeNumberIn } from '../../lib/arguments.js'
+import { aFunction, anObject, nearest, numberIn, where, wholeNumberIn } from '../../lib/arguments.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
 import { readKeys } from '../../network/security/keyring.js'
 import { wireLimits } from '../../network/wire/bytes.js'
 import { isOneLine } from '../../network/wire/scalars.js'
 import { isCodec, type Schema } from '../schema.js'
-import { parseAddresses } from './addresses.js'
+import { parseAddresses, type Parsed } from './addresses.js'
 import { type Config, configOf, derivedSettings, type FlatOptions } from './config.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
 
@@ -19,7 +19,7 @@ import type { AllOptions, Limits, Tuning } from './options.js'
  *
  * @param overrides For tests of the protocol. They win over the options, and their ranges are not checked.
  */
-export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): E.Either<string, Config> =>
+export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): Parsed<Config> =>
   pipe(
     checkObject(options),
     E.tap(() => checkGroup(options, optionCodecs, '')),
@@ -41,17 +41,12 @@ export const mergeOptions = <T extends Partial<AllOptions>>(base: T, given: Part
   tuning: { ...base.tuning, ...given.tuning },
 })
 
-/** A `Left` holds the error message. */
-type Check = E.Either<string, unknown>
+const passed: Parsed<unknown> = E.right(undefined)
 
-const passed: Check = E.right(undefined)
+const checkObject = (options: unknown): Parsed<Partial<AllOptions>> =>
+  anObject.is(options) ? E.right(options) : E.left(`options must be an object, not ${show(options)}`)
 
-const checkObject = (options: unknown): E.Either<string, Partial<AllOptions>> =>
-  typeof options === 'object' && options !== null
-    ? E.right(options)
-    : E.left(`options must be an object, not ${show(options)}`)
-
-const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, prefix: string): Check => {
+const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, prefix: string): Parsed<unknown> => {
   for (const [name, value] of Object.entries(group)) {
     if (value === undefined) continue
     const codec = Object.hasOwn(codecs, name) ? codecs[name] : undefined
@@ -69,7 +64,6 @@ const synonyms: ReadonlyMap<string, string> = new Map([
   ['phiAcceptablePauseMs', 'pauseToleranceMs'],
 ])
 
-/** The end of the error message for an unknown option. */
 const adviceFor = (name: string): string => {
   if (name === 'tls')
     return '; it belongs to the transport: createGossip(options, { transport: nssocketTransport({ tls }) })'
@@ -80,7 +74,7 @@ const adviceFor = (name: string): string => {
   return similar === undefined ? '' : `; did you mean "${similar}"?`
 }
 
-const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config): Check => {
+const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config): Parsed<unknown> => {
   const maxBytes = Math.floor(maxMessageBytes / 4)
   if (maxEntryBytes <= maxBytes) return passed
   return E.left(
@@ -88,7 +82,7 @@ const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config
   )
 }
 
-const checkSchema = (schema: Schema = {}): Check => {
+const checkSchema = (schema: Schema = {}): Parsed<unknown> => {
   const [key, codec] = Object.entries(schema).find(([, codec]) => !isCodec(codec)) ?? []
   if (key === undefined) return passed
   return E.left(
@@ -96,7 +90,7 @@ const checkSchema = (schema: Schema = {}): Check => {
   )
 }
 
-const checkKeys = (keys: unknown): Check => {
+const checkKeys = (keys: unknown): Parsed<unknown> => {
   if (keys === undefined || isObservable(keys)) return passed
   return E.mapLeft((fault: string) => `option "encryptionKeys" ${fault}`)(readKeys(keys))
 }
@@ -110,7 +104,6 @@ const text = (maxLength: number): t.Mixed =>
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** The valid values of each option at the top level. */
 const optionCodecs = {
   cluster: text(255),
   name: text(255),
@@ -135,7 +128,6 @@ const optionCodecs = {
   tuning: where('an object like { roundIntervalMs: 500 }', t.UnknownRecord.is),
 } satisfies Record<keyof AllOptions, t.Mixed>
 
-/** The valid values of each option in `limits` and `tuning`. */
 const groupCodecs = {
   limits: {
     maxMessageBytes: wholeNumberIn(1024, wireLimits.maxMessageBytes),

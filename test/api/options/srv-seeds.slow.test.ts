@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { filter, firstValueFrom } from 'rxjs'
 import { runProgram } from '../../../src/cli/program.js'
 import { createGossip, type Gossip, type GossipOptions } from '../../../src/index.js'
-import { lookUpSrv } from '../../../src/lib/srv.js'
+import { lookUpSrv } from '../../../src/api/seed-lookup.js'
 import { reservePorts } from '../../support/ports.js'
 
 let dnsPort: number

@@ -1,5 +1,5 @@
 import { BehaviorSubject } from 'rxjs'
-import { createGossip } from '../../../src/api/create-gossip.js'
+import { createGossip } from '../../../src/api/gossip.js'
 import type { Gossip } from '../../../src/api/types.js'
 import { generateKey, readKey } from '../../../src/network/security/keyring.js'
 import type { Transport } from '../../../src/network/transport/transport.js'
