@@ -58,9 +58,8 @@ export const missedGoodbyeChecks = (
   merged$.pipe(
     filter(({ changes }) => changes.some(({ kind }) => kind === 'recovered')),
     auditTime(state.settings.heartbeatIntervalMs, scheduler),
-    map(() => state.peers.longFailed),
-    filter((longFailed) => longFailed.length > 0),
-    map((longFailed) => digestOf(state, longFailed)),
+    filter(() => state.peers.longFailed.length > 0),
+    map(() => digestOf(state, state.peers.longFailed)),
     mergeMap((digest) =>
       state.peers.live
         .pick(state.random, goodbyeWitnesses)

@@ -32,7 +32,6 @@ import { packRumor, reachesAllPeers, type Rumor, rumorBytes } from './rumors.js'
 
 type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
 
-/** A message with one delta of this node, and the end and the size of that delta. */
 interface Push {
   readonly message: RumorMessage
   readonly toVersion: number

@@ -2,11 +2,11 @@ import { filter, interval, map, type Observable, type SchedulerLike } from 'rxjs
 import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
 import { paced } from '../lib/operators.js'
+import type { Heartbeat } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { emitUpdates, forgetGone, mergeResync } from '../state/peers/status-changes.js'
 import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
-import type { Heartbeat } from '../state/events.js'
 
 /** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
 export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>

@@ -1,20 +1,14 @@
 import { isSameAddress } from '../../lib/address.js'
 import { ageMs, digestGcVersion, digestMaxVersion, digestRowOf, type PeerState } from '../maps/peer-state.js'
-import type { Delta, DigestMessage, DigestRow, Sender, Status } from '../messages/message.js'
+import type { Delta, DigestMessage, DigestRow, Status } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import type { PeerTable } from '../peers/peer-table.js'
-import type { Replica } from '../peers/replica.js'
 import { type Digest, requestRow } from './digest.js'
 
-/**
- * What another node lacks of a peer's state.
- *
- * If `fromVersion` is 0 although the other node has a copy, it lacks tombstones that were collected, and builds the copy again (a
- * resync).
- */
+/** What another node lacks of a peer's state. */
 export interface MissingDelta {
   readonly peer: PeerState
-  /** The other node has all versions up to this one. */
+  /** The other node has all versions up to this one. 0 if it lacks tombstones that were collected, and needs a resync. */
   readonly fromVersion: number
   /** Whether the other node needs the whole map. */
   readonly isWholeMap: boolean
@@ -97,7 +91,8 @@ export const isStatusNewer = (peer: PeerState, row: DigestRow): boolean =>
 export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: PeerTable): Delta | undefined => {
   const { name, generation } = sender
   const known = peers.get(name)
-  if (known !== undefined && isNamesake(known, sender)) return withoutEntries(known, 'alive')
+  const isOlderAndAlive = known?.status === 'alive' && known.generation < generation
+  if (isOlderAndAlive && !isSameAddress(known.address, sender.address)) return withoutEntries(known, 'alive')
   const heartbeat = rows.find((row) => row.name === name)?.heartbeat ?? 0
   const remembered = peers.ended(name)
   if (remembered === undefined || remembered.generation < generation) return undefined
@@ -115,10 +110,6 @@ export const missedGoodbyes = (heard: readonly (DigestRow | Delta)[], peers: Pee
     if (ended?.status !== 'left' || ended.generation !== generation) return []
     return { ...withoutEntries(ended, 'left'), ageMs: ageMs(ended, nowMs) }
   })
-
-/** Whether a live peer at another address has the sender's name, and seems to have started before the sender. */
-const isNamesake = ({ status, generation, address }: Replica, sender: Sender): boolean =>
-  status === 'alive' && generation < sender.generation && !isSameAddress(address, sender.address)
 
 const withoutEntries = (
   { name, address, generation, heartbeat }: Pick<Delta, 'name' | 'address' | 'generation' | 'heartbeat'>,

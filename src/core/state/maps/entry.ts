@@ -95,7 +95,11 @@ export class EntryLog {
   /** Appends an entry whose version is higher than all before. */
   push(entry: Entry): void {
     const index = this.length
-    if (index * row.length === this.#rows.byteLength) this.#grow()
+    if (index * row.length === this.#rows.byteLength) {
+      const larger = new Uint8Array(row.length * (Math.floor(index * growthFactor) + minRows))
+      larger.set(new Uint8Array(this.#rows.buffer))
+      this.#rows = new DataView(larger.buffer)
+    }
     this.#cells.push(undefined, null)
     this.set(index, entry)
   }
@@ -137,11 +141,5 @@ export class EntryLog {
 
   #versionAt(index: number): number {
     return this.#rows.getFloat64(index * row.length + row.version, true)
-  }
-
-  #grow(): void {
-    const larger = new Uint8Array(row.length * (Math.floor(this.length * growthFactor) + minRows))
-    larger.set(new Uint8Array(this.#rows.buffer))
-    this.#rows = new DataView(larger.buffer)
   }
 }
