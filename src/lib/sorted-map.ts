@@ -8,12 +8,14 @@
  * logarithmic in the number of insertions (Sen and Tarjan 2009).
  */
 export class SortedMap<V> implements ReadonlyMap<string, V> {
-  static readonly #empty = new SortedMap<never>({ isLeaf: true, keys: [], items: [] }, 0)
+  static readonly #empty = new SortedMap<never>({ keys: [], items: [] }, 0, 0)
   readonly #root: Node
+  readonly #height: number
   readonly #size: number
 
-  private constructor(root: Node, size: number) {
+  private constructor(root: Node, height: number, size: number) {
     this.#root = root
+    this.#height = height
     this.#size = size
   }
 
@@ -27,25 +29,26 @@ export class SortedMap<V> implements ReadonlyMap<string, V> {
 
   get(key: string): V | undefined {
     let node = this.#root
-    while (!node.isLeaf) node = node.items[childIndex(node, key)] as Node
+    for (let height = this.#height; height > 0; height--) node = node.items[childIndex(node, key)] as Node
     const index = childIndex(node, key)
     return node.keys[index] === key ? (node.items[index] as V) : undefined
   }
 
   entries(): MapIterator<[string, V]> {
-    return entriesBelow<V>(this.#root)
+    return entriesBelow<V>(this.#root, this.#height)
   }
 
   with(key: string, value: V): SortedMap<V> {
-    const roots = changed(this.#root, key, value)
-    const root = roots.length === 1 ? (roots[0] as Node) : parentOf(roots)
-    return new SortedMap(root, this.#size + Number(!this.has(key)))
+    const size = this.#size + Number(!this.has(key))
+    const root = insert(this.#root, this.#height, key, value)
+    if (root.keys.length <= maxItems) return new SortedMap(root, this.#height, size)
+    return new SortedMap(split({ keys: [''], items: [root] }, 0, root), this.#height + 1, size)
   }
 
   without(key: string): SortedMap<V> {
     if (!this.has(key)) return this
-    const [root] = changed(this.#root, key, undefined)
-    return root === undefined ? SortedMap.empty() : new SortedMap(root, this.#size - 1)
+    if (this.#size === 1) return SortedMap.empty()
+    return new SortedMap(remove(this.#root, this.#height, key), this.#height, this.#size - 1)
   }
 
   has(key: string): boolean {
@@ -74,9 +77,8 @@ export class SortedMap<V> implements ReadonlyMap<string, V> {
   }
 }
 
-/** The items of a leaf are values. Those of other nodes are nodes, each under its lowest key. */
+/** The items of a leaf are the values of its keys. Those of other nodes are nodes, and each but the first has no keys below its own. */
 interface Node {
-  readonly isLeaf: boolean
   readonly keys: readonly string[]
   readonly items: readonly unknown[]
 }
@@ -95,30 +97,43 @@ const childIndex = ({ keys }: Node, key: string): number => {
   return low
 }
 
-function* entriesBelow<V>({ isLeaf, keys, items }: Node): Generator<[string, V], undefined> {
+function* entriesBelow<V>({ keys, items }: Node, height: number): Generator<[string, V], undefined> {
   for (let index = 0; index < keys.length; index++) {
-    if (isLeaf) yield [keys[index] as string, items[index] as V]
-    else yield* entriesBelow<V>(items[index] as Node)
+    if (height === 0) yield [keys[index] as string, items[index] as V]
+    else yield* entriesBelow<V>(items[index] as Node, height - 1)
   }
 }
 
-const parentOf = (items: Node[]): Node => ({ isLeaf: false, keys: items.map(({ keys }) => keys[0] as string), items })
-
-/** Sets a key, or deletes it if the value is `undefined`. Returns the nodes that replace this one. */
-const changed = (node: Node, key: string, value: unknown): Node[] => {
+/** The result may have one item too many. Its parent splits it then. */
+const insert = (node: Node, height: number, key: string, value: unknown): Node => {
+  const { keys, items } = node
   const index = childIndex(node, key)
-  if (!node.isLeaf) return spliced(node, index, 1, parentOf(changed(node.items[index] as Node, key, value)))
-  const nearest = node.keys[index] ?? key
-  const added = value === undefined ? { keys: [], items: [] } : { keys: [key], items: [value] }
-  return spliced(node, nearest < key ? index + 1 : index, Number(nearest === key), added)
+  if (height > 0) {
+    const child = insert(items[index] as Node, height - 1, key, value)
+    return child.keys.length > maxItems ? split(node, index, child) : { keys, items: items.with(index, child) }
+  }
+  const nearest = keys[index]
+  if (nearest === key) return { keys, items: items.with(index, value) }
+  const place = nearest !== undefined && nearest < key ? index + 1 : 0
+  return { keys: keys.toSpliced(place, 0, key), items: items.toSpliced(place, 0, value) }
 }
 
-/** Replaces `count` items. Returns no node if none is left, and two halves if there are too many. */
-const spliced = (node: Node, index: number, count: number, added: Omit<Node, 'isLeaf'>): Node[] => {
-  const { isLeaf } = node
-  const keys = node.keys.toSpliced(index, count, ...added.keys)
-  const items = node.items.toSpliced(index, count, ...added.items)
-  if (keys.length <= maxItems) return keys.length === 0 ? [] : [{ isLeaf, keys, items }]
-  const part = (from: number, to?: number) => ({ isLeaf, keys: keys.slice(from, to), items: items.slice(from, to) })
-  return [part(0, maxItems / 2), part(maxItems / 2)]
+/** Replaces an item of the parent by the two halves of a node. */
+const split = (parent: Node, index: number, { keys, items }: Node): Node => {
+  const half = maxItems / 2
+  const lower = { keys: keys.slice(0, half), items: items.slice(0, half) }
+  const upper = { keys: keys.slice(half), items: items.slice(half) }
+  return {
+    keys: parent.keys.toSpliced(index + 1, 0, keys[half] as string),
+    items: parent.items.toSpliced(index, 1, lower, upper),
+  }
+}
+
+/** The key must exist. The result may be empty, and its parent drops it then. */
+const remove = (node: Node, height: number, key: string): Node => {
+  const { keys, items } = node
+  const index = childIndex(node, key)
+  const child = height === 0 ? undefined : remove(items[index] as Node, height - 1, key)
+  if (child !== undefined && child.keys.length > 0) return { keys, items: items.with(index, child) }
+  return { keys: keys.toSpliced(index, 1), items: items.toSpliced(index, 1) }
 }
