@@ -16,11 +16,7 @@ const coreOrder = coreFolders.map((folder, i) => ({
 
 /** These files add a protocol to the node's TCP port, or apply its limits to a port of their own. */
 const portUsers = [
-  layer(
-    'network/channels/(tcp-connections|tunnel)',
-    'integrations/gossiper/legacy/legacy',
-    'integrations/inspector/inspect',
-  ),
+  layer('network/channels/tcp-connections', 'integrations/gossiper/legacy/legacy', 'integrations/inspector/inspect'),
 ]
 
 /** @type {import('dependency-cruiser').IConfiguration} */

@@ -69,7 +69,7 @@ export type { PresenceFeedOptions } from './integrations/feed/presence.js'
 
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'
-export type { TlsCredentials } from './network/transport/tcp/certificates.js'
+export type { TlsCredentials } from './network/transport/tcp/tls.js'
 export { nssocketTransport } from './network/transport/tcp/transport.js'
 export type { Lookup } from './network/transport/tcp/host-names.js'
 export type { Transport } from './network/transport/transport.js'

@@ -10,7 +10,7 @@ import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
-import { jsonSizes } from '../network/wire/messages.js'
+import { jsonSizes } from '../network/wire/peer-state.js'
 import type { NodeChannels } from './channels.js'
 import {
   addressMoves$,

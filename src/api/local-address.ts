@@ -13,7 +13,7 @@ import { BindError, ConfigError } from '../lib/errors.js'
 import { canonicalIp, isLoopback, isWildcard } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
 import type { Transport } from '../network/transport/transport.js'
-import { jsonSizes } from '../network/wire/messages.js'
+import { jsonSizes } from '../network/wire/peer-state.js'
 import type { Driver } from './driver.js'
 import type { Config } from './options/config.js'
 

@@ -5,8 +5,16 @@ import type { GossipInstance } from '../api/gossip.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
-import { createGossip, nssocketTransport } from '../index.js'
-import type { AnyValues, Gossip, GossipOptions, Json, Peer, Transport } from '../index.js'
+import {
+  type AnyValues,
+  createGossip,
+  type Gossip,
+  type GossipOptions,
+  type Json,
+  nssocketTransport,
+  type Peer,
+  type Transport,
+} from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
 import { entriesOf, valueAt } from '../shared-map/store.js'

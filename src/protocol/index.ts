@@ -28,7 +28,7 @@ import type { Incoming } from '../core/state/routing.js'
 import { ConfigError } from '../lib/errors.js'
 import { systemRandom } from '../lib/random.js'
 import { show } from '../lib/show.js'
-import { jsonSizes } from '../network/wire/messages.js'
+import { jsonSizes } from '../network/wire/peer-state.js'
 
 export type { RoundSources } from '../core/rounds/gossip-rounds.js'
 export type { Command, Input } from '../core/inputs.js'

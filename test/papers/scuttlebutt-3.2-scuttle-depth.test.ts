@@ -4,7 +4,7 @@ import type { MissingDelta } from '../../src/core/state/digests/comparison.js'
 import { packDepthFirst } from '../../src/core/state/digests/scuttle-depth.js'
 import type { Replica } from '../../src/core/state/peers/replica.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { jsonSizes } from '../../src/network/wire/messages.js'
+import { jsonSizes } from '../../src/network/wire/peer-state.js'
 import { deleted, delta, replicaOf, set } from '../core/support/make.js'
 import { testSettings } from '../core/support/settings.js'
 

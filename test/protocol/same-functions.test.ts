@@ -6,7 +6,7 @@ import { incomingDeltas } from '../../src/core/replication/incoming-deltas.js'
 import { gossipRounds } from '../../src/core/rounds/gossip-rounds.js'
 import { heartbeatTicks } from '../../src/core/replication/upkeep.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { jsonSizes } from '../../src/network/wire/messages.js'
+import { jsonSizes } from '../../src/network/wire/peer-state.js'
 import { senderOf } from '../core/support/scene.js'
 import { at, testSettings } from '../core/support/settings.js'
 

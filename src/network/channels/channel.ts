@@ -1,3 +1,4 @@
+import { Observable } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 
@@ -51,3 +52,77 @@ export interface Channels {
   /** Stops accepting, and ends the channels of this service without further events. */
   readonly close: () => void
 }
+
+/** Carries frames whole and in order: a connection, or a channel on top of one. */
+export interface Link {
+  /** The `host:port` of the other end on the network. */
+  readonly remote: string
+  /** The names in the other end's certificate, and why it is not accepted now. Left out without TLS. */
+  readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
+  /** The code that receives the link sets them in the same turn. */
+  events: ChannelEvents
+  /** Returns whether there is room for more. */
+  readonly write: (frame: Buffer) => boolean
+  /** Stops or continues to read from the network, so that the other end has to wait. Frames that were read already still arrive. */
+  readonly setPaused: (isPaused: boolean) => void
+  /** Closes after the queued frames are sent. */
+  readonly end: () => void
+  /** Closes at once, and drops the frames that have not arrived. */
+  readonly destroy: () => void
+}
+
+/** A connection below a channel. It knows nothing about peers or keys. */
+export interface FrameConnection extends Link {
+  /** Only for a tunnel: the relay, or the peer itself if it has called back. */
+  readonly via?: PeerName
+  /** Sends the parts as one frame. */
+  readonly write: (...parts: Buffer[]) => boolean
+  /** The other end is authenticated, and may now send frames of this size. */
+  readonly prove: (maxFrameBytes: number) => void
+}
+
+/** How a process connects to others: by TCP, or in tests by a simulated network. */
+export interface Connections {
+  /** Accepts connections at the node's bound address. Resolves to a function that stops this. Rejects with a `BindError`. */
+  readonly listen: (accept: (connection: FrameConnection) => void) => Promise<() => Promise<void>>
+  /** An `attempt$` that ends in a later turn. */
+  readonly dial$: (to: Address) => Observable<FrameConnection>
+  /** Only with certificates: an `attempt$` of a TLS handshake over a link whose frames are the chunks of a byte stream. */
+  readonly secure$?: ((link: Link, isDialler: boolean) => Observable<Link>) | undefined
+}
+
+/** The limit for a frame of a connection before the other end is authenticated. */
+export const maxHandshakeBytes = 16 * 1024
+
+/** The events of a link that has no owner yet. */
+export const ignored: ChannelEvents = { received: () => undefined, drained: () => undefined, closed: () => undefined }
+
+/**
+ * Cold. Emits one value, which then belongs to the subscriber, or fails. A promise would not work in virtual time.
+ *
+ * @param start Returns a function that cancels the attempt. It is not called after a success.
+ */
+export const attempt$ = <T>(
+  start: (succeed: (value: T) => void, fail: (detail: string) => void) => () => void,
+): Observable<T> =>
+  new Observable((subscriber) => {
+    let hasSucceeded = false
+    const succeed = (value: T): void => {
+      hasSucceeded = true
+      subscriber.next(value)
+      subscriber.complete()
+    }
+    const cancel = start(succeed, (detail) => subscriber.error(new Error(detail)))
+    return () => (hasSucceeded ? undefined : cancel())
+  })
+
+/** A link, and the first frame that has arrived on it. */
+export type Answered<L extends Link = FrameConnection> = readonly [link: L, frame: Buffer]
+
+/** An `attempt$` that writes the greeting, if there is one, and waits for a frame. It destroys the link unless one arrives. */
+export const answer$ = <L extends Link>(link: L, greeting?: Buffer): Observable<Answered<L>> =>
+  attempt$((succeed, fail) => {
+    link.events = { ...ignored, received: (frame) => succeed([link, frame]), closed: fail }
+    if (greeting !== undefined) link.write(greeting)
+    return link.destroy
+  })

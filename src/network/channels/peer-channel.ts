@@ -5,8 +5,17 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
-import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
-import { type Answered, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './connections.js'
+import {
+  type Answered,
+  type Channel,
+  type ChannelEvents,
+  type ChannelOptions,
+  type DialledChannelEvents,
+  type FrameConnection,
+  ignored,
+  type Link,
+  maxHandshakeBytes,
+} from './channel.js'
 import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
 
 /** The relay needs more of a channel than other services do. */

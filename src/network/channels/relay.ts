@@ -23,11 +23,10 @@ import {
 import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { messageOf } from '../../lib/show.js'
-import type { ChannelEvents } from './channel.js'
-import { answer$, attempt$, type FrameConnection, ignored } from './connections.js'
+import { answer$, attempt$, type ChannelEvents, type FrameConnection, ignored } from './channel.js'
 import { PeerChannel, readJson, type Service } from './peer-channel.js'
 import { inTime$, Routes, type RoutingContext, type Tunnels } from './routes.js'
-import { maxChunkBytes, tunnel$ } from './tunnel.js'
+import { maxChunkBytes, tunnel$ } from './tcp-connections.js'
 
 /** The frames before a tunnel begins. Later versions may add properties. */
 const Signal = t.union([
@@ -171,17 +170,15 @@ export class Relay implements Service, Tunnels {
   }
 
   #tunnel$(carrier: PeerChannel, isDialler: boolean, remote = carrier.remote): Observable<FrameConnection> {
-    const hold = (bytes: number): void => this.#hold(carrier, bytes)
+    const hold = (bytes: number): void => {
+      this.#incomplete.set(carrier, bytes)
+      if (bytes === 0) return
+      let total = 0
+      for (const channel of this.context.channels) total += this.#incomplete.get(channel) ?? 0
+      if (total > maxIncompleteBytes)
+        throw new Error(`incomplete frames in tunnels hold more than ${maxIncompleteBytes} bytes`)
+    }
     return tunnel$(this.context.connections, carrier, { isDialler, remote, via: carrier.peer, hold })
-  }
-
-  #hold(carrier: PeerChannel, bytes: number): void {
-    this.#incomplete.set(carrier, bytes)
-    if (bytes === 0) return
-    let total = 0
-    for (const channel of this.context.channels) total += this.#incomplete.get(channel) ?? 0
-    if (total > maxIncompleteBytes)
-      throw new Error(`incomplete frames in tunnels hold more than ${maxIncompleteBytes} bytes`)
   }
 
   #acceptTunnel(carrier: PeerChannel, remote: string | undefined): void {

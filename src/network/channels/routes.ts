@@ -25,7 +25,7 @@ import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
 import { Records } from '../security/records.js'
-import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
+import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
@@ -112,10 +112,7 @@ export class Routes {
     if (route === undefined) return this.direct$(peer, at, salt)
     route.search ??= this.#search$(route).subscribe()
     const direct$ = this.direct$(peer, at, salt).pipe(
-      catchError((cause: unknown) => {
-        if (route.via.value === undefined) throw cause
-        return EMPTY
-      }),
+      catchError((cause: unknown) => (route.via.value === undefined ? throwError(() => cause) : EMPTY)),
     )
     const tunnelled$ = route.via.pipe(
       filter((via) => via !== undefined),
@@ -143,17 +140,16 @@ export class Routes {
   #tunnels$(route: Route): Observable<FrameConnection> {
     const { tunnels, context } = this
     const { peer, via, found } = route
-    const ready = found === undefined ? [] : [found]
     route.found = undefined
-    const ranked = new Set([via.value ?? peer, ...context.relays()])
-    const relays = [...ranked]
+    const relays = [...new Set([via.value ?? peer, ...context.relays()])]
       .filter((relay) => relay !== peer && context.addressOf(relay))
       .slice(0, maxRelaysPerAttempt)
     const firstMs = found !== undefined || via.value === peer ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
       timer(firstMs + i * relayIntervalMs, context.scheduler).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
     )
-    return merge(ready, ...[tunnels.calledBack$(peer), ...relayed].map((way$) => way$.pipe(catchError(() => EMPTY))))
+    const ways = [tunnels.calledBack$(peer), ...relayed].map((way$) => way$.pipe(catchError(() => EMPTY)))
+    return merge(found === undefined ? [] : [found], ...ways)
   }
 
   /** `undefined` unless the peer is alive. */

@@ -54,7 +54,6 @@ type ListedKey = ClusterKey | typeof plain
 /** A node encrypts with the first key, and accepts messages under all of them. */
 export type KeyList = readonly [ListedKey, ...ListedKey[]]
 
-/** The id of a key; that of `'plain'` is `'plain'`. */
 export const idOf = (key: ListedKey): KeyId => (key === plain ? plain : key.id)
 
 const howToMakeOne = 'make one with "npx grapevine-rx key"'
@@ -83,17 +82,14 @@ const faultOf = (entry: unknown): string => {
 export class Keyring {
   constructor(public keys: KeyList) {}
 
-  /** The key for outgoing messages. */
   get sending(): ListedKey {
     return this.keys[0]
   }
 
-  /** Whether this node accepts messages that are not encrypted. */
   get acceptsPlain(): boolean {
     return this.keys.includes(plain)
   }
 
-  /** The accepted key of that id. */
   find(id: KeyId): ClusterKey | undefined {
     return this.keys.find((key): key is ClusterKey => key instanceof ClusterKey && key.id === id)
   }

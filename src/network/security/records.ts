@@ -27,7 +27,6 @@ export class Refusal extends Error {
   }
 }
 
-/** The refusal of a frame under a key that this node does not accept. */
 export const otherKey = (keyring: Keyring | undefined, received: KeyId): Refusal => {
   const [theirs, ours] = [received, idOf(keyring?.sending ?? plain)].map((id) =>
     id === plain ? 'no key' : `the key ${id}`,

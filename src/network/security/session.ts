@@ -140,28 +140,29 @@ class GossipSession implements Session {
 
   /** Returns `undefined` for a record of the handshake. */
   #read(frame: Encoded): Either<WireError, Message> | undefined {
+    const { codec, keyring } = this.context
     const record = typeof frame !== 'string' && isRecord(frame) ? asBuffer(frame) : undefined
     // A stranger must not choose the text of a diagnostic, so only the acceptor sends refusals.
     const reason = record && this.connection.dialled && readRefusal(record)
     if (reason !== undefined) return left({ kind: 'refused-key', detail: reason })
     try {
-      const text = record === undefined ? this.#readPlain(frame) : this.#readRecord(record)
-      return text === undefined ? undefined : this.context.codec.decode(text)
+      if (record === undefined && keyring?.acceptsPlain === false) throw otherKey(keyring, plain)
+      const text = record === undefined ? frame : this.#readRecord(record)
+      return text === undefined ? undefined : codec.decode(text)
     } catch (cause) {
       if (!(cause instanceof Refusal)) throw cause
       return left({ kind: cause.kind === 'other-key' ? cause.kind : 'forged', detail: cause.message })
     }
   }
 
-  #readPlain(text: Encoded): Encoded {
-    if (this.context.keyring?.acceptsPlain === false) throw otherKey(this.context.keyring, plain)
-    return text
-  }
-
   #readRecord(record: Buffer): string | undefined {
     const records = this.#startHandshake()
     if (!this.#hasBothSalts) {
-      this.#takeSalt(records, record)
+      records.readSalt(record)
+      this.#hasBothSalts = true
+      this.waitingBytes = 0
+      for (const text of this.#waiting.splice(0)) this.#sendText(text)
+      if (this.#stage === 'ending') this.#close()
       return undefined
     }
     const text = records.unwrap(record).toString()
@@ -169,14 +170,6 @@ class GossipSession implements Session {
     // Addresses are reused during a deploy, so a connection for another node is not worth a diagnostic.
     if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
     return undefined
-  }
-
-  #takeSalt(records: Records, record: Buffer): void {
-    records.readSalt(record)
-    this.#hasBothSalts = true
-    this.waitingBytes = 0
-    for (const text of this.#waiting.splice(0)) this.#sendText(text)
-    if (this.#stage === 'ending') this.#close()
   }
 
   #refuse(error: WireError): void {

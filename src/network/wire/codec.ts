@@ -11,9 +11,97 @@ import {
 import type { Message } from '../../core/state/messages/message.js'
 import { asBuffer } from '../../lib/as-buffer.js'
 import { fitsBytes, wireLimits } from './bytes.js'
-import { describe, firstError, object, optional, tuple } from './combinators.js'
-import { messages } from './messages.js'
-import { integer } from './scalars.js'
+import { converted, describe, firstError, guard, integer, line, list, object, optional, tuple } from './combinators.js'
+import { addressText, decodeRows, delta, encodeRows, name, packedRows, probe, sender, suspicion } from './peer-state.js'
+
+// The six messages of protocol version 1. docs/internals/protocol.md explains each property.
+// `object` ignores unknown properties, so a later release may add some.
+
+type MessageOf<Type extends Message['type']> = Extract<Message, { type: Type }>
+
+const v = 1
+
+/** The properties of every message: protocol version, cluster, type and sender. */
+const envelope = { v: t.number, c: name, t: t.string, s: sender }
+
+const exchange = integer('the number of an exchange')
+const pullNumber = integer('the number of a pull')
+const flag = optional(t.literal(true))
+const observerText = optional(line(0, wireLimits.maxMessageBytes))
+
+/** The properties that a digest and its reply share. */
+const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
+
+const digest = converted(object({ ...exchangeProps, to: addressText, full: t.boolean, from: observerText }), {
+  decode: (wire): MessageOf<'digest'> => {
+    const { c: cluster, s: sender, x: exchange, to, full: complete, from, why, n: declined } = wire
+    return { type: 'digest', cluster, sender, exchange, to, complete, from, why, declined, rows: decodeRows(wire) }
+  },
+  encode: (message) => {
+    const { type, cluster: c, sender: s, exchange: x, to, complete: full, from, why, declined: n, rows } = message
+    return { v, c, t: type, s, x, to, full, from, why, n, ...encodeRows(rows, s) }
+  },
+})
+
+const reply = converted(object({ ...exchangeProps, j: flag, next: observerText, deltas: list(delta) }), {
+  decode: (wire): MessageOf<'reply'> => {
+    const { c: cluster, s: sender, x: exchange, next, why, j: isJoining, n: declined, deltas } = wire
+    return { type: 'reply', cluster, sender, exchange, next, why, isJoining, declined, rows: decodeRows(wire), deltas }
+  },
+  encode: (message) => {
+    const { type, cluster: c, sender: s, exchange: x, next, why, isJoining: j, declined: n, rows, deltas } = message
+    return { v, c, t: type, s, x, j, next, why, n, ...encodeRows(rows, s), deltas }
+  },
+})
+
+const pull = converted(object({ ...envelope, x: pullNumber, w: integer('a window'), ...packedRows }), {
+  decode: (wire): MessageOf<'pull'> => {
+    const { c: cluster, s: sender, x: pull, w: windowBytes } = wire
+    return { type: 'pull', cluster, sender, pull, windowBytes, rows: decodeRows(wire) }
+  },
+  encode: ({ type, cluster: c, sender: s, pull: x, windowBytes: w, rows }) => {
+    return { v, c, t: type, s, x, w, ...encodeRows(rows, s) }
+  },
+})
+
+const deltas = converted(object({ ...envelope, x: optional(pullNumber), m: flag, deltas: list(delta) }), {
+  decode: ({ c: cluster, s: sender, x: pull, m: hasMore, deltas }): MessageOf<'deltas'> => {
+    return { type: 'deltas', cluster, sender, pull, hasMore, deltas }
+  },
+  encode: ({ type, cluster: c, sender: s, pull: x, hasMore: m, deltas }) => {
+    return { v, c, t: type, s, x, m, deltas }
+  },
+})
+
+const rumor = converted(
+  object({ ...envelope, suspects: optional(list(suspicion)), probes: optional(list(probe)), deltas: list(delta) }),
+  {
+    decode: ({ c: cluster, s: sender, suspects: suspicions, probes, deltas }): MessageOf<'rumor'> => {
+      return { type: 'rumor', cluster, sender, deltas, suspicions, probes }
+    },
+    encode: ({ type, cluster: c, sender: s, suspicions: suspects, probes, deltas }) => {
+      return { v, c, t: type, s, suspects, probes, deltas }
+    },
+  },
+)
+
+const reasons: readonly unknown[] = ['cluster', 'protocol-version', 'certificate', 'admission', 'name']
+const reason = guard<MessageOf<'refusal'>['reason']>('a known reason', (input) => reasons.includes(input))
+
+/** Room for two names and a few words. */
+const words = line(0, 2 * wireLimits.maxNameBytes + 256)
+
+/** It keeps this form in every protocol version, so that any two nodes can tell each other what is wrong. */
+const refusal = converted(object({ ...envelope, x: optional(exchange), reason, expected: words, received: words }), {
+  decode: ({ c: cluster, s: sender, x: exchange, reason, expected, received }): MessageOf<'refusal'> => {
+    return { type: 'refusal', cluster, sender, exchange, reason, expected, received }
+  },
+  encode: ({ type, cluster: c, sender: s, exchange: x, reason, expected, received }) => {
+    return { v, c, t: type, s, x, reason, expected, received }
+  },
+})
+
+const messages = { digest, reply, pull, deltas, rumor, refusal }
 
 /**
  * Encodes each message as one JSON object. `decode` never throws.

@@ -1,5 +1,6 @@
 import { isLeft, type Left } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
+import { fitsBytes } from './bytes.js'
 
 // The io-ts combinators that input from the network needs beyond the standard ones.
 //
@@ -23,6 +24,22 @@ export const guard = <A>(name: string, test: (input: unknown) => boolean): t.Typ
   const is = test as t.Is<A>
   return new t.Type(name, is, (input, path) => (is(input) ? t.success(input) : t.failure(input, path)), t.identity)
 }
+
+/** A safe integer in a range. `t.Int` accepts 1e300, and one such version would hide all later ones. */
+export const integer = <A extends number = number>(name: string, min = 0, max = Infinity): t.Type<NoInfer<A>> =>
+  guard(name, (n) => typeof n === 'number' && Number.isSafeInteger(n) && n >= min && n <= max && !Object.is(n, -0))
+
+const controlCharacter = /[\p{Cc}\u2028\u2029]/u
+
+/** Whether a text fits into one line of a log: it has no control characters and no line separators. */
+export const isOneLine = (text: string): boolean => !controlCharacter.test(text)
+
+/** A text that is safe to write to a log. */
+export const line = (minBytes: 0 | 1, maxBytes: number): t.Type<string> =>
+  guard(
+    `one line of ${minBytes} to ${maxBytes} bytes`,
+    (input) => typeof input === 'string' && input.length >= minBytes && fitsBytes(input, maxBytes) && isOneLine(input),
+  )
 
 /** A property, or a part at the end of a tuple, that may be left out. */
 export const optional = <A>({ name, is, validate, encode }: t.Type<A, unknown>): t.Type<A | undefined, unknown> =>

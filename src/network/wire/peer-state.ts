@@ -1,14 +1,45 @@
 import * as t from 'io-ts'
-import { formatAddress } from '../../core/lib/address.js'
+import { type Address, formatAddress, parseAddress } from '../../core/lib/address.js'
 import type { Json } from '../../core/lib/json.js'
-import type { Delta, DeltaEntry, DigestRow, Sender, Status } from '../../core/state/messages/message.js'
+import type {
+  Delta,
+  DeltaEntry,
+  DigestRow,
+  IndirectProbe,
+  Sender,
+  Status,
+  SuspicionReport,
+} from '../../core/state/messages/message.js'
+import type { Sizes } from '../../core/state/messages/codec.js'
 import { comma, countBytes, fitsBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
-import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
-import { address, generation, heartbeat, integer, line, name, version } from './scalars.js'
+import { converted, guard, integer, Invalid, line, list, optional, tuple } from './combinators.js'
 
-// The two forms in which the state of a peer travels. A row says how much of it a node has, and a delta carries a part of it.
+// What messages say about a peer, and how many bytes that takes. A row says how much of its state a node has, and a delta carries a part.
 
 const { maxNameBytes, maxKeyBytes, maxEntryBytes, maxDepth } = wireLimits
+
+const generation = integer('a generation', 1)
+const heartbeat = integer('a heartbeat')
+const version = integer('a version')
+
+/** The name of a peer or a cluster. */
+export const name = line(1, maxNameBytes)
+
+/** `host:port`. Other nodes dial it, so port 0 is invalid. */
+export const addressText = guard<string>(
+  'an address to dial',
+  (input) => typeof input === 'string' && (parseAddress(input)?.port ?? 0) > 0,
+)
+
+const address = converted(addressText, {
+  decode: (text) => parseAddress(text) as Address,
+  encode: formatAddress,
+})
+
+export const sender = converted(tuple('a sender', [name, address, generation]), {
+  decode: ([name, address, generation]) => ({ name, address, generation }),
+  encode: ({ name, address, generation }: Sender) => [name, address, generation] as const,
+})
 
 const durationMs = integer('a duration')
 const wholeMs = (ms: number): number => (ms > 0 ? Math.min(Math.round(ms), Number.MAX_SAFE_INTEGER) : 0)
@@ -46,7 +77,7 @@ type PackedRows = t.TypeOfProps<typeof packedRows>
 const emptyRowBytes = fixedBytes('[0,_],')
 
 /** The size of a row in the worst case: its name shares no prefix, and the base is 1. */
-export const rowBytes = (row: DigestRow): number => {
+const rowBytes = (row: DigestRow): number => {
   const parts = encodeRow(row, '', 1)
   let bytes = emptyRowBytes + jsonBytes(row.name)
   for (let i = 2; i < parts.length; i++) bytes += comma + countBytes(parts[i] as number)
@@ -165,7 +196,7 @@ export const delta = converted(tuple('a delta', [...peerParts, ...versionParts, 
 const emptyDeltaBytes = fixedBytes('[_,_,_,_,0,_,_,_,_,_,[_]],') + 7 * maxDigits
 
 /** The size of a delta without its entries, with any numbers. */
-export const deltaHeaderBytes = ({ name, address }: Pick<Delta, 'name' | 'address'>): number =>
+const deltaHeaderBytes = ({ name, address }: Pick<Delta, 'name' | 'address'>): number =>
   emptyDeltaBytes + jsonBytes(name) + jsonBytes(formatAddress(address))
 
 /** Refuses a delta that contradicts itself, so that the core need not check it. */
@@ -183,4 +214,42 @@ const consistent = (delta: Delta): Delta => {
   if (previous > toVersion) throw new Invalid(`version ${previous} is beyond the end of the delta`)
   if (keys.size < entries.length) throw new Invalid('a key appears twice')
   return delta
+}
+
+export const suspicion = converted(tuple('a suspicion', [name, generation, heartbeat, list(name), list(name)]), {
+  decode: ([name, generation, heartbeat, unansweredBy, unreachableFrom]) => {
+    return { name, generation, heartbeat, unansweredBy, unreachableFrom }
+  },
+  encode: ({ name, generation, heartbeat, unansweredBy, unreachableFrom }: SuspicionReport) =>
+    [name, generation, heartbeat, unansweredBy, unreachableFrom] as const,
+})
+
+/** The result of an indirect probe travels as its index here. 0 asks for the probe. */
+const results: readonly IndirectProbe['result'][] = [undefined, 'ack', 'unreachable']
+
+export const probe = converted(
+  tuple('an indirect probe', [name, generation, integer('a result of 0 to 2', 0, 2), version]),
+  {
+    decode: ([name, generation, code, version]) => ({ name, generation, result: results[code], version }),
+    encode: ({ name, generation, result, version }: IndirectProbe) =>
+      [name, generation, results.indexOf(result), version] as const,
+  },
+)
+
+// No other message with empty lists is longer, except for a refusal. `g` counts as one digit, because `rowBytes` already counts the
+// whole generation of the row whose offset is 1.
+const emptyDigestBytes = fixedBytes('{"v":1,"c":_,"t":"digest","s":_,"x":_,"to":_,"full":false,"g":1,"rows":[_]}')
+
+/** The upper bounds with which the core packs messages. */
+export const jsonSizes: Sizes = {
+  envelope: (cluster, from, to) =>
+    emptyDigestBytes + jsonBytes(cluster) + jsonBytes(sender.encode(from)) + maxDigits + jsonBytes(to),
+  row: rowBytes,
+  names: fixedBytes('"n":[_],'),
+  name: (name) => jsonBytes(name) + comma,
+  suspicions: fixedBytes('"suspects":[_],'),
+  suspicion: (report) => jsonBytes(suspicion.encode(report)) + comma,
+  indirectProbe: (one) => fixedBytes('"probes":[_],') + jsonBytes(probe.encode(one)),
+  deltaHeader: deltaHeaderBytes,
+  entry: entryBytes,
 }

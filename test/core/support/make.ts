@@ -3,7 +3,7 @@ import type { Json } from '../../../src/core/lib/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
 import { Deadlines } from '../../../src/core/state/maps/versioned-map.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'
 
 export const addressOf = (name: string): Address => ({ host: name, port: 1 })

@@ -2,8 +2,7 @@ import type { Diagnostic } from 'grapevine-rx'
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
 import { openChannels } from '../../../src/api/channels.js'
 import type { GossipInstance } from '../../../src/api/gossip.js'
-import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
-import { ignored } from '../../../src/network/channels/connections.js'
+import { type Channel, type ChannelEvents, ignored } from '../../../src/network/channels/channel.js'
 import { maxForwarded } from '../../../src/network/channels/relay.js'
 
 const echo = (channel: Channel): ChannelEvents => ({ ...ignored, received: (frame) => void channel.write(frame) })

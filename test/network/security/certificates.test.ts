@@ -11,7 +11,7 @@ import {
   type TlsCredentials,
 } from '../../../src/index.js'
 import { ConfigError } from '../../../src/lib/errors.js'
-import { readCertificate } from '../../../src/network/transport/tcp/certificates.js'
+import { readCertificate } from '../../../src/network/transport/tcp/tls.js'
 import { testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'

@@ -1,4 +1,4 @@
-import { maxHandshakeBytes } from '../../../src/network/channels/connections.js'
+import { maxHandshakeBytes } from '../../../src/network/channels/channel.js'
 import { readRefusal, recordOverheadBytes, Records, refusalRecord } from '../../../src/network/security/records.js'
 import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
 

@@ -1,5 +1,6 @@
 import { Socket } from 'node:net'
-import { Connection, Watchdog } from '../../../src/network/transport/tcp/connection.js'
+import { Connection } from '../../../src/network/transport/tcp/connection.js'
+import { Watchdog } from '../../../src/network/transport/tcp/timeouts.js'
 import { GossipConnection } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'

@@ -11,7 +11,7 @@ import type {
   Status,
   SuspicionReport,
 } from '../../../src/core/state/messages/message.js'
-import { jsonSizes } from '../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']
 

@@ -3,10 +3,9 @@ import * as E from 'fp-ts/lib/Either.js'
 import type { WireError } from '../../../src/core/state/messages/codec.js'
 import type { Delta, Message, DigestRow } from '../../../src/core/state/messages/message.js'
 import { wireLimits } from '../../../src/network/wire/bytes.js'
-import { isOneLine } from '../../../src/network/wire/scalars.js'
-import { guard, list, object } from '../../../src/network/wire/combinators.js'
+import { guard, isOneLine, list, object } from '../../../src/network/wire/combinators.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 import { anyText, message } from './arbitraries.js'
 
 const codec = jsonCodec()

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import type { WireError } from '../../../src/core/state/messages/codec.js'
 import type { Message } from '../../../src/core/state/messages/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 
 interface Vectors {
   readonly maxMessageBytes: number

@@ -6,9 +6,9 @@ import type { DeltaEntry, Delta, Message } from '../../../src/core/state/message
 import type { Effect } from '../../../src/core/state/journal.js'
 import type { Input } from '../../../src/core/inputs.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
+import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { Step } from './index.js'
-import { jsonSizes } from '../../../src/network/wire/messages.js'
 
 const parsed = parseOptions({ cluster: 'c' })
 if (parsed._tag === 'Left') throw new Error(parsed.left)

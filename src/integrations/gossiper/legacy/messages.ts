@@ -4,8 +4,7 @@ import * as t from 'io-ts'
 import type { Json } from '../../../index.js'
 import { isWithinDepth } from '../../../core/lib/json.js'
 import { wireLimits } from '../../../network/wire/bytes.js'
-import { guard } from '../../../network/wire/combinators.js'
-import { integer } from '../../../network/wire/scalars.js'
+import { guard, integer } from '../../../network/wire/combinators.js'
 
 /**
  * One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too.

@@ -1,12 +1,11 @@
 import type { Socket } from 'node:net'
-import { toSlot } from '../../../lib/schedulers.js'
 import { messageOf } from '../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
 import { FrameReader } from './frame.js'
 import type { InboundLimits } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
-import type { PeerCertificate } from './certificates.js'
-import { setIoTimeout } from './timeouts.js'
+import type { PeerCertificate } from './tls.js'
+import type { Watchdog } from './timeouts.js'
 
 /** A connected socket, after its TLS handshake if there is one. */
 export interface Established {
@@ -128,7 +127,6 @@ export class Connection {
     this.#handler.ended?.(lost)
   }
 
-  /** The node stops. */
   stop(): void {
     if (this.#handler.stop === undefined) this.end('muted')
     else this.#handler.stop()
@@ -150,7 +148,6 @@ export class Connection {
     this.destroy()
   }
 
-  /** Reports a problem and closes at once. */
   drop(kind: TransportProblem['kind'], detail: string): void {
     this.report(kind, detail)
     this.destroy()
@@ -213,34 +210,5 @@ export class Connection {
   #dueIn(ms: number): void {
     this.dueMs = performance.now() + ms
     this.context.watchdog.expect(this.dueMs)
-  }
-}
-
-/**
- * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
- * before all others resets the timer. The timer never keeps the process alive.
- */
-export class Watchdog {
-  #cancelTimeout: (() => void) | undefined
-  #wakesAtMs = Infinity
-
-  constructor(private readonly connections: Iterable<Connection>) {}
-
-  /** Registers a new deadline. */
-  expect(dueMs: number): void {
-    if (dueMs >= this.#wakesAtMs) return
-    this.#cancelTimeout?.()
-    this.#wakesAtMs = dueMs
-    const ms = toSlot(Math.ceil(dueMs - performance.now()))
-    this.#cancelTimeout = setIoTimeout(ms, () => this.#check(), { keepsAlive: false })
-  }
-
-  #check(): void {
-    this.#wakesAtMs = Infinity
-    const nowMs = performance.now()
-    for (const connection of this.connections) if (connection.dueMs <= nowMs) connection.overdue()
-    let nextMs = Infinity
-    for (const { dueMs } of this.connections) nextMs = Math.min(nextMs, dueMs)
-    this.expect(nextMs)
   }
 }

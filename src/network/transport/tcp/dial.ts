@@ -1,6 +1,7 @@
 import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { noop } from 'rxjs'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { pickSome } from '../../../core/lib/random.js'
 import { withoutMapping } from '../../../lib/hosts.js'
@@ -10,7 +11,6 @@ import type { NssocketTransportOptions } from './options.js'
 import { isSettledIn, setIoTimeout } from './timeouts.js'
 import type { Tls } from './tls.js'
 
-/** Why a connection attempt failed. */
 export interface DialFailure {
   /** Whether all addresses of the host were tried and refused the connection. */
   readonly refused: boolean
@@ -57,12 +57,9 @@ const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): Dia
   detail: failures.map(({ message }) => message).join('; '),
 })
 
-/** The error listener of a socket without an owner. An error without a listener would end the process. */
-export const ignoreError = (): void => undefined
-
 const connectTo = async (to: Address, ms: number, signal: AbortSignal): Promise<Socket> => {
   signal.throwIfAborted()
-  const socket = connect({ ...to, noDelay: true, signal }).on('error', ignoreError)
+  const socket = connect({ ...to, noDelay: true, signal }).on('error', noop) // an unheard error would end the process
   await once(socket, 'connect').finally(setIoTimeout(ms, () => socket.destroy(new Error(`no answer in ${ms} ms`))))
   if (socket.localPort !== to.port || socket.localAddress !== socket.remoteAddress) return socket
   // The socket is connected to itself (simultaneous open, RFC 9293 section 3.5): nobody listens on this local port, and the system

@@ -14,7 +14,6 @@ export const binaryHeaderBytes = 5
 
 export const isBinary = (frame: Buffer): boolean => frame[0] === binaryMark
 
-/** Joins the parts to one binary frame. */
 export const binaryFrame = (parts: readonly Buffer[]): Buffer => {
   const frame = Buffer.concat([emptyHeader, ...parts])
   frame.writeUInt32BE(frame.length - binaryHeaderBytes, 1)

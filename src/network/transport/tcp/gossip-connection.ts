@@ -76,7 +76,6 @@ export class GossipConnection {
     }
   }
 
-  /** Whether nothing waits to be sent. */
   get isDrained(): boolean {
     return this.#session.waitingBytes + this.connection.socket.stream.writableLength === 0
   }

@@ -87,7 +87,6 @@ export class InboundLimits {
     }
   }
 
-  /** Records that the sender is authenticated. */
   prove(socket: Socket): void {
     const inbound = this.#unproven.sockets.get(socket)
     if (inbound === undefined) return

@@ -1,19 +1,20 @@
 import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { noop } from 'rxjs'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { inEmptyContext } from '../../../lib/async-context.js'
 import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
-import { Connection, type ConnectionContext, type Established, type Handler, Watchdog } from './connection.js'
-import { dial, type DialFailure, ignoreError } from './dial.js'
+import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
+import { dial, type DialFailure } from './dial.js'
 import { isBinary } from './frame.js'
 import { HostNames } from './host-names.js'
 import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
-import { isSettledIn, setIoTimeout } from './timeouts.js'
+import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
 import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
@@ -148,7 +149,7 @@ export class TcpPort implements ConnectionContext {
   #secure(tcp: Socket): void {
     const { tls } = this
     const remote = remoteOf(tcp)
-    this.limits.add(tcp.on('error', ignoreError))
+    this.limits.add(tcp.on('error', noop))
     if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
     const refuse = (cause: unknown): void => {
       tcp.destroy()

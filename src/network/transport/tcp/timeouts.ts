@@ -1,3 +1,5 @@
+import { toSlot } from '../../../lib/schedulers.js'
+
 /**
  * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
  *
@@ -25,3 +27,31 @@ export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSi
     signal?.addEventListener('abort', settle(false))
     work.then(settle(true), settle(true))
   })
+
+/**
+ * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
+ * before all others resets the timer. The timer never keeps the process alive.
+ */
+export class Watchdog {
+  #cancelTimeout: (() => void) | undefined
+  #wakesAtMs = Infinity
+
+  constructor(private readonly connections: Iterable<{ readonly dueMs: number; overdue(): void }>) {}
+
+  expect(dueMs: number): void {
+    if (dueMs >= this.#wakesAtMs) return
+    this.#cancelTimeout?.()
+    this.#wakesAtMs = dueMs
+    const ms = toSlot(Math.ceil(dueMs - performance.now()))
+    this.#cancelTimeout = setIoTimeout(ms, () => this.#check(), { keepsAlive: false })
+  }
+
+  #check(): void {
+    this.#wakesAtMs = Infinity
+    const nowMs = performance.now()
+    for (const connection of this.connections) if (connection.dueMs <= nowMs) connection.overdue()
+    let nextMs = Infinity
+    for (const { dueMs } of this.connections) nextMs = Math.min(nextMs, dueMs)
+    this.expect(nextMs)
+  }
+}

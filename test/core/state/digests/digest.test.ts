@@ -7,7 +7,7 @@ import {
   roundDigest,
 } from '../../../../src/core/state/digests/digest.js'
 import type { Settings } from '../../../../src/core/state/settings.js'
-import { jsonSizes } from '../../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { set } from '../../support/make.js'
 import { meet, stateWith } from '../../support/state.js'
 

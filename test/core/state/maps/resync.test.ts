@@ -2,7 +2,7 @@ import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
 import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import { Replica } from '../../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
 

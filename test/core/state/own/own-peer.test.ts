@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm'
 import type { Json } from '../../../../src/core/lib/json.js'
 import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import { OwnPeer, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
-import { jsonSizes } from '../../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { addressOf, liveMap } from '../../support/make.js'
 
 const graceMs = 1000

@@ -7,7 +7,7 @@ import type { Change } from '../../../../src/core/state/maps/entry.js'
 import { OwnPeer } from '../../../../src/core/state/own/own-peer.js'
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import type { Replica } from '../../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../../src/network/wire/messages.js'
+import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { addressOf, delta, replicaOf } from '../../support/make.js'
 import { generationAt, testSettings } from '../../support/settings.js'
 
