@@ -2,22 +2,13 @@ import type { BehaviorSubject, SchedulerLike } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import type { Directory } from './delivery/directory.js'
-import type { Content } from './delivery/envelope.js'
+import type { CallContent } from './delivery/envelope.js'
 import type { Losses } from './delivery/losses.js'
 import type { Topics } from './topics.js'
 
-/** The options, checked and with their defaults. */
-export interface Settings {
-  /** The name of the gossip keys and of the channels. */
-  readonly service: string
-  readonly topics: Topics
-  readonly maxPayloadBytes: number
-  readonly maxUnconfirmedBytes: number
-}
-
 /** What the inbox and the outbox report about a peer. */
-export interface DeliveryEvents {
-  received(peer: PeerName, content: Content): void
+interface DeliveryEvents {
+  received(peer: PeerName, content: CallContent): void
   /** A connection has ended, could not be opened, or takes seconds to open. The queue stays. */
   disconnected(peer: PeerName): void
   /** The peer has failed, or one side has emptied its queue for the other. The peer may come back. */
@@ -27,7 +18,12 @@ export interface DeliveryEvents {
 }
 
 /** What all parts of one node's messages share. */
-export interface MessagesContext extends Settings, Pick<Channels, 'connect'> {
+export interface MessagesContext extends Pick<Channels, 'connect'> {
+  /** The name of the gossip keys and of the channels. */
+  readonly service: string
+  readonly topics: Topics
+  readonly maxPayloadBytes: number
+  readonly maxUnconfirmedBytes: number
   readonly gossip: Gossip
   readonly keys: Namespace
   readonly scheduler: SchedulerLike

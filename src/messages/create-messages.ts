@@ -10,7 +10,7 @@ import type { RequestError } from './calls/request-error.js'
 import { anyNode, type Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/outbox.js'
-import { MessageNode } from './node.js'
+import { createMessageNode } from './node.js'
 import { type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
@@ -65,8 +65,9 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
   const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
-  const node = new MessageNode(instance, { service, topics: new Topics(schema), maxPayloadBytes, maxUnconfirmedBytes })
-  const { context, outbox, receiving, requests, answers } = node
+  const topics = new Topics(schema)
+  const node = createMessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes })
+  const { context, inbox, outbox, requests, answers } = node
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
     return node.closed$.forEach(() => undefined)
@@ -85,7 +86,7 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     lost$: context.losses.lost$,
     gaps$: context.losses.gaps$,
     ready: () => node.ready$.forEach(() => undefined),
-    of$: (topic) => receiving.of$(own(topic)) as Observable<never>,
+    of$: (topic) => inbox.of$(own(topic)) as Observable<never>,
     send: (peer, topic, value, options) => outbox.post(peer, own(topic), value, checked(options)),
     sendPaced: async (peer, topic, value, options) => outbox.postPaced(peer, own(topic), value, checked(options)),
     broadcast: (topic, value, options) => outbox.post(allPeers, own(topic), value, checked(options, 'includeSelf')),
@@ -119,7 +120,6 @@ const checked = <O extends object>(options: O | undefined, other?: keyof O & str
   if (options === undefined) return {}
   if (Object(options) === options && Object.keys(options).every((key) => key === 'headers' || key === other))
     return options
-  throw new ValueError(
-    `this method takes the options { headers${other === undefined ? '' : `, ${other}`} }, not ${show(options)}`,
-  )
+  const names = other === undefined ? 'headers' : `headers, ${other}`
+  throw new ValueError(`this method takes the options { ${names} }, not ${show(options)}`)
 }

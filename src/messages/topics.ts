@@ -55,7 +55,10 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
   answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
 }
 
-/** A node that leaves asks its peers about this topic. It is reserved, and no schema applies to it. */
+/**
+ * A node that drains asks its peers about this reserved topic, to which no schema applies. A peer replies once it knows that the node
+ * drains, and so after the last request that it has routed there.
+ */
 export const drainTopic = '\0drain'
 
 /** A message counts as a request here. */
@@ -97,8 +100,7 @@ export class Topics {
     const codecs = this.#codecs.get(topic)
     if (codecs !== undefined) return codecs
     const known = [...this.#codecs.keys()].map(show).join(', ')
-    throw new UnknownKeyError(
-      `the topic ${show(topic)} is not in the schema (it has ${known}); add it there or fix the name`,
-    )
+    const message = `the topic ${show(topic)} is not in the schema (it has ${known}); add it there or fix the name`
+    throw new UnknownKeyError(message)
   }
 }

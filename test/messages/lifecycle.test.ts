@@ -403,3 +403,26 @@ test('a node that leaves answers the request of a peer that it has not heard of 
   cluster.advanceBy(5000)
   expect(outcome).toEqual(['pong'])
 })
+
+test.each([
+  ['has nothing queued', false],
+  ['waits for a confirmation', true],
+])('a node that %s reports a gap if it stops in the same turn', async (_, hasQueued) => {
+  const { cluster, a, b, c } = startThree()
+  cluster.network.partition(['b'])
+  cluster.advanceBy(8000)
+  a.broadcast('x', 1)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.network.heal()
+  const gossip = cluster.gossip('b')
+  let stopped: Promise<void> | undefined
+  b.gaps$.subscribe(() => {
+    if (hasQueued) b.send(c.name, 'x', 2)
+    stopped = gossip.stop()
+  })
+  cluster.runUntil(() => stopped !== undefined, 10_000, 1)
+  await advanceAsync(cluster, 1000)
+  await stopped
+  expect(b.diagnostics).toContainEqual(expect.objectContaining({ kind: 'messages-missed', peer: a.name, count: 1 }))
+})

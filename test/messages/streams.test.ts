@@ -201,3 +201,16 @@ test('a stream whose subscriber has already ended does not start', () => {
   cluster.advanceBy(100)
   expect(handler).not.toHaveBeenCalled()
 })
+
+test('streamAny ends like requestAny if all nodes refuse the call', () => {
+  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
+  b.answerStream('stream', () => NEVER)
+  b.answer('request', () => NEVER)
+  cluster.advanceBy(3000)
+  silenceDials(cluster, 'a', () => () => true)
+  cluster.advanceBy(15_000) // the idle connection closes
+  a.send(b.name, 'x', 'x'.repeat(5000))
+  const outcomes = [a.stream(b.name, 'stream'), a.streamAny('stream'), a.requestAny('request')].map(outcomeOf)
+  cluster.advanceBy(10_200)
+  expect(outcomes).toEqual([['OVERFLOW'], ['NO_HANDLER'], ['NO_HANDLER']])
+})

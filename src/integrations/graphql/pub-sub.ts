@@ -63,10 +63,8 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => void): Promise<number> {
     const payloads$: Observable<unknown> = trigger === failure ? this.#failures$ : this.#payloads.of$(trigger)
     const id = ++this.#lastId
-    this.#subscriptions.set(
-      id,
-      payloads$.subscribe((payload) => onMessage(payload as E[K])),
-    )
+    const subscription = payloads$.subscribe((payload) => onMessage(payload as E[K]))
+    this.#subscriptions.set(id, subscription)
     return Promise.resolve(id)
   }
 

@@ -152,9 +152,8 @@ const follow = (traced: Traced, result: unknown): unknown => {
     )
   }
   if (isObservable(result)) {
-    return new Observable((subscriber) =>
-      context.with(traced.context, () => result.pipe(ending(span)).subscribe(subscriber)),
-    )
+    const values$ = result.pipe(ending(span))
+    return new Observable((subscriber) => context.with(traced.context, () => values$.subscribe(subscriber)))
   }
   if (Symbol.asyncIterator in Object(result)) return iterate(traced, result as AsyncIterable<unknown>)
   end(span)

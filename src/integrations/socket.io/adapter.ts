@@ -1,21 +1,20 @@
 import { Adapter, type BroadcastFlags, type BroadcastOptions, type Room } from 'socket.io-adapter'
-import type { Ack, Command, Count, LocalSockets, Namespaces } from './namespaces.js'
-import type { Operations } from './operations.js'
-import type { Recovery } from './recovery.js'
-import type { Routes } from './routes.js'
+import { type Ack, type Command, type Count, type LocalSockets, Namespaces, type Selection } from './namespaces.js'
+import { Operations } from './operations.js'
+import { Recovery } from './recovery.js'
+import { Routes } from './routes.js'
 import type { Servers } from './servers.js'
-import type { Session, Sessions } from './sessions.js'
-import { type Data, interrupt, type IoNamespace, type IoSocket, type Packet, type Selection } from './socket-io.js'
-import { shorten } from './values.js'
+import { type Session, Sessions } from './sessions.js'
+import { type Data, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
 
 /** What all namespaces of one Socket.IO server share. */
-interface Parts {
-  readonly servers: Servers
-  readonly routes: Routes
-  readonly sessions: Sessions
-  readonly recovery: Recovery
-  readonly namespaces: Namespaces
-  readonly operations: Operations
+export const createParts = (servers: Servers, routeByRoom: boolean) => {
+  const routes = new Routes(servers, routeByRoom)
+  const sessions = new Sessions(servers, routes)
+  const namespaces = new Namespaces()
+  const recovery = new Recovery(servers, routes, namespaces, sessions)
+  const operations = new Operations(servers, routes, namespaces, sessions)
+  return { servers, routes, sessions, namespaces, recovery, operations }
 }
 
 /** `PacketType.EVENT` of the Socket.IO protocol. */
@@ -37,7 +36,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   constructor(
     namespace: IoNamespace,
-    private readonly parts: Parts,
+    private readonly parts: ReturnType<typeof createParts>,
   ) {
     super(namespace)
     this.#name = shorten(namespace.name)

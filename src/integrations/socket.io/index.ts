@@ -8,14 +8,9 @@ import type { Adapter } from 'socket.io-adapter'
 import { type Gossip, LifecycleError } from '../../index.js'
 import { aFlag, anything, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
 import { createMessages, type MessagesOptions } from '../../messages/index.js'
-import { GossipAdapter } from './adapter.js'
-import { Namespaces } from './namespaces.js'
-import { Operations } from './operations.js'
-import { Recovery } from './recovery.js'
-import { Routes } from './routes.js'
-import { Servers } from './servers.js'
-import { Sessions } from './sessions.js'
+import { createParts, GossipAdapter } from './adapter.js'
 import type { IoNamespace, IoServer } from './socket-io.js'
+import { Servers } from './servers.js'
 
 /** Which servers act as one, and which packets a server gets. Connection state recovery is an option of Socket.IO itself. */
 export interface AdapterOptions extends Pick<MessagesOptions, 'maxPayloadBytes' | 'maxUnconfirmedBytes'> {
@@ -62,25 +57,20 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
   })
   const { name = 'main', routeByRoom = false, ...limits } = options
   const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
-  const servers = new Servers(gossip, messages)
-  const routes = new Routes(servers, routeByRoom)
-  const sessions = new Sessions(servers, routes)
-  const namespaces = new Namespaces()
-  const recovery = new Recovery(servers, routes, namespaces, sessions)
-  const operations = new Operations(servers, routes, namespaces, sessions)
+  const parts = createParts(new Servers(gossip, messages), routeByRoom)
   let server: IoServer | undefined
 
   // no arrow function: Socket.IO calls it with `new`
   const factory = function (untyped: { readonly name: string }): Adapter {
     const namespace = untyped as IoNamespace
-    if (server !== namespace.server && !namespaces.isEmpty) {
+    if (server !== namespace.server && !parts.namespaces.isEmpty) {
       throw new LifecycleError(
         "this adapter is in use: give each server its own, like createAdapter(gossip, { name: 'staff' })",
       )
     }
     server = namespace.server
-    return new GossipAdapter(namespace, { servers, routes, sessions, recovery, namespaces, operations })
+    return new GossipAdapter(namespace, parts)
   }
-  const close = (): Promise<void> => recovery.leave().then(() => messages.close())
-  return Object.assign(factory, { ready: () => servers.ready, close, [Symbol.asyncDispose]: close })
+  const close = (): Promise<void> => parts.recovery.leave().then(() => messages.close())
+  return Object.assign(factory, { ready: () => parts.servers.ready, close, [Symbol.asyncDispose]: close })
 }

@@ -1,5 +1,12 @@
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
-import type { Data, IoNamespace, IoSocket, Selection } from './socket-io.js'
+import type { Data, IoNamespace, IoSocket } from './socket-io.js'
+
+/** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. The names are shortened. */
+export interface Selection {
+  readonly namespace: string
+  readonly rooms: readonly Room[]
+  readonly except: readonly Room[]
+}
 
 /** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
 export type Command = readonly ['join' | 'leave', rooms: Room[]] | readonly ['disconnect', closesConnection: boolean]

@@ -1,12 +1,11 @@
 import { firstValueFrom, map, Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
-import type { Ack, Command, Count, Namespaces } from './namespaces.js'
+import type { Ack, Command, Count, Namespaces, Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
 import { type Call, codeOf, isGone, type Servers } from './servers.js'
 import type { Sessions } from './sessions.js'
-import type { Data, IoSocket, Selection } from './socket-io.js'
-import { asJson, isSmall } from './values.js'
+import { asJson, type Data, type IoSocket, isSmall } from './socket-io.js'
 
 /** Nearly all messages are events. They are short, because writing and parsing JSON is the largest cost of the adapter. */
 type Event = readonly [
@@ -192,9 +191,8 @@ export class Operations {
       servers.whenStarted(() => resolve(Promise.allSettled((routes.select(selection) ?? servers.live).map(ask)))),
     )
     const answers = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []))
-    const errors = results.flatMap((one) =>
-      one.status === 'rejected' && !isGone(one.reason) ? [one.reason as Error] : [],
-    )
+    const failures = results.flatMap((one) => (one.status === 'rejected' ? [one.reason as Error] : []))
+    const errors = failures.filter((error) => !isGone(error))
     const [cause = null] = errors
     const timeout = `timeout reached: only ${results.length - errors.length} responses received out of ${results.length}`
     return [codeOf(cause) === 'TIMEOUT' ? new Error(timeout, { cause }) : cause, answers] as const

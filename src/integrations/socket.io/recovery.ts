@@ -12,11 +12,11 @@ import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import type { Namespaces } from './namespaces.js'
-import { isAfter, isBehind, type Vector } from './senders.js'
 import type { Routes } from './routes.js'
+import { isAfter, isBehind, type Vector } from './senders.js'
 import { type Call, isGone, type Servers } from './servers.js'
 import type { Session, Sessions, StoredEvent } from './sessions.js'
-import { asJson, isSmall } from './values.js'
+import { asJson, isSmall } from './socket-io.js'
 
 /** What a returning client presents. */
 type Claim = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }

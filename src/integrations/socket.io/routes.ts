@@ -3,8 +3,8 @@ import type { Room } from 'socket.io-adapter'
 import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import { fnv } from '../../lib/hash.js'
+import type { Selection } from './namespaces.js'
 import type { Servers } from './servers.js'
-import type { Selection } from './socket-io.js'
 
 /** Rooms that a server has gained and lost, as hashes. */
 type Change = readonly [added: readonly number[], removed: readonly number[]]
@@ -107,18 +107,13 @@ export class Routes {
     this.#tables.set(peer, table)
     if (this.#leaseEndMs !== undefined) return
     this.#leaseEndMs = 0
-    timer(0, renewalMs, this.servers.keys.scheduler)
-      .pipe(
-        exhaustMap(() => this.#renewLease()),
-        takeUntil(this.servers.closed$),
-      )
-      .subscribe()
-  }
-
-  /** A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables. */
-  async #renewLease(): Promise<void> {
-    const { nowMs } = this.servers
-    if (await this.servers.sync()) this.#leaseEndMs = nowMs + leaseMs
+    const { servers } = this
+    // A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables.
+    const renewLease = async (): Promise<void> => {
+      const { nowMs } = servers
+      if (await servers.sync()) this.#leaseEndMs = nowMs + leaseMs
+    }
+    timer(0, renewalMs, servers.keys.scheduler).pipe(exhaustMap(renewLease), takeUntil(servers.closed$)).subscribe()
   }
 }
 

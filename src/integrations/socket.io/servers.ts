@@ -1,10 +1,10 @@
-import { defer, endWith, ignoreElements, merge, type Observable, take, timer } from 'rxjs'
+import { defer, endWith, ignoreElements, type Observable, race, timer } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { messageOf } from '../../lib/show.js'
 import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
 import { type Absence, Positions, Roster, senderOf } from './senders.js'
-import { asJson } from './values.js'
+import { asJson } from './socket-io.js'
 
 /** What two servers tell each other in a sync. The digest stands for the live servers. */
 type Report = readonly [lastId: string, isLeaving: boolean, digest: number]
@@ -55,9 +55,7 @@ export class Servers {
       await this.sync()
     })
     const settled = this.ready.catch(() => undefined)
-    merge(settled, timer(startTimeoutMs, this.keys.scheduler))
-      .pipe(take(1))
-      .subscribe(() => this.#endStart())
+    race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.#endStart())
   }
 
   get nowMs(): number {

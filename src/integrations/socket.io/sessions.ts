@@ -4,10 +4,10 @@ import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { paced } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import type { Gap } from '../../messages/index.js'
+import type { Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
-import { type Data, interrupt, type IoSocket, type Selection } from './socket-io.js'
-import { shorten } from './values.js'
+import { type Data, interrupt, type IoSocket, shorten } from './socket-io.js'
 
 /** An event that a client may have missed. The sessions of a server share it. */
 export interface StoredEvent {
@@ -144,8 +144,7 @@ export class Sessions {
 
   /** Drops the events up to the offset of a returning client. Returns `false` if the session does not reach back that far. */
   confirm(session: Session, offset: string): boolean {
-    const index = session.events.findLastIndex(({ id }) => id === offset)
-    dropEvents(session, index + 1)
+    dropEvents(session, session.events.findLastIndex(({ id }) => id === offset) + 1)
     return session.offset === offset
   }
 

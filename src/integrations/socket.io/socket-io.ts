@@ -1,5 +1,8 @@
-/** The parts of Socket.IO 4 that the adapter uses. `socket.io-adapter` declares them as `any`, and `socket.io` is not a dependency. */
+/** The objects and values of Socket.IO 4. `socket.io-adapter` declares the objects as `any`, and `socket.io` is not a dependency. */
+import { createHash } from 'node:crypto'
+import { inspect } from 'node:util'
 import type { Adapter, Room } from 'socket.io-adapter'
+import { isWithinDepth } from '../../core/lib/json.js'
 
 /** The name of an event, and its arguments. */
 export type Data = readonly unknown[]
@@ -42,15 +45,33 @@ export interface IoSocket {
   _onclose(reason: 'transport close'): void
 }
 
-/** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. The names are shortened. */
-export interface Selection {
-  readonly namespace: string
-  readonly rooms: readonly Room[]
-  readonly except: readonly Room[]
-}
-
 /** Ends a connection as a network failure would, so that the client connects again by itself. */
 export const interrupt = (socket: IoSocket): void => {
   socket._onclose('transport close') // at once, whatever the state of the transport
   socket.conn.close(true)
 }
+
+/** A value as Socket.IO writes it: like `JSON.stringify`, but with its binary parts. `messages` would refuse a `Date`, for example. */
+export const asJson = (value: unknown): unknown => {
+  if (typeof value === 'string' || value === undefined || value === null) return value
+  if (typeof value === 'number') return Number.isFinite(value) ? value : null
+  if (typeof value === 'function' || typeof value === 'symbol') return undefined
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return value
+  const { toJSON } = value as { toJSON?: unknown }
+  if (typeof toJSON === 'function') return asJson(toJSON.call(value, ''))
+  if (typeof value !== 'object') return value
+  if (Array.isArray(value)) return [...(value as unknown[])].map((item) => asJson(item) ?? null)
+  const copy: Record<string, unknown> = { ...value }
+  for (const key in copy) copy[key] = asJson(copy[key])
+  return copy
+}
+
+/** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name travels as its hash. */
+export const shorten = (name: string): string => {
+  if (typeof name === 'string' ? name.length <= 128 : Object(name) !== name) return name
+  const text = typeof name === 'string' ? name : inspect(name)
+  return createHash('sha256').update(text).digest('base64url')
+}
+
+/** Whether a value that a client may have chosen is small enough to travel. */
+export const isSmall = (value: object): boolean => isWithinDepth(value, 20) && JSON.stringify(value).length <= 32_000

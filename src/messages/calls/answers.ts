@@ -1,4 +1,4 @@
-import { filter, firstValueFrom, isObservable, merge, Observable, Subject, Subscription, take } from 'rxjs'
+import { filter, firstValueFrom, isObservable, map, merge, Observable, Subject, Subscription, take } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
 import { isThenable, maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
@@ -9,7 +9,6 @@ import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
 import { drainTopic } from '../topics.js'
 import type { Caller, MessageHeaders } from '../types.js'
-import { drainReply$ } from './drain.js'
 import { type RemoteError, remoteErrorOf, type RequestError } from './request-error.js'
 
 type Kind = Opening[0]
@@ -43,8 +42,7 @@ class Run implements Caller {
   }
 
   abort(): void {
-    const controller = (this.#controller ??= new AbortController())
-    inEmptyContext(() => controller.abort())
+    inEmptyContext(() => (this.#controller ??= new AbortController()).abort())
   }
 }
 
@@ -65,7 +63,13 @@ export class Answers {
     private readonly context: MessagesContext,
     private readonly outbox: Outbox,
   ) {
-    this.#handlers.set(drainTopic, { kind: 'request', handler: (_, { peer }) => drainReply$(context, peer) })
+    // The reply names the peers of this node, because one that has just joined may know the caller before the caller knows it.
+    const handler: Handler = (_, { peer }) =>
+      context.gossip.peers$.pipe(
+        filter((peers) => peers.get(peer)?.isReady !== true),
+        map(() => [...context.directory.livePeers]),
+      )
+    this.#handlers.set(drainTopic, { kind: 'request', handler })
   }
 
   add(kind: Kind, topic: string, handler: Handler): Subscription {
@@ -149,10 +153,8 @@ export class Answers {
   /** Sends the result of a handler, whatever its form. */
   #follow(run: Run, result: unknown): void {
     const threw = (cause: unknown): void => this.#threw(run, cause)
-    if (isThenable(result))
-      Promise.resolve(result)
-        .then((value) => this.#follow(run, value))
-        .catch(threw)
+    const follow = (value: unknown): void => this.#follow(run, value)
+    if (isThenable(result)) Promise.resolve(result).then(follow).catch(threw)
     else if (isObservable(result)) this.#subscribe(run, result)
     else if (run.kind === 'request') this.#emit(run, result)
     else if (isAsyncIterable(result)) this.#iterate(run, result[Symbol.asyncIterator]()).catch(threw)

@@ -1,4 +1,4 @@
-import { interval, Observable, type Observer, type Subscription } from 'rxjs'
+import { catchError, EMPTY, expand, from, interval, mergeAll, Observable, type Observer, type Subscription } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
@@ -9,8 +9,8 @@ import type { Opening, Payload, Reply } from '../delivery/envelope.js'
 import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
 import type { Entry } from '../delivery/queue.js'
+import { drainTopic } from '../topics.js'
 import type { RequestOptions } from '../types.js'
-import { Balancer } from './balancer.js'
 import { type RemoteError, RequestError } from './request-error.js'
 
 /** The target of `requestAny` and `streamAny`. */
@@ -82,6 +82,19 @@ export class Requests {
       if (phase.value !== 'waiting') this.#ask(call)
       else call.waiting = phase.subscribe((now) => now !== 'waiting' && this.#ask(call))
     })
+  }
+
+  /** Asks the live peers about `drainTopic`, and the peers that they name. Completes when all have replied. */
+  announceDrain$(): Observable<unknown> {
+    const { gossip, directory } = this.context
+    const asked = new Set([gossip.name])
+    const ask$ = (peer: unknown) => {
+      if (typeof peer !== 'string' || asked.has(peer)) return EMPTY
+      asked.add(peer)
+      const named$ = this.call$<unknown[]>('request', peer, drainTopic, undefined, {}).pipe(mergeAll())
+      return named$.pipe(catchError(() => EMPTY))
+    }
+    return from(directory.livePeers).pipe(expand(ask$))
   }
 
   take(peer: PeerName, reply: Reply): void {
@@ -214,4 +227,56 @@ const errorOf = (call: Call, code: Code, detail: string, hasRun = hasRunOf(call)
   const { kind, topic, peer } = call
   const message = `the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`
   return new RequestError(message, { code, peer, topic, hasRun }, cause)
+}
+
+/** A node that keeps failing still gets one call in this many rounds, and so can show that it works again. */
+const maxSkippedRounds = 10
+
+/**
+ * Chooses among the nodes that answer one topic: the one with the fewest open calls, and equal ones in turn.
+ *
+ * A node that fails at once never has an open call, and would attract most of them. So it skips a round for each failure in a row.
+ */
+class Balancer {
+  readonly #failing = new Map<PeerName, { failures: number; chosenAtCall: number }>()
+  #calls = 0
+  #lastIndex = -1
+
+  /** @param openCallsOf Is `Infinity` for a node that cannot take the call. */
+  choose(nodes: readonly PeerName[], openCallsOf: (peer: PeerName) => number): PeerName | undefined {
+    for (const peer of this.#failing.keys()) if (!nodes.includes(peer)) this.#failing.delete(peer)
+    const isSkipped = (peer: PeerName): boolean => {
+      const failing = this.#failing.get(peer)
+      return failing !== undefined && this.#calls - failing.chosenAtCall < (1 + failing.failures) * nodes.length
+    }
+    const peer =
+      this.#leastBusy(nodes, (one) => (isSkipped(one) ? Infinity : openCallsOf(one))) ??
+      this.#leastBusy(nodes, openCallsOf)
+    if (peer === undefined) return undefined
+    this.#calls += 1
+    const failing = this.#failing.get(peer)
+    if (failing !== undefined) failing.chosenAtCall = this.#calls
+    return peer
+  }
+
+  succeeded(peer: PeerName): void {
+    this.#failing.delete(peer)
+  }
+
+  failed(peer: PeerName): void {
+    const { failures = 0, chosenAtCall = this.#calls } = this.#failing.get(peer) ?? {}
+    this.#failing.set(peer, { failures: Math.min(failures + 1, maxSkippedRounds), chosenAtCall })
+  }
+
+  #leastBusy(nodes: readonly PeerName[], openCallsOf: (peer: PeerName) => number): PeerName | undefined {
+    const first = this.#lastIndex + 1
+    let fewest = Infinity
+    for (let i = first; i < first + nodes.length; i++) {
+      const open = openCallsOf(nodes[i % nodes.length] as PeerName)
+      if (open >= fewest) continue
+      fewest = open
+      this.#lastIndex = i % nodes.length
+    }
+    return fewest === Infinity ? undefined : nodes[this.#lastIndex]
+  }
 }

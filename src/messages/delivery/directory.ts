@@ -1,4 +1,4 @@
-import { BehaviorSubject, filter, merge, type SchedulerLike, Subject, Subscription, tap, timer } from 'rxjs'
+import { BehaviorSubject, merge, type SchedulerLike, Subject, Subscription, tap } from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
@@ -233,14 +233,13 @@ export class Directory {
   /** Removes the current endpoint of a peer, unless another one takes its place in time. */
   #removeLater(endpoints: Map<PeerName, Endpoint>, peer: PeerName): void {
     const endpoint = endpoints.get(peer)
-    const expired$ = timer(unlistedTimeoutMs, this.scheduler).pipe(filter(() => endpoints.get(peer) === endpoint))
-    this.#subscriptions.add(
-      expired$.subscribe(() => {
-        endpoints.delete(peer)
-        this.#changes.next(peer)
-        this.#updateLive()
-      }),
-    )
+    const remove = (): void => {
+      if (endpoints.get(peer) !== endpoint) return
+      endpoints.delete(peer)
+      this.#changes.next(peer)
+      this.#updateLive()
+    }
+    this.#subscriptions.add(this.scheduler.schedule(remove, unlistedTimeoutMs))
   }
 }
 
@@ -249,10 +248,8 @@ const readListing = (json: unknown): Listing | undefined => {
   return isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts)) ? (json as Listing) : undefined
 }
 
-const isSameSighting = (a: Sighting | undefined, b: Sighting | undefined): boolean =>
-  a === undefined || b === undefined
-    ? a === b
-    : a.listing === b.listing &&
-      a.status === b.status &&
-      a.generation === b.generation &&
-      isSameAddress(a.address, b.address)
+const isSameSighting = (a: Sighting | undefined, b: Sighting | undefined): boolean => {
+  if (a === undefined || b === undefined) return a === b
+  const isSameState = a.status === b.status && a.generation === b.generation
+  return isSameState && a.listing === b.listing && isSameAddress(a.address, b.address)
+}

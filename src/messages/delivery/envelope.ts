@@ -30,6 +30,9 @@ export interface Payload {
 
 export type Message = readonly [kind: 'message' | 'broadcast', topic: string, body: Body]
 
+export const isMessage = (envelope: Envelope): envelope is Message =>
+  envelope[0] === 'message' || envelope[0] === 'broadcast'
+
 /** Starts a call. A request has one response, and a stream any number of values. The ids of a caller ascend. */
 export type Opening =
   | readonly [kind: 'request', id: number, topic: string, body: Body, timeoutMs: number]
@@ -41,9 +44,7 @@ export type Reply =
   | readonly [kind: 'complete' | 'running', id: number]
   | readonly [kind: 'error', id: number, code: string, detail: string, hasRun: boolean, body: Body]
 
-/** The envelopes that wait in a queue. Both sides count them, so their numbers need not travel. */
-export type Content =
-  | Message
+export type CallContent =
   | Opening
   | Reply
   /** The caller of a quiet stream sends `check`, and expects `running`. */
@@ -54,8 +55,10 @@ export type Content =
 /** The sender has dropped envelopes, or has broadcast without the receiver. The next envelope has this number. */
 export type Skip = readonly [kind: 'skip', number: number, messagesBefore: number, broadcastsBefore: number]
 
+/** Messages and the envelopes of calls wait in a queue. Both sides count them, so their numbers need not travel. */
 export type Envelope =
-  | Content
+  | Message
+  | CallContent
   | Skip
   /** Opens each connection. `from` and `to` are endpoint ids. With the address, the receiver can reply before gossip lists the sender. */
   | readonly [kind: 'hello', from: string, to: string, queueId: number, host: string, port: number]

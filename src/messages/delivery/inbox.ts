@@ -1,12 +1,24 @@
-import { filter, merge, type Observable, Subject, type Subscription } from 'rxjs'
+import { filter, merge, Observable, Subject, type Subscription, take } from 'rxjs'
 import { isDialable } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
+import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { PeerName } from '../../index.js'
 import { inEmptyContext } from '../../lib/async-context.js'
+import { reasonOf } from '../../lib/show.js'
 import type { Channel, ChannelEvents, DialledChannelEvents } from '../../network/channels/channel.js'
-import { type Endpoint, maxRememberedEndpoints } from './directory.js'
-import { encode, type Envelope, envelopesIn, frameOf, fullFrameBytes, type Skip } from './envelope.js'
 import type { MessagesContext } from '../context.js'
+import type { ReceivedMessage } from '../types.js'
+import { type Endpoint, maxRememberedEndpoints } from './directory.js'
+import {
+  encode,
+  type Envelope,
+  envelopesIn,
+  frameOf,
+  fullFrameBytes,
+  isMessage,
+  type Message,
+  type Skip,
+} from './envelope.js'
 
 /** How far this node has read the queue of a sender. It outlives the connections. */
 interface Progress {
@@ -38,9 +50,11 @@ const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([pe
 const helloTimeoutMs = 10_000
 /** One confirmation covers the envelopes of this time, or a full frame. */
 const confirmAfterMs = 50
+/** Bounds the memory of an application that never finishes its start. */
+const maxKeptMessages = 10_000
 
 /**
- * The connections over which peers send to this node.
+ * Reads the connections over which peers send to this node, and gives the messages to their subscribers.
  *
  * Nothing arrives twice: a hello ends the earlier connection of its sender, and the reply tells the sender where to resume.
  */
@@ -48,11 +62,29 @@ export class Inbox {
   readonly #open = new Set<Connection>()
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
   readonly #skipped = new Subject<void>()
+  /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
+  readonly #kept: (readonly [PeerName, Message])[] = []
+  #earlyArrivals = 0
 
+  readonly subscribers = new KeyedSubject<ReceivedMessage<unknown>>()
   /** Until the node is ready, it expects no broadcasts, and so misses none. */
   isReady = false
 
-  constructor(private readonly context: MessagesContext) {}
+  constructor(private readonly context: MessagesContext) {
+    const started$ = context.gossip.status$.pipe(filter(({ kind, waitsFor }) => kind !== 'idle' && !waitsFor))
+    started$.pipe(take(1)).subscribe(() => (this.#kept.length = 0))
+  }
+
+  of$(topic: string): Observable<ReceivedMessage<unknown>> {
+    this.context.topics.codecsOf(topic)
+    return new Observable((subscriber) => {
+      this.subscribers.of$(topic).subscribe(subscriber)
+      for (const [peer, message] of this.#kept.filter(([, kept]) => kept[1] === topic)) {
+        const received = this.#decode(peer, message)
+        if (received !== undefined) subscriber.next(received)
+      }
+    })
+  }
 
   /** Emits when each live peer that broadcasts has told this node how many broadcasts came before. */
   greeted$(): Observable<unknown> {
@@ -134,10 +166,37 @@ export class Inbox {
     if (envelope?.[0] === 'hello' || envelope?.[0] === 'confirm') throw new Error(`an unexpected ${envelope[0]}`)
     if (envelope?.[0] === 'skip') return this.#skip(peer, sender, envelope)
     sender.progress.nextNumber += 1
-    if (envelope?.[0] === 'message') sender.progress.messages += 1
-    else if (envelope?.[0] === 'broadcast') sender.progress.broadcasts += 1
-    else if (envelope === undefined || !isCurrent) return
-    this.context.events.received(peer, envelope)
+    if (envelope === undefined) return
+    if (envelope[0] === 'message') sender.progress.messages += 1
+    if (envelope[0] === 'broadcast') sender.progress.broadcasts += 1
+    if (isMessage(envelope)) this.#deliver(peer, envelope)
+    else if (isCurrent) this.context.events.received(peer, envelope)
+  }
+
+  #deliver(peer: PeerName, message: Message): void {
+    if (this.context.gossip.status.waitsFor !== undefined) this.#keep(peer, message)
+    const received = this.subscribers.isObserved(message[1]) ? this.#decode(peer, message) : undefined
+    if (received !== undefined) this.subscribers.next(message[1], received)
+  }
+
+  #keep(peer: PeerName, message: Message): void {
+    if (++this.#earlyArrivals <= maxKeptMessages) this.#kept.push([peer, message])
+    if (this.#earlyArrivals !== maxKeptMessages + 1) return
+    const explanation =
+      `more than ${maxKeptMessages} messages have arrived while the application starts: ` +
+      'a subscriber that comes later misses the further ones; subscribe earlier'
+    this.context.keys.report({ kind: 'messages-missed', peer, message: explanation })
+  }
+
+  /** Reports a value that fails validation. */
+  #decode(peer: PeerName, [, topic, { value: json, headers }]: Message): ReceivedMessage<unknown> | undefined {
+    try {
+      const value = this.context.topics.decode(topic, 'request', json)
+      return headers === undefined ? { peer, value } : { peer, value, headers }
+    } catch (cause) {
+      this.context.losses.invalid(peer, topic, reasonOf(cause))
+      return undefined
+    }
   }
 
   #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, [, number, messages, broadcasts]: Skip): void {

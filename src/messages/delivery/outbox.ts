@@ -3,7 +3,7 @@ import { type PeerName, ValueError } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
 import type { BroadcastOptions } from '../types.js'
-import { type Binaries, type Content, encode, type Encoded, frameOf } from './envelope.js'
+import { type Binaries, type CallContent, encode, type Encoded, frameOf, isMessage, type Message } from './envelope.js'
 import { type Cause, causes } from './losses.js'
 import { Outgoing, type Senders } from './outgoing.js'
 import type { Entry, Parcel } from './queue.js'
@@ -101,7 +101,7 @@ export class Outbox {
   }
 
   /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws if it is too large. */
-  send(peer: PeerName, content: Content, binaries?: Binaries): Entry | undefined {
+  send(peer: PeerName, content: CallContent, binaries?: Binaries): Entry | undefined {
     const parcel = this.#pack(content, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
@@ -127,12 +127,11 @@ export class Outbox {
       sender.end(sender.endpoint?.isAlive === false ? causes.abandoned : causes.closed)
   }
 
-  #pack(content: Content, binaries?: Binaries, isToMany = false): Parcel {
+  #pack(content: Message | CallContent, binaries?: Binaries, isToMany = false): Parcel {
     const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
     if (encoded.bytes > maxBytes)
       throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
-    const topic = content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined
-    return { encoded, kind: content[0], topic, isToMany, holders: 0 }
+    return { encoded, kind: content[0], topic: isMessage(content) ? content[1] : undefined, isToMany, holders: 0 }
   }
 
   /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
@@ -210,9 +209,8 @@ const sharedFrames = (): typeof frameOf => {
   const byFirstEnvelope = new Map<unknown, { envelopes: readonly Encoded[]; frame: Buffer }>()
   return (envelopes) => {
     const known = byFirstEnvelope.get(envelopes[0])
-    if (known?.envelopes.length === envelopes.length && known.envelopes.every((one, i) => one === envelopes[i])) {
+    if (known?.envelopes.length === envelopes.length && known.envelopes.every((one, i) => one === envelopes[i]))
       return known.frame
-    }
     const frame = frameOf(envelopes)
     byFirstEnvelope.set(envelopes[0], { envelopes, frame })
     return frame

@@ -90,7 +90,9 @@ export class Outgoing {
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isSettled) this.#stop()
     this.endpoint = now
-    if (this.#ticks !== undefined && !isSameRoute(before, now)) this.#dial()
+    // The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once.
+    const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
+    if (this.#ticks !== undefined && !isSameRoute) this.#dial()
     if (before?.isAlive !== false && !now.isAlive) events.interrupted(this.peer, causes.failed.detail)
     this.senders.shrunk.next()
   }
@@ -98,7 +100,10 @@ export class Outgoing {
   /** Writes what waits, and connects if necessary. */
   flush(toFrame = frameOf): void {
     if (this.queue.isSettled || this.isSuspended) return
-    if (this.#ticks === undefined) return this.#start()
+    if (this.#ticks === undefined) {
+      this.#ticks = interval(tickMs, this.context.scheduler).subscribe(() => this.#tick())
+      return this.#dial()
+    }
     const connection = this.#connection
     while (connection?.state === 'ready') {
       const envelopes = this.queue.nextFrame()
@@ -142,11 +147,6 @@ export class Outgoing {
     this.#ticks = undefined
     this.#dials?.unsubscribe()
     this.#waitedMs = this.#idleMs = 0
-  }
-
-  #start(): void {
-    this.#ticks = interval(tickMs, this.context.scheduler).subscribe(() => this.#tick())
-    this.#dial()
   }
 
   /** Replaces the connection, and again whenever it ends. */
@@ -223,18 +223,11 @@ export class Outgoing {
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
     if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
     if (this.isStalled && this.#connection === undefined) this.context.events.disconnected(this.peer)
-    if (this.#connection !== undefined && hasStalled(this.#connection, this.#waitedMs))
-      this.#connection.close('no reply')
+    const connection = this.#connection
+    if (connection === undefined) return
+    connection.silentMs += tickMs
+    // Each further connection gets more time, because the link may just be slow.
+    const limitMs = Math.max(stallTimeoutMs + connection.longestFrameBytes / slowLinkBytesPerMs, this.#waitedMs / 2)
+    if (connection.silentMs > Math.min(maxStallTimeoutMs, limitMs)) connection.close('no reply')
   }
-}
-
-/** The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once. */
-const isSameRoute = (a: Endpoint | undefined, b: Endpoint): boolean =>
-  a !== undefined && a.isAlive === b.isAlive && isSameAddress(a.address, b.address)
-
-/** Counts one tick without a confirmation. Each further connection gets more time, because the link may just be slow. */
-const hasStalled = (connection: Connection, waitedMs: number): boolean => {
-  connection.silentMs += tickMs
-  const transferMs = connection.longestFrameBytes / slowLinkBytesPerMs
-  return connection.silentMs > Math.min(maxStallTimeoutMs, Math.max(stallTimeoutMs + transferMs, waitedMs / 2))
 }

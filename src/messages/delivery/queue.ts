@@ -1,9 +1,9 @@
-import { encode, type Content, type Encoded, fullFrameBytes } from './envelope.js'
+import { encode, type Encoded, type Envelope, fullFrameBytes } from './envelope.js'
 
 /** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
 export interface Parcel {
   readonly encoded: Encoded
-  readonly kind: Content[0]
+  readonly kind: Envelope[0]
   /** The topic of a message; `undefined` for the envelopes of calls. */
   readonly topic: string | undefined
   /** Whether the message goes to all peers, or to a list of them. */
