@@ -12,7 +12,7 @@ export interface Output {
 }
 
 /** The parts of the process that commands use. */
-export interface CommandEnvironment {
+export interface Environment {
   /** The version of the package. */
   readonly version: string
   readonly stdin?: NodeJS.ReadStream
@@ -25,7 +25,7 @@ export interface CommandEnvironment {
 }
 
 /** Adds one command, with its flags and its action, to the program. */
-export type AddCommand = (program: Command, environment: CommandEnvironment) => Command
+export type AddCommand = (program: Command, environment: Environment) => Command
 
 /** An invalid command line. The message says how to correct it. */
 export class UsageError extends Error {

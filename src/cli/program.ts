@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
 import { generateKey } from '../network/security/keyring.js'
-import { type AddCommand, type CommandEnvironment, UsageError } from './command.js'
+import { type AddCommand, type Environment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
 import { get, owner, sharedMap, why } from './commands/inspect.js'
@@ -20,22 +20,15 @@ const key: AddCommand = (program, { stdout }) =>
     .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
     .action(() => void stdout.write(`${generateKey()}\n`))
 
+const readingCommands = [members, watch, get, sharedMap, owner, why, top]
 const commandGroups = {
-  'Look into a running cluster, from any machine that reaches a node:': [
-    members,
-    watch,
-    get,
-    sharedMap,
-    owner,
-    why,
-    top,
-  ],
+  'Look into a running cluster, from any machine that reaches a node:': readingCommands,
   'Change a cluster:': [set, remove, leave, agent],
   'Prepare a cluster:': [key, simulate],
 }
 
 /** The commands with their flags and actions. */
-export const createProgram = (environment: CommandEnvironment): Command => {
+export const createProgram = (environment: Environment): Command => {
   const { stdout, stderr, version } = environment
   const program = new Command('grapevine-rx')
     .description('Gossip between Node processes, as RxJS streams.')
@@ -55,7 +48,7 @@ export const createProgram = (environment: CommandEnvironment): Command => {
 }
 
 /** Runs the command line `grapevine-rx ...`, and returns the exit status. */
-export const runProgram = async (argv: readonly string[], environment: CommandEnvironment): Promise<number> => {
+export const runProgram = async (argv: readonly string[], environment: Environment): Promise<number> => {
   try {
     await createProgram(environment).parseAsync(argv, { from: 'user' })
     return 0

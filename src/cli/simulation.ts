@@ -45,16 +45,14 @@ export const timeLabels = {
   crashAllMs: 'crash -> all see it',
 }
 export type TimeName = keyof typeof timeLabels
+type Samples = Record<TimeName, number[]>
 
 /** The results of all runs. A rate is the mean of the runs. */
 export type Measures = ReturnType<typeof noMeasures>
 
 const noMeasures = () => ({
   /** The samples of each time. One that has exceeded the time limit is `Infinity`. */
-  times: Object.fromEntries(Object.keys(timeLabels).map((name) => [name, [] as number[]])) as Record<
-    TimeName,
-    number[]
-  >,
+  times: Object.fromEntries(Object.keys(timeLabels).map((name) => [name, [] as number[]])) as Samples,
   rumorBytesPerNodeAndWrite: 0,
   /** How often a running, reachable node was declared failed after the cluster had formed, and in how many node-hours. */
   falseFailures: 0,

@@ -1,13 +1,6 @@
 import type { Command } from 'commander'
 import type { Json } from '../../index.js'
-import {
-  type AddCommand,
-  type CommandEnvironment,
-  integerIn,
-  parseAssignment,
-  readSecret,
-  UsageError,
-} from '../command.js'
+import { type AddCommand, type Environment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
 
 /** Longer than the 10 s for which a node waits until its peers hold a write to a shared map. */
 const timeoutMs = 15_000
@@ -47,7 +40,7 @@ export const remove: AddCommand = (program, environment) =>
     .action((key: string, flags: AdminFlags) => write(flags, environment, key))
 
 /** Without a value, deletes the key. */
-const write = async (flags: AdminFlags, { stdout, stderr }: CommandEnvironment, key: string, value?: Json) => {
+const write = async (flags: AdminFlags, { stdout, stderr }: Environment, key: string, value?: Json) => {
   const { map, ttlMs } = flags
   const path = (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
   const query = ttlMs === undefined ? '' : `?ttlMs=${ttlMs}`

@@ -1,7 +1,9 @@
+import { defaultIfEmpty, exhaustMap, filter, finalize, merge, mergeMap, type Observable, tap, timer } from 'rxjs'
 import type { NodeFigures } from '../../api/traffic.js'
 import type { MembershipEvent } from '../../index.js'
 import type { Shards } from '../../integrations/metrics/shards.js'
 import type { JobStatus } from '../../jobs/index.js'
+import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import { formatAge, formatCount, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
 import { replyTimeoutMs } from '../cluster.js'
@@ -137,4 +139,29 @@ export class TopView {
     const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
     return ['quiet', `q quit${members > this.#pageRows ? position : ''}`]
   }
+}
+
+/** Each of these questions costs a member one short connection. */
+const askIntervalMs = 2000
+
+/** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
+export const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
+  const asked = new Set<string>()
+  const figures$ = timer(0, askIntervalMs).pipe(
+    mergeMap(() => view.visibleNames.flatMap((name) => observer.gossip.members.get(name) ?? [])),
+    filter(({ name, status }) => status === 'alive' && !asked.has(name)),
+    mergeMap((member) => {
+      asked.add(member.name)
+      return observer.figures$(member).pipe(
+        defaultIfEmpty(undefined),
+        tap((figures) => view.setFigures(member.name, figures)),
+        finalize(() => asked.delete(member.name)),
+      )
+    }),
+  )
+  const jobs$ = timer(0, askIntervalMs).pipe(
+    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),
+    tap((records) => (view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? []))),
+  )
+  return merge(figures$, jobs$)
 }

@@ -1,34 +1,15 @@
 import { emitKeypressEvents, type Key } from 'node:readline'
 import type { ReadStream } from 'node:tty'
-import {
-  auditTime,
-  defaultIfEmpty,
-  EMPTY,
-  exhaustMap,
-  filter,
-  finalize,
-  fromEvent,
-  merge,
-  mergeMap,
-  Observable,
-  startWith,
-  takeWhile,
-  tap,
-  timer,
-} from 'rxjs'
+import { auditTime, EMPTY, finalize, fromEvent, merge, Observable, startWith, takeWhile, tap, timer } from 'rxjs'
 import { perform } from '../../core/lib/operators.js'
 import { shardsOf } from '../../integrations/metrics/shards.js'
-import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatShare } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'
-import type { Observer } from '../observer.js'
 import { type FilterFlags, memberFilter, membersOf, withFilters } from './members.js'
-import { type TopMember, TopView } from './top-view.js'
+import { askMembers$, type TopMember, TopView } from './top-view.js'
 
 const refreshMs = 500
-/** Each of these questions costs a member one short connection. */
-const askIntervalMs = 2000
 /** A burst of events causes one redraw. */
 const collectMs = 20
 const [minColumns, minRows] = [30, 6]
@@ -88,28 +69,6 @@ export const top: AddCommand = (program, environment) =>
         )
       })
     })
-
-/** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
-const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
-  const asked = new Set<string>()
-  const figures$ = timer(0, askIntervalMs).pipe(
-    mergeMap(() => view.visibleNames.flatMap((name) => observer.gossip.members.get(name) ?? [])),
-    filter(({ name, status }) => status === 'alive' && !asked.has(name)),
-    mergeMap((member) => {
-      asked.add(member.name)
-      return observer.figures$(member).pipe(
-        defaultIfEmpty(undefined),
-        tap((figures) => view.setFigures(member.name, figures)),
-        finalize(() => asked.delete(member.name)),
-      )
-    }),
-  )
-  const jobs$ = timer(0, askIntervalMs).pipe(
-    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),
-    tap((records) => (view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? []))),
-  )
-  return merge(figures$, jobs$)
-}
 
 /** The names of the pressed keys. In raw mode Ctrl-C sends no signal, so it counts as `q`. */
 function keyPresses(stdin: ReadStream): Observable<string> {

@@ -3,22 +3,17 @@ import { SortedMap } from '../../lib/sorted-map.js'
 
 /** Maps by their names. */
 type Maps = SortedMap<SortedMap<unknown>>
+const noMaps: Maps = SortedMap.empty()
 
 /** What a browser knows after some messages of a feed. A part that a message does not change stays the same object. */
-export interface FeedState {
-  readonly members: SortedMap<MemberView>
-  readonly values: Maps
-  readonly maps: Maps
-  readonly presence: Maps
-  readonly refusedTopics: readonly string[]
-}
+export type FeedState = Readonly<typeof emptyState>
 
-export const emptyState: FeedState = {
-  members: SortedMap.empty(),
-  values: SortedMap.empty(),
-  maps: SortedMap.empty(),
-  presence: SortedMap.empty(),
-  refusedTopics: [],
+export const emptyState = {
+  members: SortedMap.empty<MemberView>(),
+  values: noMaps,
+  maps: noMaps,
+  presence: noMaps,
+  refusedTopics: [] as readonly string[],
 }
 
 /** The state after a message. Nothing is copied, so the time depends on the size of the message. */

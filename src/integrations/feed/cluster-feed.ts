@@ -1,28 +1,11 @@
-import { types } from 'node:util'
-import {
-  auditTime,
-  concatAll,
-  defer,
-  EMPTY,
-  filter,
-  interval,
-  isObservable,
-  map,
-  merge,
-  type Observable,
-  of,
-  type SchedulerLike,
-  switchMap,
-  takeUntil,
-  tap,
-} from 'rxjs'
+import { auditTime, concatAll, defer, filter, interval, map, merge, type Observable, of, takeUntil, tap } from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import type { Gossip } from '../../api/types.js'
 import type { MembershipEvent } from '../../core/state/events.js'
-import { aFunction, anObject, anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
+import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../../lib/arguments.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { Backlog, type FeedMap } from './backlog.js'
-import { followMap$, type MapFeedOptions } from './maps.js'
+import { allOr, checkMaps, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
 import { allowedTopics$, followTopic$, type PresenceFeedOptions } from './presence.js'
 
@@ -72,20 +55,22 @@ export function clusterFeed<V extends object, M = unknown>(
   const feed$ = defer(() => {
     const backlog = new Backlog()
     return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
-      switchMap((topics) => {
+      map((topics) => {
         const changes$ = merge(
-          keys === undefined ? EMPTY : followMembers$(gossip as Source<V>, keys === 'all' ? undefined : keys, backlog),
+          ...(keys === undefined ? [] : [followMembers$(gossip as Source<V>, keys, backlog)]),
           ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog)),
           ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog))),
         )
-        return messagesOf$(backlog, changes$, gossip.namespace('feed').scheduler)
+        return messagesOf$(backlog, changes$, gossip)
       }),
+      concatAll(),
     )
   })
   return feed$.pipe(takeUntil(end$)).pipe(inContextOfSubscriber())
 }
 
-const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, scheduler: SchedulerLike) => {
+const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, gossip: Gossip) => {
+  const { scheduler } = gossip.namespace('feed')
   const changed$ = defer(() => backlog.take$('changes', scheduler)).pipe(filter((page) => Object.keys(page).length > 1))
   return merge(
     changes$.pipe(
@@ -100,8 +85,9 @@ const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, scheduler:
 /** Every node has these methods, but the public type leaves them out. */
 type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'visibleValue' | 'changedKeys$'>
 
-/** Adds the members and their values under these keys, by default under all, to the backlog. Then emits whenever it adds a change. */
-const followMembers$ = <V extends object>(gossip: Source<V>, keys: readonly string[] | undefined, backlog: Backlog) => {
+/** Adds the members and their values under these keys to the backlog. Then emits whenever it adds a change. */
+const followMembers$ = <V extends object>(gossip: Source<V>, shown: readonly string[] | 'all', backlog: Backlog) => {
+  const keys = shown === 'all' ? undefined : shown
   const valuesOf = (name: string): FeedMap => ({
     list: 'values',
     name,
@@ -121,20 +107,12 @@ const followMembers$ = <V extends object>(gossip: Source<V>, keys: readonly stri
   )
 }
 
-const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)
-const allOr = (description: string, isValid: (value: unknown) => boolean): Rule =>
-  where(`'all' or ${description}`, (value) => value === 'all' || isValid(value))
-
 const feedRules = {
   keys: allOr('a list of keys', Array.isArray),
   maps: anObject,
   presence: anObject,
   endsAt: where(`'draining' or 'stopped'`, (kind) => kind === 'draining' || kind === 'stopped'),
 }
-const aMap = where('{ from: map, keys }, with a result of createSharedMap', (options) =>
-  isObservable((options as Partial<MapFeedOptions> | undefined)?.from?.changes$),
-)
-const mapKeys = allOr('a list of keys or a synchronous test', (keys) => Array.isArray(keys) || isSynchronous(keys))
 
 /** The options decide what a browser sees. So a mistake in them must throw, and never widen the feed. */
 const checkFeed = <V extends object, M>(gossip: Gossip, options: ClusterFeedOptions<V, M>): void => {
@@ -146,14 +124,4 @@ const checkFeed = <V extends object, M>(gossip: Gossip, options: ClusterFeedOpti
   checkOptions('option "presence"', presence, { from: anything, url: anything, allow: anything, select: anything })
   checkValue('option "presence.allow"', presence.allow, aFunction)
   checkValue('option "presence.select"', presence.select, allOr('a synchronous function', isSynchronous))
-}
-
-/** Like `checkFeed`, for the option `maps`, which the inspector has, too. */
-export const checkMaps = (maps: Readonly<Record<string, MapFeedOptions>> = {}): void => {
-  for (const [name, map] of Object.entries(maps)) {
-    checkValue(`option "maps.${name}"`, map, aMap)
-    checkOptions(`option "maps.${name}"`, map, { from: anything, keys: anything })
-    checkValue(`option "maps.${name}.keys"`, map.keys, mapKeys)
-    if (typeof map.keys === 'object') for (const key of map.keys) map.from.get(key as never)
-  }
 }

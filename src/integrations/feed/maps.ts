@@ -1,4 +1,6 @@
-import { catchError, defer, EMPTY, filter, map, merge, type Observable, tap } from 'rxjs'
+import { types } from 'node:util'
+import { catchError, defer, EMPTY, filter, isObservable, map, merge, type Observable, tap } from 'rxjs'
+import { anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import type { Backlog, FeedMap } from './backlog.js'
 
@@ -51,3 +53,22 @@ const changedKeys$ = ({ from, keys }: MapFeedOptions): Observable<string> =>
         map(({ key }) => key),
         filter((key) => permits(keys, key)),
       )
+
+export const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)
+export const allOr = (description: string, isValid: (value: unknown) => boolean): Rule =>
+  where(`'all' or ${description}`, (value) => value === 'all' || isValid(value))
+
+const aMap = where('{ from: map, keys }, with a result of createSharedMap', (options) =>
+  isObservable((options as Partial<MapFeedOptions> | undefined)?.from?.changes$),
+)
+const mapKeys = allOr('a list of keys or a synchronous test', (keys) => Array.isArray(keys) || isSynchronous(keys))
+
+/** Checks the option `maps` of a feed or an inspector. A mistake in it must throw, and never widen what a browser sees. */
+export const checkMaps = (maps: Readonly<Record<string, MapFeedOptions>> = {}): void => {
+  for (const [name, map] of Object.entries(maps)) {
+    checkValue(`option "maps.${name}"`, map, aMap)
+    checkOptions(`option "maps.${name}"`, map, { from: anything, keys: anything })
+    checkValue(`option "maps.${name}.keys"`, map.keys, mapKeys)
+    if (typeof map.keys === 'object') for (const key of map.keys) map.from.get(key as never)
+  }
+}

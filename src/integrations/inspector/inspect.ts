@@ -9,7 +9,7 @@ import type { Jobs } from '../../jobs/index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
-import { checkMaps } from '../feed/cluster-feed.js'
+import { checkMaps } from '../feed/maps.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
 import { accessOf, checkAccess } from './access.js'
 import { announce, History } from './history.js'
@@ -42,8 +42,7 @@ export interface InspectorOptions {
   readonly maps?: Readonly<Record<string, InspectedMap>> | undefined
   /**
    * The result of `createJobs`. The dashboard then shows the last runs of the jobs of all nodes, with the messages of their errors.
-   *
-   * @defaultValue No jobs are shown.
+   * By default it shows no jobs.
    */
   readonly jobs?: Pick<Jobs, 'statuses$'> | undefined
 }

@@ -11,7 +11,18 @@ export const register = (metrics: readonly Metric[], registry: Registry): (() =>
       `the registry already contains ${taken}: give the inspector of each node a registry of its own`,
     )
   }
-  for (const metric of metrics) add(metric, registry)
+  for (const metric of metrics) {
+    const { attributeNames: labelNames, read, description: help, kind } = metric
+    const collect = (): void => {
+      instrument.reset() // `inc` adds, and the values are totals
+      for (const [labels, value] of read()) {
+        if (instrument instanceof Gauge) instrument.set(labels, value)
+        else instrument.inc(labels, value)
+      }
+    }
+    const options = { name: prometheusName(metric), help, labelNames, registers: [registry], collect }
+    const instrument = kind === 'gauge' ? new Gauge(options) : new Counter(options)
+  }
   return () => names.forEach((name) => registry.removeSingleMetric(name))
 }
 
@@ -20,16 +31,3 @@ export const prometheusName = ({ name, unit, kind }: Pick<Metric, 'name' | 'unit
   name.replaceAll('.', '_') + (unit === undefined ? '' : unitSuffixes[unit]) + (kind === 'counter' ? '_total' : '')
 
 const unitSuffixes = { s: '_seconds', By: '_bytes' }
-
-const add = (metric: Metric, registry: Registry): void => {
-  const { attributeNames: labelNames, read, description: help, kind } = metric
-  const collect = (): void => {
-    instrument.reset() // `inc` adds, and the values are totals
-    for (const [labels, value] of read()) {
-      if (instrument instanceof Gauge) instrument.set(labels, value)
-      else instrument.inc(labels, value)
-    }
-  }
-  const options = { name: prometheusName(metric), help, labelNames, registers: [registry], collect }
-  const instrument = kind === 'gauge' ? new Gauge(options) : new Counter(options)
-}

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { Subject } from 'rxjs'
-import { sendEvents } from '../../../src/integrations/inspector/responses.js'
+import { sendEvents } from '../../../src/integrations/inspector/routes.js'
 
 test('a browser that does not read keeps its connection during a snapshot of many pages, and loses it when it falls further behind', async () => {
   const server = createServer().listen(0, '127.0.0.1')
