@@ -81,9 +81,10 @@ export class Links {
   readonly random: Random
   /** @internal */
   readonly hostOf: (name: string) => string
+  /** @internal The hosts of `blockInbound`. */
+  readonly blocks = new Map<string, 'drop' | 'reject'>()
   readonly #rules = new Map<string, Partial<LinkRule>>()
   readonly #cuts = new Set<string>()
-  readonly #blocks = new Map<string, 'drop' | 'reject'>()
   readonly #busyUntilMs = new Map<string, number>()
   #groups: ReadonlyMap<string, number> | undefined
   #rule: LinkRule
@@ -128,14 +129,14 @@ export class Links {
    * `reject` are refused. The host can still open connections itself.
    */
   blockInbound(host: string, how: 'drop' | 'reject' = 'drop'): void {
-    this.#blocks.set(this.hostOf(host), how)
+    this.blocks.set(this.hostOf(host), how)
   }
 
   /** Removes the partition, all cuts and blocks, and all rules of single links. A stalled connection resumes at its next retransmission. */
   heal(): void {
     this.#groups = undefined
     this.#cuts.clear()
-    this.#blocks.clear()
+    this.blocks.clear()
     this.#rules.clear()
   }
 
@@ -169,11 +170,6 @@ export class Links {
   /** @internal */
   intercepted(frame: Encoded, from: Address, to: Address): readonly Encoded[] {
     return this.#interceptor?.(frame, from, to) ?? [frame]
-  }
-
-  /** @internal */
-  blockOf(host: string): 'drop' | 'reject' | undefined {
-    return this.#blocks.get(host)
   }
 
   /** @internal */

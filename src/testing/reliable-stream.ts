@@ -97,7 +97,7 @@ export class ReliableStream {
   /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. */
   #travelMs({ sequence, bytes }: Segment): number | undefined {
     const { links, from, to } = this
-    const block = this.isInbound ? links.blockOf(to) : undefined
+    const block = this.isInbound ? links.blocks.get(to) : undefined
     const isBlocked = block === 'drop' || (block === 'reject' && sequence > 0)
     if (isBlocked || !links.connects(from, to)) return void (links.traffic.cutOff += 1)
     const { latencyMs, jitterMs, loss, mtuBytes } = links.ruleOf(from, to)

@@ -14,8 +14,8 @@ import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from '.
 import { SimulatedNetwork, type SimulatedTransport } from './simulated-network.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
 
-interface Process<V extends object> {
-  readonly gossip: GossipInstance<V>
+interface Process<S extends object> {
+  readonly gossip: GossipInstance<ValuesFor<S>>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
   readonly known: Known
@@ -56,7 +56,7 @@ export class SimulatedCluster<S extends object = Schema> {
   readonly network: SimulatedNetwork
   /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
-  readonly #running = new Map<string, Process<ValuesFor<S>>>()
+  readonly #running = new Map<string, Process<S>>()
   /** The latest process of each name, also after it has stopped. */
   readonly #known = new Map<string, Known>()
 
@@ -280,13 +280,13 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#known.get(this.#givenName(name))?.address ?? { host: name, port: simulatedPort }
   }
 
-  #process(name: string): Process<ValuesFor<S>> {
+  #process(name: string): Process<S> {
     const process = this.#running.get(this.#givenName(name))
     if (process === undefined) throw new Error(`${name} does not run; running: ${this.names.join(', ')}`)
     return process
   }
 
-  #ended(name: string, process: Process<ValuesFor<S>>): void {
+  #ended(name: string, process: Process<S>): void {
     if (this.#running.get(name) === process) this.#running.delete(name)
   }
 

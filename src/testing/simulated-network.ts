@@ -62,7 +62,8 @@ export class SimulatedNetwork extends Links {
 
   /** @internal The address with a real port. */
   bind({ host, port }: Address, transport: SimulatedTransport): Address {
-    const bound = { host, port: port === 0 ? this.#freePort() : port }
+    const bound = { host, port: port === 0 ? firstFreePort : port }
+    while (port === 0 && this.#isUsed(bound.port)) bound.port++
     const isTaken = wildcards.includes(host) ? this.#isUsed(bound.port) : this.transportAt(bound) !== undefined
     const key = formatAddress(bound)
     if (isTaken) throw new BindError(`cannot listen on ${key}: the port is in use; choose another, or 0 for a free one`)
@@ -79,12 +80,6 @@ export class SimulatedNetwork extends Links {
   transportAt({ host, port }: Address): SimulatedTransport | undefined {
     const at = (host: string): SimulatedTransport | undefined => this.#transports.get(formatAddress({ host, port }))
     return at(host) ?? wildcards.map(at).find((transport) => transport !== undefined)
-  }
-
-  #freePort(): number {
-    let port = firstFreePort
-    while (this.#isUsed(port)) port++
-    return port
   }
 
   #isUsed(port: number): boolean {

@@ -85,7 +85,7 @@ export class SimulatedSocket {
       this.#whenReading(() => (this.#events = connected()))
     }
     this.#outgoing.send(0, () => {
-      const listener = this.owner.links.blockOf(this.remote.host) === 'reject' ? undefined : findListener()
+      const listener = this.owner.links.blocks.get(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
       const other = new SimulatedSocket(listener, this.remote, this.local, false)
       this.#other = other

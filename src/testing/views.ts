@@ -37,9 +37,8 @@ export const staleness = <S extends object>(cluster: SimulatedCluster<S>): Stale
 }
 
 /**
- * Describes why the cluster has not converged; empty if it has.
- *
- * In a converged cluster, each node sees exactly the running nodes as alive, with their current generations and values.
+ * Describes why the cluster has not converged; empty if it has. In a converged cluster, each node sees exactly the running nodes as
+ * alive, with their current generations and values.
  */
 export const differences = <S extends object>(cluster: SimulatedCluster<S>, most = 10): string[] => {
   const found: string[] = []

@@ -11,7 +11,6 @@ const autoStepMs = 5
 
 /**
  * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.
- *
  * Scheduling costs O(log n) in a binary heap. The virtual scheduler of RxJS sorts its whole queue each time.
  *
  * @example
@@ -111,8 +110,7 @@ export class VirtualScheduler implements SchedulerLike {
   }
 
   #enqueue(run: () => void, delayMs: number): Timer {
-    this.#enqueued += 1
-    const timer = { dueMs: this.now() + delayMs, order: this.#enqueued, run }
+    const timer = { dueMs: this.now() + delayMs, order: ++this.#enqueued, run }
     this.#queue.push(timer)
     if (this.#leader !== undefined && this.#queue.peek() === timer) this.#leader.setAlarm()
     return timer

@@ -15,11 +15,6 @@ export interface RateLimitOptions {
 /** The methods that both stores share with the other entry points: `ready`, `close` and `await using`. */
 export type Closable = Pick<Entities<unknown, never>, 'ready' | 'close' | typeof Symbol.asyncDispose>
 
-/** What a store knows about one key. From `endsMs` on, in Unix ms, it is the same as no counter. */
-interface Counter {
-  readonly endsMs: number
-}
-
 /** A counter after a command, and the time of that command. */
 interface Counted<S> {
   readonly counter: S
@@ -36,8 +31,6 @@ const maxLocalCounters = 10_000
 /** Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities. */
 const patienceMs = 10_000
 const reportIntervalMs = 10_000
-/** In a deploy on a busy machine, the move of a counter takes several hundred milliseconds. */
-const defaultTimeoutMs = 1000
 
 const noRoom = 'the cluster has no room for the counter of another key'
 
@@ -57,8 +50,11 @@ interface Rules<S, C> {
   readonly step: (counter: S | undefined, command: C, nowMs: number) => S
 }
 
-/** The counters of a store. `count` applies `step` on the owner of a key, or on this node if that fails. */
-export const createCounters = <S extends Counter, C>(
+/**
+ * The counters of a store. `count` applies `step` on the owner of a key, or on this node if that fails. From its `endsMs` on, in Unix
+ * ms, a counter is the same as none.
+ */
+export const createCounters = <S extends { readonly endsMs: number }, C>(
   gossip: Gossip,
   name: string,
   options: RateLimitOptions,
@@ -67,7 +63,8 @@ export const createCounters = <S extends Counter, C>(
   checkNode(factory, gossip)
   checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
   checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000) })
-  const { timeoutMs = defaultTimeoutMs } = options
+  // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
+  const { timeoutMs = 1000 } = options
   const buckets = createEntities(gossip, `${prefix}.${name}`, {
     initial: {},
     reduce: (bucket: Readonly<Record<string, S>>, [hash, command]: readonly [string, C], { nowMs }) => {

@@ -3,11 +3,6 @@ import { isPlain } from '../../core/lib/json.js'
 import { List } from '../../lib/presence-list.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 
-/** A matcher of a test runner, such as `expect.any(Number)`. */
-interface AsymmetricMatcher {
-  readonly asymmetricMatch: (received: unknown) => boolean
-}
-
 /**
  * Whether a received value matches the expected one. It may have more properties than an expected plain object. Arrays, maps and
  * sets must match completely, and other instances must be equal. A presence list matches its items, or a map of them. Asymmetric
@@ -27,7 +22,7 @@ export const isAlike = (expected: unknown, received: unknown): boolean => {
   }
   if (isMap(expected)) return (isMap(received) || received instanceof List) && isAlikeMap(expected, received)
   if (types.isNativeError(expected)) return types.isNativeError(received) && expected.message === received.message
-  if (isPlain(expected)) return !Array.isArray(received) && isAlikeIn(expected as Fields, received as Fields)
+  if (isPlain(expected)) return !Array.isArray(received) && isAlikeIn(expected, received)
   // An instance may keep its content in private fields, as a URL does. Then only its JSON shows a difference.
   return isDeepStrictEqual(expected, received) && isDeepStrictEqual(jsonOf(expected), jsonOf(received))
 }
@@ -37,10 +32,8 @@ const jsonOf = (instance: { readonly toJSON?: () => unknown }): unknown => insta
 const isMap = (value: object): value is ReadonlyMap<unknown, unknown> =>
   types.isMap(value) || value instanceof SortedMap
 
-type Fields = Readonly<Record<string, unknown>>
-
-const isAlikeIn = (expected: Fields | readonly unknown[], received: Fields | readonly unknown[]): boolean =>
-  Object.entries(expected).every(([key, value]) => isAlike(value, (received as Fields)[key]))
+const isAlikeIn = (expected: object, received: object): boolean =>
+  Object.entries(expected).every(([key, value]) => isAlike(value, Reflect.get(received, key)))
 
 const isAlikeMap = (
   expected: ReadonlyMap<unknown, unknown>,
@@ -51,5 +44,6 @@ const isAlikeMap = (
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
-const isMatcher = (value: unknown): value is AsymmetricMatcher =>
-  isObject(value) && typeof (value as Partial<AsymmetricMatcher>).asymmetricMatch === 'function'
+/** A matcher of a test runner, such as `expect.any(Number)`. */
+const isMatcher = (value: unknown): value is { readonly asymmetricMatch: (received: unknown) => boolean } =>
+  isObject(value) && 'asymmetricMatch' in value && typeof value.asymmetricMatch === 'function'

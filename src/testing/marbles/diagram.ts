@@ -39,16 +39,14 @@ export const readDiagram = (
   class Marbles extends TestScheduler {
     static override frameTimeFactor = columnMs
   }
-  const parse = (text: string): ReturnType<typeof TestScheduler.parseMarbles> =>
-    Marbles.parseMarbles(text, undefined, undefined, undefined, true)
-  const isEnded = /[|#]/.test(marbles)
+  const parse = (text: string) => Marbles.parseMarbles(text, undefined, undefined, undefined, true)
   const moments = parse(`${marbles} `).map(({ frame, notification }): Moment => {
     if (notification.kind === 'C') return { atMs: frame, kind: 'complete', value: undefined, symbol: '|' }
     if (notification.kind === 'E') return { atMs: frame, kind: 'error', value: values['#'], symbol: '#' }
     const symbol = notification.value as string
     return { atMs: frame, kind: 'next', value: Object.hasOwn(values, symbol) ? values[symbol] : symbol, symbol }
   })
-  const end = parse(isEnded ? `${marbles} ` : `${marbles} |`).at(-1)
+  const end = parse(/[|#]/.test(marbles) ? `${marbles} ` : `${marbles} |`).at(-1)
   return { moments, lengthMs: end?.frame ?? 0 }
 }
 

@@ -42,8 +42,9 @@ export class Legacy {
     },
     send: (to, message, route) => {
       const address = this.#isOn ? this.#newSpeaker(to) : to
-      if (address !== undefined) this.#inner.send(address, message, route)
-      else this.#reportOld(formatAddress(to))
+      if (address !== undefined) return this.#inner.send(address, message, route)
+      const detail = 'no process there is known to speak the new protocol'
+      this.#port?.report({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused: false, detail })
     },
     received$: this.#inner.received$,
     problems$: this.#inner.problems$,
@@ -122,10 +123,5 @@ export class Legacy {
       if (message.type !== 0) connection.end('muted')
     }
     return { maxFrameBytes: maxLineBytes, idleTimeoutMs, received }
-  }
-
-  #reportOld(address: string): void {
-    const detail = 'no process there is known to speak the new protocol'
-    this.#port?.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
   }
 }

@@ -132,8 +132,7 @@ export class LegacyNode {
   /** Inherits the latest value of the old process, unless this one has set the key itself. */
   #inheritFrom([, key, value, version, expiresAt]: Update): void {
     if (key === heartbeatKey || version >= minNewVersion) return
-    const isFree = !this.#own.entries.has(key) || (this.#inherited.get(key) ?? Infinity) < version
-    if (!isFree) return
+    if (this.#own.entries.has(key) && (this.#inherited.get(key) ?? Infinity) >= version) return
     this.inherit(key, value, expiresAt ?? undefined)
     this.#own.write(key, value, expiresAt)
     this.#inherited.set(key, version)
