@@ -11,11 +11,11 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { catchUps } from './detection/catch-ups.js'
+import { catchUps, viewRefreshes } from './detection/catch-ups.js'
 import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { failures } from './detection/failures.js'
 import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
-import { type Delay, ownPauses, viewRefreshes, withoutStaleLeases } from './detection/local-health.js'
+import { type Delay, ownPauses, withoutStaleLeases } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
 import { addressFaults, stuckConnections } from './detection/reachability.js'
 import {

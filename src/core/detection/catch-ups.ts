@@ -1,6 +1,7 @@
 import {
   distinctUntilChanged,
   filter,
+  finalize,
   interval,
   map,
   merge,
@@ -11,17 +12,23 @@ import {
   skip,
   skipUntil,
   startWith,
+  switchMap,
   take,
   takeUntil,
+  takeWhile,
   tap,
+  timer,
 } from 'rxjs'
 import { ofKind } from '../lib/operators.js'
-import type { Exchange } from '../rounds/exchange.js'
-import { digestOf } from '../state/digests/digest.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import { raiseHeartbeat } from '../replication/upkeep.js'
+import type { Exchange, Request } from '../rounds/exchange.js'
+import { digestOf, type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { chooseHelpers, helpRequests, type ProbeMessage } from './indirect-probes.js'
+import { type Delay, exceedsTolerance } from './local-health.js'
 
 /**
  * Finds out when the copy of a peer is current. A sign of life does not show that: heartbeats overtake writes, and a message may have
@@ -71,3 +78,50 @@ export const catchUps = (
       return merge(reached$, requests$.pipe(takeUntil(version$))).pipe(takeUntil(obsolete$))
     }),
   )
+
+/** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
+const askedPeers = 3
+
+/**
+ * Keeps a node from owning keys after a pause that its peers do not tolerate. They may have declared it failed and taken its keys.
+ *
+ * The view is stale until the node completes an exchange that began after the pause. That exchange shows the responder that the node is
+ * alive, and brings the members that joined meanwhile. Emits the requests for such exchanges.
+ */
+export const viewRefreshes = (
+  delays$: Observable<Delay>,
+  merged$: Observable<Merged>,
+  state: DigestState & State<'health' | 'requests'>,
+  scheduler: SchedulerLike,
+): Observable<Request> => {
+  const { peers, health, requests, random, journal } = state
+  const setStale = (isStale: boolean): void => {
+    health.isViewStale = isStale
+    journal.emit({ kind: 'peers' })
+  }
+  const refresh$ = (): Observable<Request> => {
+    const lastBefore = requests.last
+    setStale(true)
+    for (const peer of peers.live) peer.catchUp = undefined
+    raiseHeartbeat(state)
+    const refreshed$ = merged$.pipe(
+      filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
+    )
+    // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
+    return timer(0, state.settings.heartbeatIntervalMs, scheduler).pipe(
+      takeWhile(() => peers.live.size > 0),
+      mergeMap(() => {
+        const digest = largestDigest(state)
+        return peers.live
+          .pick(random, askedPeers)
+          .map((peer): Request => ({ purpose: 'peer', to: peer.address, peer, digest }))
+      }),
+      takeUntil(refreshed$),
+      finalize(() => setStale(false)),
+    )
+  }
+  return delays$.pipe(
+    filter(({ idleMs, suspendedMs }) => exceedsTolerance(state, Math.max(idleMs, suspendedMs))),
+    switchMap(refresh$),
+  )
+}

@@ -1,24 +1,13 @@
 import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
 import type { Suspicion } from '../state/evidence/suspicion.js'
 import type { State } from '../state/node-state.js'
-import type { PeerGroup } from '../state/peers/peer-table.js'
 import { isSilent, phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareFailed } from '../state/peers/status-changes.js'
-import {
-  maxReporters,
-  minProbingMs,
-  recentRefutationRounds,
-  timeToRefute,
-  unconfirmedFactor,
-  unreachableQuorum,
-} from '../state/tuning.js'
+import { maxReporters, minProbingMs, recentRefutationRounds, timeToRefute, unconfirmedFactor } from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
 
-/**
- * Declares a suspect failed when its time to refute the suspicion is over, and emits it. Each report and each evaluation computes
- * that time again, because it depends on the confirmations, the size of the cluster and the round-trip times.
- */
+/** Declares a suspect failed when its time to refute is over, and emits it. Each report and evaluation recomputes that time. */
 export const failures = (
   suspects$: Observable<Replica>,
   evaluations$: Observable<Evaluation>,
@@ -42,16 +31,6 @@ export const failures = (
   )
 }
 
-// `live` contains the suspect and not this node. So its size is the number of nodes that could report the suspect.
-
-/** Whether enough nodes cannot connect to the suspect to rule out a pause. */
-const isCrash = (live: PeerGroup, { unreachableFrom }: Suspicion): boolean =>
-  unreachableFrom.length >= Math.min(unreachableQuorum, live.size)
-
-/** Whether the suspicion needs no further confirmations. */
-export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
-  isCrash(live, suspicion) || suspicion.reporters.length >= Math.min(maxReporters, live.size)
-
 /**
  * When a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
@@ -59,9 +38,9 @@ export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
  * suspicions. When there are many, refutations spread more slowly.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): number => {
-  const { live, refutedMs } = state.peers
+  const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the witnesses
   const { roundIntervalMs, pauseToleranceMs } = state.settings
-  if (isCrash(live, suspicion)) {
+  if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
     return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time))

@@ -1,31 +1,11 @@
-import {
-  buffer,
-  filter,
-  finalize,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  switchMap,
-  takeUntil,
-  takeWhile,
-  tap,
-  timer,
-} from 'rxjs'
+import { buffer, filter, map, merge, type Observable, tap } from 'rxjs'
 import { perform } from '../lib/operators.js'
-import type { Arrival, Merged } from '../replication/incoming-deltas.js'
-import type { Request } from '../rounds/exchange.js'
-import { raiseHeartbeat } from '../replication/upkeep.js'
-import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import type { Arrival } from '../replication/incoming-deltas.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Settings } from '../state/settings.js'
 
-/**
- * What a node does about its own pauses: garbage collection, a blocked event loop, a suspended machine. Its timeouts need nothing,
- * because they run on the awake time of `NodeScheduler`.
- */
+/** What a node does about its own pauses. Its timeouts need nothing, because they run on the awake time of `NodeScheduler`. */
 
 /** An input has found the node behind its timers, or its machine was suspended. */
 export interface Delay {
@@ -102,51 +82,4 @@ const untilOneExpires = (delta: Delta): Delta => {
   return first === undefined
     ? delta
     : { ...delta, toVersion: first.version - 1, entries: delta.entries.slice(0, index) }
-}
-
-/** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
-const askedPeers = 3
-
-/**
- * Keeps a node from owning keys after a pause that its peers do not tolerate. They may have declared it failed and taken its keys.
- *
- * The view is stale until the node completes an exchange that began after the pause. That exchange shows the responder that the node is
- * alive, and brings the members that joined meanwhile. Emits the requests for such exchanges.
- */
-export const viewRefreshes = (
-  delays$: Observable<Delay>,
-  merged$: Observable<Merged>,
-  state: DigestState & State<'health' | 'requests'>,
-  scheduler: SchedulerLike,
-): Observable<Request> => {
-  const { peers, health, requests, random, journal } = state
-  const setStale = (isStale: boolean): void => {
-    health.isViewStale = isStale
-    journal.emit({ kind: 'peers' })
-  }
-  const refresh$ = (): Observable<Request> => {
-    const lastBefore = requests.last
-    setStale(true)
-    for (const peer of peers.live) peer.catchUp = undefined
-    raiseHeartbeat(state)
-    const refreshed$ = merged$.pipe(
-      filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
-    )
-    // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
-    return timer(0, state.settings.heartbeatIntervalMs, scheduler).pipe(
-      takeWhile(() => peers.live.size > 0),
-      mergeMap(() => {
-        const digest = largestDigest(state)
-        return peers.live
-          .pick(random, askedPeers)
-          .map((peer): Request => ({ purpose: 'peer', to: peer.address, peer, digest }))
-      }),
-      takeUntil(refreshed$),
-      finalize(() => setStale(false)),
-    )
-  }
-  return delays$.pipe(
-    filter(({ idleMs, suspendedMs }) => exceedsTolerance(state, Math.max(idleMs, suspendedMs))),
-    switchMap(refresh$),
-  )
 }

@@ -1,17 +1,4 @@
-import {
-  defer,
-  filter,
-  identity,
-  ignoreElements,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  take,
-  tap,
-  timer,
-} from 'rxjs'
+import { defer, filter, ignoreElements, map, merge, type Observable, type SchedulerLike, take, tap, timer } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
 import { exhaustMapBy, filterMap, mapToMany, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
@@ -26,8 +13,9 @@ import type { Replica } from '../state/peers/replica.js'
 import { recover } from '../state/peers/status-changes.js'
 import type { Outgoing } from '../state/routing.js'
 import { maxProbesAtOnce, maxSilentProbes, packetBytes, pushCheckMs, redialDelayMs } from '../state/tuning.js'
-import { isConfirmed } from './failures.js'
 import type { Evaluation } from './phi-evaluations.js'
+
+const exhaustMapByPeer = <R>(project: (peer: Replica) => Observable<R>) => exhaustMapBy((peer) => peer, project)
 
 /** Probes each live peer of the stream, unless its last probe is neither answered nor overdue. `doubts` records the outcomes. */
 export const probes = (
@@ -37,7 +25,7 @@ export const probes = (
 ): Observable<never> =>
   targets$.pipe(
     filter((peer) => state.peers.isLive(peer)),
-    exhaustMapBy(identity, (peer) => ask(probeOf(state, peer)).pipe(take(1))),
+    exhaustMapByPeer((peer) => ask(probeOf(state, peer)).pipe(take(1))),
     ignoreElements(),
   )
 
@@ -61,7 +49,7 @@ export const silentPeers = (heartbeats$: Observable<unknown>, state: State<'peer
   const { peers, random, settings } = state
   return heartbeats$.pipe(
     map(() => peers.live.filter((peer) => silencePhi(state, peer) > settings.probePhi)),
-    mergeMap((silent) => {
+    mapToMany((silent) => {
       // Silent peers may be behind a partition, so only the others share the work with this node.
       const share = settings.probers / (peers.live.size - silent.length + 1)
       const chosen = silent.filter(({ suspicion }) => suspicion === undefined && random() < share)
@@ -78,7 +66,7 @@ export const disconnectedPeers = (
 ): Observable<Replica> =>
   addresses$.pipe(
     filterMap((address) => peers.at(address)),
-    exhaustMapBy(identity, (peer) => timer(redialDelayMs, scheduler).pipe(map(() => peer))),
+    exhaustMapByPeer((peer) => timer(redialDelayMs, scheduler).pipe(map(() => peer))),
   )
 
 /** A push has no answer, so only a probe that follows it shows whether it is stuck. Emits the target of a large push, a while later. */
@@ -91,7 +79,7 @@ export const largePushTargets = (
     ofKind('send'),
     filter(({ message }) => entryBytesOf((message as RumorMessage).deltas) > packetBytes),
     filterMap(({ to }) => peers.at(formatAddress(to))),
-    exhaustMapBy(identity, (peer) => timer(pushCheckMs, scheduler).pipe(map(() => peer))),
+    exhaustMapByPeer((peer) => timer(pushCheckMs, scheduler).pipe(map(() => peer))),
   )
 
 /**
@@ -108,11 +96,11 @@ export const doubtedPeers = (
     const isProbed = ({ suspicion, failedProbes }: Replica): boolean =>
       suspicion === undefined
         ? failedProbes?.areHelpersAsked === false
-        : !isConfirmed(live, suspicion) && random() < settings.probers / live.size
+        : !suspicion.isConfirmed(live.size) && random() < settings.probers / live.size
     return evaluations$.pipe(
       tap(({ peer }) => due.add(peer)),
       paced({ delayMs: 0, pauseMs: () => settings.evaluationIntervalMs, hasWork: () => due.size > 0 }, scheduler),
-      mergeMap(() => {
+      mapToMany(() => {
         const chosen = pickSome(random, [...due].filter(isProbed), maxProbesAtOnce)
         due.clear()
         return chosen
@@ -122,10 +110,7 @@ export const doubtedPeers = (
 
 type EvidenceState = State<'peers' | 'lossRate' | 'roundTrips'>
 
-/**
- * Records the outcome of each exchange as evidence about its peer. Emits the live peers that there is a new reason to doubt: they have
- * failed a probe, or another node has declared them failed.
- */
+/** Records each outcome as evidence. Emits the live peers that have failed a probe, or that another node has declared failed. */
 export const doubts = (
   outcomes$: Observable<Outcome>,
   merged$: Observable<Merged>,

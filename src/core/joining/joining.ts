@@ -119,10 +119,7 @@ export const membersOfSoleSeed = (
   )
 }
 
-/**
- * The further exchanges of a joining node, which does not wait for its rounds: after a reply that may lack further peers, and after the last
- * pull. The reply to the last one lets the node join.
- */
+/** A joining node does not wait for its rounds: it asks again after a reply that may lack peers, and after the last pull. */
 export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Observable<Request> =>
   merged$.pipe(
     takeWhile(() => !state.joining.hasJoined),

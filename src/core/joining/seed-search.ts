@@ -96,21 +96,16 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
 
 const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcome): Diagnostic | undefined => {
   const address = formatAddress(seed.address)
-  const problem = (kind: Diagnostic['kind'], text: string) => ({
-    kind,
-    message: `the seed ${address} ${text}`,
-    address,
-  })
+  const subject = `the seed ${address}`
+  const problem = (kind: Diagnostic['kind'], text: string) => ({ kind, message: `${subject} ${text}`, address })
   const failed = (result: Failure, detail: string): Diagnostic | undefined => {
     seed.failed(result)
     // Lists often name more addresses than there are nodes, so a member does not report those at which it never found one.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
+    const advice = 'or correct "seeds"'
     return seed.entry.isUnresolved === true
-      ? problem(
-          'seed-unresolved',
-          `has no address (${detail}): wait if a DNS cache hides new nodes, or correct "seeds"`,
-        )
-      : problem('unreachable', `does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`)
+      ? problem('seed-unresolved', `has no address (${detail}): wait if a DNS cache hides new nodes, ${advice}`)
+      : problem('unreachable', `does not answer (${detail}): the node keeps trying it; start it, ${advice}`)
   }
   if (outcome.kind === 'replied') {
     seed.answered(outcome.message.sender, outcome.message.isJoining)

@@ -54,11 +54,7 @@ export const parseAddress = (text: string): Address | undefined => {
   return address
 }
 
-/**
- * The host of a written address. An incoming connection has a different port each time.
- *
- * @example hostOf('[::1]:41000') // '[::1]'
- */
+/** The host of a written address, such as `[::1]`. An incoming connection has a different port each time. */
 export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf(':'))
 
 /** Whether host and port are the same text and number; names are not resolved. */

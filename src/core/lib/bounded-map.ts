@@ -7,10 +7,7 @@ export class BoundedMap<K, V> extends Map<K, V> {
   /** Sets a key and makes it the newest. */
   override set(key: K, value: V): this {
     this.delete(key)
-    if (this.size >= this.maxSize) {
-      const [oldest] = this.keys()
-      this.delete(oldest as K)
-    }
+    if (this.size >= this.maxSize) this.delete(this.keys().next().value as K)
     return super.set(key, value)
   }
 }

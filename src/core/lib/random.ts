@@ -8,11 +8,7 @@ export const randomBelow = (random: Random, bound: number): number => Math.floor
 export const pickOne = <T>(random: Random, items: readonly T[]): T | undefined =>
   items.length === 0 ? undefined : items[randomBelow(random, items.length)]
 
-/**
- * The whole numbers below `size` in random order, one at a time (the Fisher-Yates shuffle).
- *
- * A map holds only the swapped numbers, so the cost depends on how many numbers are drawn and not on `size`.
- */
+/** The whole numbers below `size` in random order. A lazy Fisher-Yates shuffle: only the drawn numbers cost time. */
 export function* shuffled(random: Random, size: number): Generator<number> {
   const swapped = new Map<number, number>()
   for (let i = 0; i < size; i++) {

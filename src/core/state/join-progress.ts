@@ -27,10 +27,7 @@ export const awaitedPeers = ({ joining, peers }: State<'joining' | 'peers'>): Pe
     return isLacking && replica.backPressure === undefined ? [name] : []
   })
 
-/**
- * Whether this node still fetches the values of the cluster. It does not introduce itself meanwhile, because its peers would give it
- * keys that it does not take yet.
- */
+/** Whether this node still fetches the cluster's values. It stays unknown meanwhile, or its peers would give it keys. */
 export const isFetching = (state: State<'joining' | 'peers'>): boolean =>
   !state.joining.hasJoined && knowsMember(state) && awaitedPeers(state).length > 0
 

@@ -61,10 +61,7 @@ export const initialState = (
     lossRate: new LossRate(),
     roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
     budget: messageBudget(settings, sizes, own),
-    /**
-     * The number of the last exchange or pull, which tells whether an answer is older than a pause. It starts with the generation, so that
-     * a late reply to an earlier generation matches no exchange.
-     */
+    /** The number of the last exchange or pull. It starts with the generation, so a reply to an earlier one matches nothing. */
     requests: { last: identity.generation % 2 ** 16 },
     /** The figures of `Stats` that only rise. */
     counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },

@@ -1,6 +1,4 @@
-/**
- * The constants of the protocol that are not options. Most times count rounds or round trips, so that they suit slow networks too.
- */
+/** The constants of the protocol that are not options. Most times count rounds or round trips, to suit slow networks too. */
 
 // Evidence
 
@@ -38,10 +36,7 @@ export const averageRounds = 3
 
 // Membership
 
-/**
- * One in this many contacts is preceded by the replacement of a partner in the active view. A lower number opens more connections.
- * A higher one saves little, because then most new connections are those of probes.
- */
+/** A partner of the active view is replaced once in this many contacts. Less often saves little: probes open connections too. */
 export const contactsPerReplacement = 32
 
 /** How many names that are known from digests only are kept, to request their state. */
@@ -116,10 +111,7 @@ export const maxLagRounds = 20
 /** A writer with at most this many peers pushes each write to all of them. */
 export const maxDirectPeers = 32
 
-/**
- * Each pushed message delays the next push by this time, up to `rumorDelayMs` in all. So a writer sends at most about 1,000 messages a
- * second, however many peers it has.
- */
+/** Each pushed message delays the next push by this time, up to `rumorDelayMs` in all: about 1,000 messages a second. */
 export const pushPauseMs = 1
 
 /**
@@ -134,10 +126,7 @@ export const roundsPerTarget = 8
 /** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
 export const minFanout = 3
 
-/**
- * Status changes are collected for up to this multiple of `rumorDelayMs`. A suspicion and its refutation have seconds
- * to spread.
- */
+/** Status changes are collected for up to this multiple of `rumorDelayMs`. They have seconds to spread. */
 export const maxStatusPauses = 10
 
 /**
@@ -176,10 +165,7 @@ export const maxProbesAtOnce = 8
 /** Most silent peers probed at one heartbeat. With 8 `probers`, a node reaches this limit when four fifths of its peers are silent. */
 export const maxSilentProbes = 32
 
-/**
- * A connection that the other side closed is dialled again after this time. A peer that leaves says goodbye first, and 40 ms are
- * enough for two hops of gossip.
- */
+/** The wait before a closed connection is dialled again. A peer's goodbye can travel two hops of gossip in that time. */
 export const redialDelayMs = 40
 
 /** Writes up to this size fit into one packet on any link, so a wrong MTU does not stop their push. */

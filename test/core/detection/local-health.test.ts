@@ -1,5 +1,6 @@
 import { filter, map, mergeAll, type Observable } from 'rxjs'
-import { ownPauses, viewRefreshes, withoutStaleLeases } from '../../../src/core/detection/local-health.js'
+import { viewRefreshes } from '../../../src/core/detection/catch-ups.js'
+import { ownPauses, withoutStaleLeases } from '../../../src/core/detection/local-health.js'
 import type { Input } from '../../../src/core/inputs.js'
 import { filterMap } from '../../../src/core/lib/operators.js'
 import type { Arrival } from '../../../src/core/replication/incoming-deltas.js'

@@ -24,10 +24,7 @@ const minDeviationShare = 0.75
 /** Phi is capped so that dashboards can plot it. */
 export const maxPhi = 100
 
-/**
- * Phi of a peer that has been silent for `silentMs`: -log10 of the probability that a live peer is silent for so long. 1 means one error
- * in ten, 8 one in a hundred million.
- */
+/** -log10 of the probability that a live peer is silent for `silentMs`: 1 means one error in ten. */
 export const phi = ({ meanMs, deviationMs }: IntervalEstimate, silentMs: number, settings: PhiSettings): number => {
   const { distribution, minDeviationMs } = settings
   const value =
@@ -51,11 +48,8 @@ export const normalPhi = (silentMs: number, meanMs: number, deviationMs: number)
 /** The tail of the exponential distribution, e^(-t/mean): phi grows in proportion to the silence. */
 export const exponentialPhi = (silentMs: number, meanMs: number): number => Math.max(0, silentMs) / (meanMs * Math.LN10)
 
-/** The prior for the intervals of a new peer. */
-export interface AssumedIntervals extends IntervalEstimate {
-  /** How many measured intervals the assumption counts as. */
-  readonly weight: number
-}
+/** The prior for the intervals of a new peer. It counts as `weight` measured intervals. */
+export type AssumedIntervals = IntervalEstimate & { readonly weight: number }
 
 /** How intervals are averaged. */
 export interface IntervalSettings {

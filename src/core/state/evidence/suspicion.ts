@@ -1,10 +1,7 @@
 import type { PeerName, SuspicionReport } from '../messages/message.js'
 import { maxReporters, unreachableQuorum } from '../tuning.js'
 
-/**
- * The suspicion that a peer has failed, as in SWIM: nodes that cannot reach the peer report it to everybody. The peer refutes it by a
- * heartbeat above the one reported. Without a refutation in time it is declared failed.
- */
+/** The reports of the nodes that cannot reach a peer, as in SWIM. The peer fails unless it refutes them in time. */
 export class Suspicion {
   /** Only a heartbeat above this one refutes the suspicion. */
   heartbeat = 0
@@ -23,14 +20,21 @@ export class Suspicion {
     return union(this.unansweredBy, this.unreachableFrom)
   }
 
+  /** Whether enough nodes cannot connect to the peer to rule out a pause. `witnesses`: how many nodes could report it. */
+  isCrash(witnesses: number): boolean {
+    return this.unreachableFrom.length >= Math.min(unreachableQuorum, witnesses)
+  }
+
+  /** Whether the suspicion needs no further confirmations. */
+  isConfirmed(witnesses: number): boolean {
+    return this.isCrash(witnesses) || this.reporters.length >= Math.min(maxReporters, witnesses)
+  }
+
   isRefutedBy(heartbeat: number): boolean {
     return heartbeat > this.heartbeat
   }
 
-  /**
-   * Adds a report. Returns whether it said anything new. A higher heartbeat gives the peer the full time again, as it may have refuted
-   * the lower one.
-   */
+  /** Returns whether the report is news. A higher heartbeat restarts the time, as the peer may have refuted the lower one. */
   merge(report: Omit<SuspicionReport, 'name' | 'generation'>, nowMs: number): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this
     this.heartbeat = Math.max(heartbeat, report.heartbeat)

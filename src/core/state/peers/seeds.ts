@@ -5,10 +5,7 @@ import type { Environment } from '../environment.js'
 import type { PeerName, Sender } from '../messages/message.js'
 import type { PeerTable } from './peer-table.js'
 
-/**
- * The backoff limit of a seed that leads to this node itself. DNS often shows a node only its own address at first; it should find the
- * others soon after they appear.
- */
+/** The backoff limit of a seed that leads to this node itself. DNS often shows a node only its own address at first. */
 const selfBackoffMs = 2000
 
 /** The backoff limit of a node that may bootstrap a cluster or has lost its seeds, so that it does not miss a seed that has just come up. */
@@ -81,10 +78,7 @@ export class Seed {
   }
 }
 
-/**
- * The addresses through which this node finds the cluster. The node never stops trying them, so it rejoins after a
- * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit.
- */
+/** The addresses through which this node finds the cluster. It never stops trying them, so it rejoins after any partition. */
 export class Seeds {
   /** Whether the list comes from service discovery. */
   readonly isDiscovered: boolean

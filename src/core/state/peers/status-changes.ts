@@ -118,10 +118,7 @@ export const forgetGone = (state: State<'peers'>): void => {
   }
 }
 
-/**
- * Forgets peers that left or failed, to make room for more bytes. Forgets none if that cannot free enough, because
- * contacts to failed peers heal partitions.
- */
+/** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
 export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
   const going: Replica[] = []
   let missing = bytes
