@@ -13,16 +13,18 @@ import {
 import type { Messages } from '../messages/index.js'
 import { nameOf, type Process, type Steps } from './protocol.js'
 
+type Kind = keyof Steps
+
 /**
  * Takes the response to a step once, or `null` for a refusal or a failure. Each command causes two steps, so only their bundles are
  * streams: a subscription for each step would take about a quarter of the CPU.
  */
-export type Respond<K extends keyof Steps> = (response: Steps[K][1] | null) => void
-export type StepHandler<K extends keyof Steps> = (step: Steps[K][0], respond: Respond<K>) => TeardownLogic
+export type Respond<K extends Kind> = (response: Steps[K][1] | null) => void
+type StepHandler<K extends Kind> = (step: Steps[K][0], respond: Respond<K>) => TeardownLogic
 
 interface Bundle {
   readonly to: Process
-  readonly topic: keyof Steps
+  readonly topic: Kind
   readonly steps: unknown[]
   readonly waiting: ((response: never) => void)[]
   length: number
@@ -44,6 +46,7 @@ export class Bundles {
   constructor(
     private readonly messages: Messages,
     private readonly scheduler: SchedulerLike,
+    private readonly self: () => Process,
   ) {}
 
   /**
@@ -52,14 +55,7 @@ export class Bundles {
    * @param length The characters of its texts.
    * @param lane Steps of different lanes do not wait for each other.
    */
-  ask<K extends keyof Steps>(
-    to: Process,
-    topic: K,
-    step: Steps[K][0],
-    respond: Respond<K>,
-    length = 0,
-    lane = '',
-  ): void {
+  ask<K extends Kind>(to: Process, topic: K, step: Steps[K][0], respond: Respond<K>, length = 0, lane = ''): void {
     const key = topic + to + lane
     const bundle = this.#open.get(key) ?? this.#begin(key, to, topic)
     bundle.steps.push(step)
@@ -68,19 +64,19 @@ export class Bundles {
   }
 
   /** Sends a step at the first subscription, and emits the response. */
-  ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0]): Observable<Steps[K][1] | null> {
+  ask$<K extends Kind>(to: Process, topic: K, step: Steps[K][0]): Observable<Steps[K][1] | null> {
     return bindCallback((respond: Respond<K>) => this.ask(to, topic, step, respond))()
   }
 
   /** Answers the steps that are meant for this process, and not for an earlier one with its name. */
-  answer<K extends keyof Steps>(topic: K, self: () => Process, handler: StepHandler<K>): void {
+  answer<K extends Kind>(topic: K, handler: StepHandler<K>): void {
     this.messages.answer(topic, ([to, steps]: [Process, Steps[K][0][]]) =>
-      to === self() ? responsesTo$(steps, handler) : [],
+      to === this.self() ? responsesTo$(steps, handler) : [],
     )
   }
 
   /** A bundle fills while the one before it is in flight. Otherwise each response would cause several smaller requests. */
-  #begin(key: string, to: Process, topic: keyof Steps): Bundle {
+  #begin(key: string, to: Process, topic: Kind): Bundle {
     const bundle: Bundle = { to, topic, steps: [], waiting: [], length: 0 }
     const before$ = topic === 'run' ? this.#sent.get(key) : undefined
     const turn$ = timer(0, this.scheduler)
@@ -107,11 +103,8 @@ export class Bundles {
 }
 
 /** Emits the responses to all steps of a bundle together. */
-const responsesTo$ = <K extends keyof Steps>(
-  steps: readonly Steps[K][0][],
-  handler: StepHandler<K>,
-): Observable<readonly unknown[]> =>
-  new Observable((subscriber) => {
+const responsesTo$ = <K extends Kind>(steps: readonly Steps[K][0][], handler: StepHandler<K>) =>
+  new Observable<readonly unknown[]>((subscriber) => {
     const responses: unknown[] = steps.map(() => null)
     let open = steps.length
     steps.forEach((step, i) =>

@@ -52,7 +52,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     if (reports.tryAcquire(kind, scheduler.now()))
       keys.report({ kind, key: type, message: `the entities ${show(type)}: ${detail}` })
   }
-  const bundles = new Bundles(messages, scheduler)
+  const bundles = new Bundles(messages, scheduler, () => placement.self)
   const context: EntitiesContext = { ...settings, messages, bundles, placement, scheduler, clock, report }
   const [holder, dispatcher] = [new Holder(context), new Dispatcher(context)]
   // The node may wait for other handovers after this one. A shard that it took meanwhile would end with it.
@@ -64,6 +64,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
   const publishCounts = (counts?: Holder['counts']): void =>
     keys.set('shards', { ...(keys.get('shards') as object), [type]: counts })
   const counts$ = written$(keys, () => publishCounts(holder.counts))
+  const countsDue$ = holder.changed$.pipe(auditTime(1000, scheduler))
 
   const closed = new AsyncSubject<void>()
   const subscriptions = new Subscription()
@@ -79,14 +80,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     closed.complete()
   }
   subscriptions.add(keys.membersKnown$.pipe(switchMap(work$)).subscribe())
-  subscriptions.add(
-    holder.changed$
-      .pipe(
-        auditTime(1000, scheduler),
-        switchMap(() => counts$),
-      )
-      .subscribe(),
-  )
+  subscriptions.add(countsDue$.pipe(switchMap(() => counts$)).subscribe())
   subscriptions.add(gossip.delayLeave(`the handover of the entities ${show(type)}`, handover$, { isHandover: true }))
   subscriptions.add(gossip.status$.subscribe({ complete: end }))
 

@@ -20,7 +20,6 @@ import {
   timer,
 } from 'rxjs'
 import type { PeerName } from '../index.js'
-import type { StepHandler } from './bundles.js'
 import type { EntitiesContext } from './context.js'
 import {
   type Config,
@@ -47,21 +46,19 @@ export class Holder {
   readonly changed$: Observable<unknown>
 
   constructor(private readonly context: EntitiesContext) {
-    const { messages, bundles, placement } = context
+    const { messages, bundles } = context
     this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
     this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
     const at = ({ shard }: Pick<Step, 'shard'>): Shard => this.shards[shard] as Shard
-    const answer = <K extends keyof Steps>(topic: K, handler: StepHandler<K>): void =>
-      bundles.answer(topic, () => placement.self, handler)
-    answer('run', (batch, respond) => {
+    bundles.answer('run', (batch, respond) => {
       const { owner } = at(batch)
       return owner === undefined ? respond(null) : owner.run(batch, respond)
     })
-    answer('append', (change, respond) => respond(at(change).append(change)))
-    answer('promise', (step, respond) => respond(this.#isClosed ? null : at(step).promise(step)))
-    answer('install', (step, respond) => at(step.config).install$(step).subscribe(respond))
-    answer('accept', (config, respond) => respond(at(config).accept(config)))
-    answer('nudge', (step, respond) => respond(at(step).nudge(step)))
+    bundles.answer('append', (change, respond) => respond(at(change).append(change)))
+    bundles.answer('promise', (step, respond) => respond(this.#isClosed ? null : at(step).promise(step)))
+    bundles.answer('install', (step, respond) => at(step.config).install$(step).subscribe(respond))
+    bundles.answer('accept', (config, respond) => respond(at(config).accept(config)))
+    bundles.answer('nudge', (step, respond) => respond(at(step).nudge(step)))
     messages.answer('page', (step, { peer }) => at(step).page(step, peer))
     messages.answerStream('watch', (id) => at({ shard: shardOf(id) }).watch$(id))
   }

@@ -19,18 +19,7 @@ import {
 } from 'rxjs'
 import type { PeerName } from '../index.js'
 import type { EntitiesContext } from './context.js'
-import {
-  type Config,
-  type Head,
-  holdersIn,
-  isSameTeam,
-  nameOf,
-  type Process,
-  type Step,
-  type Steps,
-  type Team,
-  type Vote,
-} from './protocol.js'
+import { holdersIn, isSameTeam, nameOf, type Process, type Step, type Steps, type Team, type Vote } from './protocol.js'
 import type { Shard } from './shard.js'
 
 /** Missing processes may hold a newer copy. */
@@ -44,45 +33,29 @@ const longWaitMs = 10_000
 /** The owner usually moves a misplaced shard within this time by itself. */
 const nudgeIntervalMs = 1000
 
-/** What the processes that have promised an epoch know of a shard. */
-interface Findings {
-  readonly present: readonly Process[]
-  /** The newest configuration. A new shard has none. */
-  readonly former: Config | undefined
-  /** The newest copy of each branch. */
-  readonly heads: readonly Head[]
-  /** The processes that have not promised, and may know a newer state. */
-  readonly needed: readonly PeerName[]
-}
-
 /** Keeps a shard where the placement wants it. Never completes. */
 export const placeShard$ = (shard: Shard, context: EntitiesContext): Observable<unknown> => {
-  const { placement, scheduler } = context
+  const { placement, bundles, scheduler } = context
   const resigned$ = shard.owner$.pipe(first((owner) => owner === undefined))
   // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
   const own$ = (team: Team): Observable<unknown> =>
     concat(takeOver$(shard, team, context), resigned$).pipe(repeat({ delay: () => timer(firstRetryMs, scheduler) }))
+  /** The owner does not know of a voter that has missed its takeover, for example in a partition. */
+  const nudges$ = (team: Team): Observable<unknown> => {
+    const [{ config, isVoter }, [owner]] = [shard, team]
+    if (!isVoter || config === undefined || owner === undefined) return EMPTY
+    if (config.teams.every((other) => isSameTeam(other, team))) return EMPTY
+    const step = { shard: config.shard, epoch: config.epoch }
+    return interval(nudgeIntervalMs, scheduler).pipe(switchMap(() => bundles.ask$(owner, 'nudge', step)))
+  }
   const follow$ = (team: Team): Observable<unknown> =>
     shard.changed$.pipe(
       startWith(undefined),
-      switchMap(() => nudges$(shard, team, context)),
+      switchMap(() => nudges$(team)),
     )
   return placement
     .teamOf$(shard.number)
     .pipe(switchMap((team) => (team[0] === placement.self ? own$(team) : follow$(team))))
-}
-
-/** The owner does not know of a voter that has missed its takeover, for example in a partition. */
-const nudges$ = (
-  { config, isVoter }: Shard,
-  team: Team,
-  { bundles, scheduler }: EntitiesContext,
-): Observable<unknown> => {
-  const [owner] = team
-  if (!isVoter || config === undefined || owner === undefined) return EMPTY
-  if (config.teams.every((other) => isSameTeam(other, team))) return EMPTY
-  const step = { shard: config.shard, epoch: config.epoch }
-  return interval(nudgeIntervalMs, scheduler).pipe(switchMap(() => bundles.ask$(owner, 'nudge', step)))
 }
 
 /** Tries until it succeeds. */
@@ -126,12 +99,16 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
     return attempt$.pipe(retry({ delay: pause$ }))
   })
 
-const findingsOf = (asked: readonly Process[], votes: readonly (Vote | null)[]): Findings => {
+type Findings = ReturnType<typeof findingsOf>
+
+/** What the processes that have promised an epoch know of a shard. `needed` are those that have not, and may know a newer state. */
+const findingsOf = (asked: readonly Process[], votes: readonly (Vote | null)[]) => {
   const present = asked.filter((_, i) => votes[i] !== null)
-  // Within an epoch, the configuration without the former teams is the later one.
+  // The newest configuration counts. Within an epoch, that is the one without the former teams.
   const configs = votes.flatMap((vote) => vote?.config ?? [])
   const [former] = configs.sort((a, b) => b.epoch - a.epoch || a.teams.length - b.teams.length)
   const copies = votes.flatMap((vote) => vote?.head ?? []).sort((a, b) => b.epoch - a.epoch || b.version - a.version)
+  /** The newest copy of each branch. */
   const heads = copies.filter((head) => head === copies.find(({ branch }) => branch === head.branch))
   // A shard without a configuration is new, unless a process that has not answered knows better.
   const names = present.map(nameOf)
@@ -178,7 +155,7 @@ const establish$ = (
   const continued = former !== undefined && heads.length === 1 ? heads[0] : undefined
   const branch = continued?.branch ?? `${step.epoch} ${placement.self}`
   const formerTeams = former?.teams.filter((other) => !isSameTeam(other, team)) ?? []
-  const config: Config = { ...step, teams: [team, ...formerTeams] }
+  const config = { ...step, teams: [team, ...formerTeams] } as const
   return concat(
     askAll$(holdersIn(team), 'install', { config, branch, sources }),
     askAll$(present, 'accept', config).pipe(tap(() => shard.serve(config))),

@@ -50,6 +50,7 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
       job.write({ ...claim, state: 'released', attempt: claim.attempt - 1 })
       return EMPTY
     }),
+    catchError((cause: unknown) => job.pauseAfter$(cause)),
   )
 }
 
@@ -116,10 +117,8 @@ type Outcome = Pick<JobEvent, 'kind' | 'error'>
 const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
   const work$ = defer(() => {
     run.signal.throwIfAborted() // the node may have stopped while the lock waited
-    return endOf$(
-      inEmptyContext(() => work(run)),
-      run.signal,
-    )
+    const result = inEmptyContext(() => work(run))
+    return endOf$(result, run.signal)
   })
   const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
   if (lock === undefined) {

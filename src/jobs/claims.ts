@@ -12,13 +12,14 @@ import {
   type Observable,
   of,
   repeat,
+  retry,
   switchMap,
   take,
   tap,
   timer,
 } from 'rxjs'
 import { fnv, mixed } from '../lib/hash.js'
-import { isoOf, type Job } from './job.js'
+import { isoOf, type Job, retryDelayMs } from './job.js'
 import { hasEnded, lineageOf, type RunRecord } from './records.js'
 
 /** Timers use the monotonic clock, so a waiting job looks every 5 to 10 s whether the wall clock has jumped. Jobs differ, so that many do not wake in one turn. */
@@ -27,13 +28,13 @@ const maxSleepMs = ({ key }: Job): number => 10_000 - (mixed(fnv(key)) % 5000)
 const turnMs = 500
 /** How long the first attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
 const firstPatienceMs = 60_000
-export const retryDelayMs = 5000
 
 /** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe again after each change. */
 export const claims$ = (job: Job): Observable<RunRecord> =>
   job.context.nextTurn$.pipe(
     switchMap(() => step$(job)),
     repeat(),
+    retry({ delay: (cause) => job.pauseAfter$(cause) }),
   )
 
 /** Completes when it is time to look again. */

@@ -1,25 +1,12 @@
-import {
-  BehaviorSubject,
-  catchError,
-  concat,
-  EMPTY,
-  filter,
-  firstValueFrom,
-  merge,
-  retry,
-  Subject,
-  switchMap,
-  take,
-  timer,
-} from 'rxjs'
+import { BehaviorSubject, concat, EMPTY, filter, firstValueFrom, merge, Subject, switchMap, take } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
-import { messageOf, show } from '../lib/show.js'
+import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
-import { claims$, reportGap, retryDelayMs } from './claims.js'
+import { claims$, reportGap } from './claims.js'
 import { ClusterClock, Timetable } from './timetable.js'
 import { Job } from './job.js'
 import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
@@ -69,7 +56,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     job.add(() => jobs.delete(job.key))
     const search$ = () => {
       reportGap(job)
-      return attempts.has(job.key) ? EMPTY : claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))
+      return attempts.has(job.key) ? EMPTY : claims$(job)
     }
     const turns$ = records.changesOf$(job.key).pipe(switchMap(search$))
     job.add(turns$.subscribe((claim) => begin(job, claim)))
@@ -87,8 +74,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
       records.touch(job.key)
       isIdle.next(attempts.size === 0)
     }
-    const guarded$ = attempt$(job, claim, controller).pipe(catchError((cause: unknown) => pauseAfter$(job, cause)))
-    guarded$.subscribe({ complete })
+    attempt$(job, claim, controller).subscribe({ complete })
   }
 
   const close = (): Promise<void> => {
@@ -151,12 +137,6 @@ const endOf = (job: Job): Promise<void> =>
   })
 
 const closedError = (): Error => new LifecycleError('the jobs of this node are closed, or the node has stopped')
-
-/** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
-const pauseAfter$ = (job: Job, cause: unknown) => {
-  job.report('job-failed', `this node cannot coordinate the job "${job.name}", and tries again: ${messageOf(cause)}`)
-  return timer(retryDelayMs, job.context.space.scheduler)
-}
 
 const jobsPerTurn = 50
 const maxNameBytes = 200

@@ -5,16 +5,4 @@
  * @module
  */
 export { createJobs, JobError } from './create-jobs.js'
-export type {
-  JobEvent,
-  JobLock,
-  JobOptions,
-  JobRun,
-  Jobs,
-  JobsOptions,
-  JobStatus,
-  JobWork,
-  LastRun,
-  OnceOptions,
-  ScheduleOptions,
-} from './types.js'
+export type * from './types.js'

@@ -1,9 +1,12 @@
-import { type Observable, Subscription } from 'rxjs'
+import { type Observable, Subscription, timer } from 'rxjs'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
+import { messageOf } from '../lib/show.js'
 import type { Replica } from '../shared-map/replica.js'
 import type { ClusterClock, Timetable } from './timetable.js'
 import type { Records, RunRecord } from './records.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
+
+export const retryDelayMs = 5000
 
 /** What all jobs of a node share. */
 export interface JobContext {
@@ -69,6 +72,15 @@ export class Job extends Subscription {
   fail(record: RunRecord, reason: string, details = reason): void {
     this.report('job-failed', `"${this.idOf(record.atMs)}" failed: ${details}`)
     this.write({ ...record, state: 'failed', error: reason.slice(0, 500) })
+  }
+
+  /** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
+  pauseAfter$(cause: unknown): Observable<unknown> {
+    this.report(
+      'job-failed',
+      `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`,
+    )
+    return timer(retryDelayMs, this.context.space.scheduler)
   }
 
   report(kind: Diagnostic['kind'], message: string): void {

@@ -71,7 +71,7 @@ export class Session {
         topics.put(entry)
         return void this.entries.set(key, entry)
       } catch (cause) {
-        this.#reportInvalid(key, cause)
+        if (!this.#hasReportedInvalidEntry) this.#reportInvalid(key, cause)
       }
     }
     this.entries.delete(key)
@@ -79,7 +79,6 @@ export class Session {
   }
 
   #reportInvalid(key: string, cause: unknown): void {
-    if (this.#hasReportedInvalidEntry) return
     this.#hasReportedInvalidEntry = true
     const { keys } = this.context
     const message =

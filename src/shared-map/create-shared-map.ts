@@ -1,22 +1,10 @@
-import {
-  catchError,
-  combineLatest,
-  defer,
-  filter,
-  firstValueFrom,
-  map,
-  merge,
-  type Observable,
-  takeUntil,
-  throwIfEmpty,
-  timeout,
-} from 'rxjs'
+import { catchError, combineLatest, defer, filter, map, merge, type Observable, timeout } from 'rxjs'
 import { expiresInMs } from '../api/own-values.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import { copyJson } from '../core/lib/json.js'
 import type { AnyValues, Gossip, InputsOf, Json, Schema, ValuesOf } from '../index.js'
 import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
-import { GossipError, LifecycleError, ValueError } from '../lib/errors.js'
+import { GossipError, ValueError } from '../lib/errors.js'
 import { messageOf, reasonOf, show } from '../lib/show.js'
 import { Replica } from './replica.js'
 import { maxDepth } from './store.js'
@@ -86,7 +74,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
 
   return Object.assign(valuesOf(replica, codecOf), {
     ready: async () => {
-      await firstOf(replica, replica.isCurrent$.pipe(filter(Boolean)))
+      await replica.firstOf(replica.isCurrent$.pipe(filter(Boolean)))
     },
     set: (key, value, expiry) => {
       const { wallMs } = replica.space.clock()
@@ -96,17 +84,10 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
       codecOf(key)
       replica.write(key)
     },
-    replicated: async (options = {}) => firstOf(replica, replicated$(replica, options)),
+    replicated: async (options = {}) => replica.firstOf(replicated$(replica, options)),
     close: () => replica.close(),
     [Symbol.asyncDispose]: () => replica.close(),
   } satisfies Partial<SharedMap>)
-}
-
-/** Rejects when the map closes. */
-const firstOf = <T>({ gossip, name, closed$ }: Replica, source$: Observable<T>): Promise<T> => {
-  const closed = (): Error => gossip.status.reason ?? new LifecycleError(`the shared map "${name}" has closed`)
-  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-  return firstValueFrom(source$.pipe(takeUntil(closed$), throwIfEmpty(closed)))
 }
 
 /** Emits the number of peers that hold the writes so far, once these are safe. */

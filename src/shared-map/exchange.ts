@@ -24,17 +24,7 @@ import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
 import type { Holder, Holders, MapContext } from './holders.js'
-import {
-  bucketCount,
-  bucketOf,
-  buckets,
-  entriesCodec,
-  type Entry,
-  type Store,
-  takeSlice,
-  textOf,
-  valueAt,
-} from './store.js'
+import { bucketOf, buckets, entriesCodec, type Entry, type Store, takeSlice, textOf, valueAt } from './store.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
@@ -45,7 +35,7 @@ const maxAheadMs = 60_000
 
 const hashes = t.refinement(
   t.unknown,
-  (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * bucketCount,
+  (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
 )
 /** A response names the process that gives it, and its time. */
 const signature = t.type({ id: t.number, wallMs: t.number })

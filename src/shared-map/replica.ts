@@ -9,6 +9,7 @@ import {
   endWith,
   exhaustMap,
   filter,
+  firstValueFrom,
   from,
   ignoreElements,
   interval,
@@ -24,12 +25,13 @@ import {
   takeUntil,
   takeWhile,
   tap,
+  throwIfEmpty,
   timer,
   toArray,
 } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
-import { type Gossip, type Json, type Namespace, type Peer, type PeerName, ValueError } from '../index.js'
+import { type Gossip, type Json, LifecycleError, type Namespace, type PeerName, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
 import { Exchange, serveReaders$ } from './exchange.js'
 import { type Holder, Holders, idKey, type MapContext, spaceOf } from './holders.js'
@@ -134,6 +136,13 @@ export class Replica implements MapContext {
     )
   }
 
+  /** Rejects when the map closes. */
+  firstOf<T>(source$: Observable<T>): Promise<T> {
+    const closed = () => this.gossip.status.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
+    return firstValueFrom(source$.pipe(takeUntil(this.closed$), throwIfEmpty(closed)))
+  }
+
   /** Hands the entries over as `leave` does, and closes. */
   close(): Promise<void> {
     const limit$ = merge(this.closed$, timer(closeTimeoutMs, this.space.scheduler))
@@ -198,9 +207,10 @@ const keepCurrent = (context: MapContext, holders: Holders, exchange: Exchange, 
   /** Members without the map name no newcomers. Of two nodes that gossip with each of them, the later one learns of the earlier one. */
   const meetAll$ = (met = new Set<PeerName>()): Observable<unknown> =>
     defer(() => {
-      const others = [...gossip.peers.values()].filter(({ name, status }) => status === 'alive' && !met.has(name))
-      for (const { name } of others) met.add(name)
-      const meet$ = ({ name }: Peer) => (holders.live.has(name) ? EMPTY : space.exchange$(name))
+      const alive = [...gossip.peers.values()].filter(({ status }) => status === 'alive')
+      const others = alive.map(({ name }) => name).filter((name) => !met.has(name))
+      for (const name of others) met.add(name)
+      const meet$ = (name: PeerName) => (holders.live.has(name) ? EMPTY : space.exchange$(name))
       return others.length === 0 ? EMPTY : concat(from(others).pipe(mergeMap(meet$, parallelExchanges)), meetAll$(met))
     })
 

@@ -75,7 +75,7 @@ export const takeSlice = (entries: Iterator<Entry, unknown>): Entry[] => {
   return slice
 }
 
-export const bucketCount = 1024
+const bucketCount = 1024
 export const buckets: readonly number[] = Array.from({ length: bucketCount }, (_, bucket) => bucket)
 const bucketsPerTurn = 64
 
@@ -98,12 +98,6 @@ const hashOf = (entry: Entry | undefined, horizonMs: number): number =>
 /** Positive if `a` wins. It must be the same on all nodes. For 0, the last write wins. */
 export type Order = (a: Entry, b: Entry) => number
 
-interface Change {
-  readonly entry: Entry
-  readonly previous: Entry | undefined
-  readonly isFromFile: boolean
-}
-
 /** The entries in buckets, with a hash for each bucket. Two holders compare these hashes to find the entries in which they differ. */
 export class Store {
   /** Four bytes for each bucket: the sum of the hashes of its entries. */
@@ -115,7 +109,7 @@ export class Store {
   forgottenMs = 0
   readonly #buckets = new Array<Map<string, Entry> | undefined>(bucketCount)
   readonly #horizonsMs: number[]
-  readonly #changes = new Subject<Change>()
+  readonly #changes = new Subject<Readonly<{ entry: Entry; previous: Entry | undefined; isFromFile: boolean }>>()
   readonly changes$ = this.#changes.asObservable()
 
   constructor(
