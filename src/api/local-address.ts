@@ -26,7 +26,6 @@ export interface Place {
 export const advertisedAddress = ({ advertise }: Config, bound: Address): Address =>
   Object.freeze({ host: advertise?.host ?? reachedHost(bound), port: advertise?.port ?? bound.port })
 
-/** The identity of a new generation. */
 export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
   name: config.name ?? formatAddress(place.advertised),
   address: place.advertised,

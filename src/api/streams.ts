@@ -19,7 +19,6 @@ export const changes = {
 /** One of `changes`, or a key whose value has changed on any member. */
 type Change = symbol | string
 
-/** A subscription to a stream of state. */
 interface Follower {
   /** Ascends with each subscription. */
   readonly rank: number
@@ -87,7 +86,6 @@ export class Streams {
     return this.#effectsByKind.of$(kind) as Observable<Extract<Effect, { kind: Kind }>>
   }
 
-  /** The changes of one key, on all members. */
   changesOf$(key: string): Observable<KeyChange> {
     return this.#changesByKey.of$(key)
   }

@@ -13,7 +13,6 @@ export interface Output {
 
 /** The parts of the process that commands use. */
 export interface Environment {
-  /** The version of the package. */
   readonly version: string
   readonly stdin?: NodeJS.ReadStream
   readonly stdout: Output
@@ -37,7 +36,6 @@ export function whenAborted(signal: AbortSignal): Observable<unknown> {
   return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))))
 }
 
-/** Returns the parser of a flag that takes a number from `min` to `max`. */
 export const numberIn =
   (min: number, max: number, { whole = false } = {}) =>
   (text: string): number => {
@@ -48,7 +46,6 @@ export const numberIn =
 
 export const integerIn = (min: number, max: number) => numberIn(min, max, { whole: true })
 
-/** The parser of a flag that may be repeated. */
 export const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text]
 
 const rejectOverflow = (_key: string, value: unknown): unknown => {

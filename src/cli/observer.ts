@@ -25,7 +25,6 @@ import { readerService } from '../shared-map/exchange.js'
 const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
-/** How many holders of a shared map are tried. */
 const maxHolders = 3
 /** How long a member may take for its next answer. */
 const silenceMs = 10_000

@@ -90,7 +90,6 @@ type Shares = Partial<Record<TimeName, number>>
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`
 
-/** Runs the experiments on one simulated cluster, and adds the results to the measures. */
 class SimulationRun {
   readonly #cluster: SimulatedCluster
   /** The peers on one side of the split, while it lasts. */
@@ -177,7 +176,6 @@ class SimulationRun {
     this.#time({ crashFirstMs: 0, crashHalfMs: 0.5, crashAllMs: 1 }, this.#cluster.names, seesCrash)
   }
 
-  /** Measures how long the pairs across a split take to declare each other failed, and to recover. */
   #splitAndHeal(): void {
     const { splitS, splitShare } = this.setup
     const { network, names, scheduler } = this.#cluster

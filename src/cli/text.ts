@@ -32,7 +32,6 @@ export const keyText = (key: string): string => valueText(key).slice(1, -1)
 
 export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2)
 
-/** One event as a line of text. */
 export const lineOf = (event: Update<UnknownValues> | MembershipEvent): string => {
   const start = `${new Date().toTimeString().slice(0, 8)}  ${event.peer} ${event.kind}`
   if (!('key' in event)) return start

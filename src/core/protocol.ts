@@ -56,7 +56,6 @@ import { phisOfLivePeers } from './state/peers/phi-of-peer.js'
 import type { Admitted, Outgoing } from './state/routing.js'
 import { counting } from './stats.js'
 
-/** The streams that drive a node. */
 export interface Sources {
   readonly inputs: Inputs
   /** Emits before an input that finds the node behind its timers. */
@@ -65,7 +64,6 @@ export interface Sources {
   readonly steps$: Observable<unknown>
 }
 
-/** The streams that connect the areas of the protocol. */
 interface Streams extends Sources {
   readonly admitted$: Observable<Admitted>
   readonly newSeeds$: Observable<unknown>

@@ -10,7 +10,6 @@ import type { EntitiesOptions } from './types.js'
 
 export type AnyOptions = EntitiesOptions<unknown, unknown, unknown>
 
-/** What all parts of one type of entities share on a node. */
 export interface EntitiesContext
   extends Readonly<ReturnType<typeof readOptions>>, Pick<Namespace, 'clock' | 'scheduler'> {
   readonly messages: TypedMessages<Topics>

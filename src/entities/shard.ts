@@ -39,7 +39,6 @@ import { Owner } from './owner.js'
 /** A process that leaves checks this often whether its handover is complete. */
 const handoverCheckMs = 50
 
-/** All shards of one type on this process. */
 export class Holder {
   readonly shards: readonly Shard[]
   #isClosed = false

@@ -8,7 +8,6 @@ import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
 export const retryDelayMs = 5000
 
-/** What all jobs of a node share. */
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
   readonly space: Namespace

@@ -44,7 +44,6 @@ const runRecord = t.intersection([
   }),
 ])
 
-/** The latest run of a job. */
 export type RunRecord = t.TypeOf<typeof runRecord>
 
 export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= states.failed
@@ -159,7 +158,6 @@ export class Records {
     entry && statusOf(entry.key, this.#unlessExpired(entry))
 }
 
-/** The name of the replica that holds the records. */
 export const recordsName = 'grapevine-rx:jobs'
 
 /** `undefined` if the value is no record. */

@@ -3,7 +3,6 @@ import { inspect, types } from 'node:util'
 
 const maxLength = 80
 
-/** Formats a value briefly for an error message. */
 export const show = (value: unknown): string => {
   const text = orTypeOf(value, () => textOf(value))
   return text.length > maxLength ? `${text.slice(0, maxLength - 3)}...` : text

@@ -66,7 +66,6 @@ type Role = keyof Call
 
 const anyCall = { request: anyValue, response: anyValue }
 
-/** Checks values by the schema, if there is one. */
 export class Topics {
   readonly #codecs: ReadonlyMap<string, Call<ValueCodec, ValueCodec>> | undefined
 

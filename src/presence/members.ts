@@ -115,7 +115,6 @@ export const inSlices$ = <T>(
 export const followPeers$ = (gossip: Gossip, context: PresenceContext, graceMs: number): Observable<unknown> => {
   const { keys, topics } = context
   const flags = gossip.namespace('presence:grace')
-  /** The latest session of each peer. */
   const sessions = new Map<PeerName, Session>()
   const grace$ = graceMs === 0 ? of(0) : timer(graceMs, keys.scheduler)
   const raiseFlag = (): void => {

@@ -40,7 +40,6 @@ const parseKey = (key: string): { readonly topic: string; readonly id: string } 
 /** The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace. */
 const refOf = ({ member, key }: Listed): string => `${member.peer}/${key}`
 
-/** An entry as the application sees it. */
 const entryOf = (listed: Listed): PresenceEntry<unknown> => {
   const { topic, id } = parseKey(listed.key)
   return { topic, id, ref: refOf(listed), peer: listed.member.peer, meta: listed.meta }
@@ -51,7 +50,6 @@ type Change = PresenceChange<unknown>
 /** The entries of one id, by ref. Most ids have one entry, which needs no map. */
 type OfId = Listed | SortedMap<Listed>
 
-/** The entries of one topic, by id. */
 type Entries = SortedMap<OfId>
 
 /** Changes of one topic that happened together, and the entries after them. */

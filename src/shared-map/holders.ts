@@ -24,12 +24,10 @@ import type { Gossip, Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
 import type { Store } from './store.js'
 
-/** What all parts of one map share on a node. */
 export interface MapContext {
   readonly gossip: Gossip
   readonly name: string
   readonly space: Namespace
-  /** The id of this process as a holder. */
   readonly id: number
   readonly store: Store
   readonly closed$: Observable<unknown>

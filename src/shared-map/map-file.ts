@@ -57,7 +57,6 @@ export class MapFile {
     saves$.subscribe({ next: save, complete: save })
   }
 
-  /** Whether the file holds all changes. */
   get isSaved(): boolean {
     return this.#unsaved.size === 0 && this.#state === 'saved'
   }

@@ -11,7 +11,6 @@ const logLength = 10_000
  * one slice at a time. If the log does not reach back so far, the holder fetches them by a comparison.
  */
 export class OwnWrites {
-  /** The number of the last write. */
   count = 0
   /** Whether no holder has confirmed the last write. */
   isUnconfirmed = false

@@ -102,7 +102,6 @@ export type Order = (a: Entry, b: Entry) => number
 export class Store {
   /** Four bytes for each bucket: the sum of the hashes of its entries. */
   readonly hashes = Buffer.alloc(4 * bucketCount)
-  /** The sum of all hashes. */
   root = 0
   bytes = 0
   /** The latest death that this store has forgotten, or the store from which it was copied. */

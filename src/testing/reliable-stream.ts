@@ -49,7 +49,6 @@ export class ReliableStream {
     private readonly isInbound = false,
   ) {}
 
-  /** Whether nothing is in transit. */
   get isIdle(): boolean {
     return this.#isAborted || this.#undelivered.length === 0
   }

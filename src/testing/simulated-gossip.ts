@@ -42,7 +42,6 @@ export class SimulatedGossip implements SocketEvents {
     })
   }
 
-  /** The connection is established. */
   connected(): this {
     const waiting = this.#waiting ?? []
     this.#waiting = undefined

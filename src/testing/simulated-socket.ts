@@ -19,13 +19,11 @@ export interface SocketEvents {
   readonly closed: (detail: string) => void
 }
 
-/** The outcome of `dial`. */
 export interface DialEvents {
   readonly connected: () => SocketEvents
   readonly failed: (detail: string, refused: boolean) => void
 }
 
-/** The process that has a socket. */
 export interface SocketOwner {
   readonly links: Links
   readonly time: NodeTime
@@ -33,7 +31,6 @@ export interface SocketOwner {
   readonly sockets: Set<SimulatedSocket>
 }
 
-/** A process that takes a new connection. */
 export interface Listener extends SocketOwner {
   readonly accept: (socket: SimulatedSocket) => SocketEvents
 }
@@ -113,7 +110,6 @@ export class SimulatedSocket {
     return hasRoom
   }
 
-  /** Stops or continues to read. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused
     if (!isPaused) this.owner.links.later(() => [...this.#unread].forEach(() => this.#readOldest()), 0)

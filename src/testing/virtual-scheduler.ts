@@ -6,7 +6,6 @@ import { TimerAction, type Timers } from '../lib/schedulers.js'
 // The mock timers of test runners replace the exports of this module later. None of them replaces `scheduler.yield`.
 const { scheduler: eventLoop, setTimeout: realDelay } = timers
 
-/** The step of `autoAdvance`. */
 const autoStepMs = 5
 
 /**

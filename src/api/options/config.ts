@@ -77,7 +77,6 @@ export type FlatOptions = Partial<Omit<AllOptions, 'limits' | 'tuning'> & Limits
 
 type InternalSettings = typeof fixedSettings & Omit<ReturnType<typeof derivedSettings>, keyof AllOptions>
 
-/** Adds the defaults to valid options. */
 export const configOf = (
   { limits, tuning, ...options }: AllOptions,
   addresses: Addresses,

@@ -12,7 +12,6 @@ interface AdminFlags {
   readonly ttlMs?: number
 }
 
-/** Adds a command that calls the inspector of a node. */
 const adminCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)

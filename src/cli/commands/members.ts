@@ -60,7 +60,6 @@ export const watch: AddCommand = (program, environment) =>
 /** An observer has no evidence of its own for a failure: `why` asks for it. */
 const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
 
-/** The updates and membership changes of the selected members. */
 function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<UnknownValues> | MembershipEvent> {
   // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
   const members = new Map(gossip.members)

@@ -83,7 +83,6 @@ export const optionsOf = (assignments: readonly string[] = []): SimulationSetup[
   return options
 }
 
-/** The times that have samples. */
 const summariesOf = ({ times }: Pick<Measures, 'times'>) =>
   (Object.keys(times) as TimeName[]).flatMap((name) => {
     const samples = times[name]

@@ -14,14 +14,12 @@ import { type Member, memberColumns, valuesColumn } from './members.js'
 /** `share` is the text of its share of the keys, if it owns any. */
 export type TopMember = Member & { readonly share: string | undefined; readonly shards: Shards }
 
-/** A member with its last two answers. */
 type Row = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
 
 const maxEvents = 5
 /** A narrower terminal leaves out the addresses, to make room for the figures and the values. */
 const columnsForAddress = 140
 
-/** The ANSI code of each kind of line. */
 const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
 type Line = readonly [style: keyof typeof styles, text: string]
 
@@ -57,10 +55,8 @@ const jobColumns = (nowMs: number): Table<JobStatus> => ({
   },
 })
 
-/** The screen of `top`. */
 export class TopView {
   jobs: readonly JobStatus[] = []
-  /** The members on the last screen. */
   visibleNames: readonly string[] = []
   readonly #figures = new Map<string, Pick<Row, 'latest' | 'earlier'>>()
   #events: readonly Line[] = []

@@ -156,7 +156,6 @@ export const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'loss
     .slice(0, count)
 }
 
-/** Asks the helpers to probe a peer. */
 export const helpRequests = (state: State<'own'>, peer: Replica, helpers: readonly Replica[]): Outgoing[] =>
   helpers.flatMap((helper) => probeMessage(state, peer, undefined).map((message) => sendTo(helper, message)))
 

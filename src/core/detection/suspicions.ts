@@ -23,7 +23,6 @@ import type { Evaluation } from './phi-evaluations.js'
  * with a higher heartbeat, which has the role of SWIM's incarnation number.
  */
 
-/** Another node suspects a live peer, or this node. */
 export interface HeardSuspicion {
   readonly suspect: PeerState
   readonly report: SuspicionReport

@@ -40,7 +40,6 @@ const otherClusterMs = 300_000
 /** A node repeats its refusal of a key only once a minute. */
 const refusalLastsMs = 90_000
 
-/** How many seeds or peers a report names. */
 const maxReportedNames = 3
 
 /**
@@ -209,7 +208,6 @@ export const selfChecks = (outcomes$: Observable<Outcome>, ask: Exchange, state:
   )
 }
 
-/** Why the node has not joined, with advice. */
 const reasonToWait = (state: JoinState): string => {
   const { seeds, own } = state
   if (knowsMember(state)) {

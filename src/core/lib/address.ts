@@ -6,7 +6,6 @@ export interface Address {
   readonly port: number
 }
 
-/** An address through which a node joins. */
 export interface SeedAddress extends Address {
   /** Whether it is one port of a range. Some of those ports are usually unused. */
   readonly isInRange?: boolean

@@ -11,7 +11,6 @@ export interface Instant {
   readonly wallMs: number
 }
 
-/** The time within a node. */
 export interface NodeTime extends Instant {
   /** The monotonic clock without the time in which the process was paused or overloaded. It measures timeouts and the silence of peers. */
   readonly awakeMs: number

@@ -15,7 +15,6 @@ import {
   timer,
 } from 'rxjs'
 
-/** Keeps the values of one kind. */
 export const ofKind = <T extends { readonly kind: string }, const K extends T['kind']>(
   ...kinds: readonly K[]
 ): OperatorFunction<T, T & { readonly kind: K }> =>
@@ -60,7 +59,6 @@ export const exhaustMapBy =
       )
     })
 
-/** When `paced` emits. */
 interface Pace {
   /** The wait before the first emission. Even 0 waits until the current input has been handled. */
   readonly delayMs: number

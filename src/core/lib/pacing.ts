@@ -2,7 +2,6 @@ import { BoundedMap } from './bounded-map.js'
 
 /** Exponential backoff: each failure in a row doubles the wait, from `firstMs` up to `maxMs`. */
 export class Backoff {
-  /** When the current wait ends. */
   endsMs = -Infinity
   #waitMs = 0
 
@@ -11,7 +10,6 @@ export class Backoff {
     private readonly maxMs: number,
   ) {}
 
-  /** Whether to wait before the next attempt. */
   isActive(nowMs: number): boolean {
     return nowMs < this.endsMs
   }
@@ -30,7 +28,6 @@ export class Backoff {
   }
 }
 
-/** How many keys are remembered. */
 const maxRemembered = 1024
 
 /** Allows one event per interval for each key. */

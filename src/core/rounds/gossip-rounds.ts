@@ -59,7 +59,6 @@ export const seedRequest = (state: State<'seeds' | 'joining' | 'peers'>, to: Add
   return { purpose: 'seed', to, digest, route: 'new' }
 }
 
-/** All contacts of a round get the same digest. */
 const beginRound = (state: RoundState, view: ActiveView): Request[] => {
   state.roundTrips.round()
   const contacts = selectContacts(state, view)

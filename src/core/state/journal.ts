@@ -64,7 +64,6 @@ export class Journal {
     }
   }
 
-  /** Removes and returns the effects. */
   take(): readonly Effect[] {
     const effects = this.#effects
     if (this.#havePeersChanged) effects.push({ kind: 'peers' })

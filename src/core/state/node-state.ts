@@ -19,13 +19,11 @@ export type NodeState = Readonly<ReturnType<typeof initialState>>
 /** The environment, and the named parts of the state. A signature shows with it what the function reads and changes. */
 export type State<Parts extends keyof NodeState = never> = Environment & Pick<NodeState, Parts>
 
-/** The identity of a node, and its seeds. */
 export interface NodeIdentity extends Sender {
   /** `undefined` for seeds from service discovery. The node then bootstraps no cluster before its first `seeds` input. */
   readonly seeds: readonly SeedAddress[] | undefined
 }
 
-/** The state of a node that has just started. */
 export const initialState = (
   { settings, sizes, random, now }: Omit<Environment, 'journal'>,
   identity: NodeIdentity,
@@ -43,7 +41,6 @@ export const initialState = (
     random,
     now,
     journal,
-    /** This node's own map. */
     own,
     /** The application's writes, published or waiting. */
     writes: new WriteThrottle(environment, own),
@@ -93,7 +90,6 @@ class JoinProgress {
   constructor(public awaitsMembers: boolean) {}
 }
 
-/** This node's claim to its name. */
 class NameClaim {
   /** Whether other nodes know this process. */
   isEstablished = false

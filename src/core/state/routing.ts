@@ -14,7 +14,6 @@ export interface Origin {
   readonly reply: (message: Message) => void
 }
 
-/** A message of another node. */
 export interface Incoming<M extends Message = Message> {
   readonly message: M
   readonly origin: Origin

@@ -1,6 +1,5 @@
 import type { IntervalSettings, PhiSettings } from './evidence/phi.js'
 
-/** The settings of the protocol that have no option and do not depend on one. */
 export const fixedSettings = {
   /** The size of the active view. Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
   partners: 4,
@@ -18,9 +17,7 @@ export const fixedSettings = {
   probeTimeoutMs: 250,
   /** About how many nodes probe a silent or suspected peer at a time. */
   probers: 8,
-  /** How many heartbeat intervals are averaged. */
   phiWindow: 100,
-  /** The minimum standard deviation of heartbeat intervals. */
   phiMinDeviationMs: 300,
 }
 

@@ -94,7 +94,6 @@ export const randomOrderOneIn = 16
 /** The most bytes of one peer's writes in a message of an exchange, unless a single entry is larger. */
 export const maxExchangedBytes = 4096
 
-/** How many exchanges without a reply a node remembers. */
 export const maxPendingExchanges = 1024
 
 /** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */

@@ -1,7 +1,6 @@
 import type { ClusterFeedMessage, MapChanges, MemberView } from '../feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 
-/** Maps by their names. */
 type Maps = SortedMap<SortedMap<unknown>>
 const noMaps: Maps = SortedMap.empty()
 

@@ -13,7 +13,6 @@ interface EventStreamOptions {
   readonly request?: () => Promise<RequestInit>
   /** Without data for this long, the connection counts as dead. */
   readonly silenceMs: number
-  /** Called when an attempt has ended. */
   readonly onEnd?: (state: 'lost' | 'denied') => void
 }
 

@@ -39,7 +39,6 @@ export const withoutData = {
 
 type Replacements = Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) => string | undefined>>
 
-/** The latest events and diagnostics of a node. */
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
 

@@ -16,11 +16,9 @@ export interface HistoryMessage {
 
 export interface Changes<T> {
   readonly set: readonly T[]
-  /** The ids of the items. */
   readonly deleted: readonly string[]
 }
 
-/** The inspected node at one moment. */
 export interface NodeView {
   readonly at: number
   readonly recordedSince: number
@@ -28,7 +26,6 @@ export interface NodeView {
   /** `undefined` until the node has its address. */
   readonly name: string | undefined
   readonly status: 'idle' | 'joining' | 'starting' | 'ready' | 'draining' | 'stopped'
-  /** The option `tuning.suspectPhi`. */
   readonly suspectPhi: number
   /** Of each live peer. */
   readonly phi: ByPeer
@@ -45,9 +42,7 @@ export interface NodeView {
   readonly keys: number
   readonly stateBytes: number
   readonly maxStateBytes: number
-  /** The names in the option `maps` of the inspector. */
   readonly maps: readonly string[]
-  /** Whether the inspector has the option `jobs`. */
   readonly hasJobs: boolean
 }
 
@@ -68,7 +63,6 @@ export interface LoggedEvent {
   readonly lostMessages?: number
 }
 
-/** A job with its last runs on all nodes. */
 export interface LoggedJob {
   readonly id: string
   readonly name: string

@@ -19,7 +19,6 @@ export interface InspectedMap extends MapFeedOptions {
   }
 }
 
-/** The state that all routes share. */
 interface Inspected {
   readonly gossip: Gossip
   readonly registry: Registry

@@ -6,7 +6,6 @@ import { stackOf } from '../../lib/show.js'
 import { JobsService } from './services.js'
 import { type ClusterEvent, Startup } from './startup.js'
 
-/** One decorator of a method. */
 interface Trigger {
   readonly wants?: (event: ClusterEvent) => boolean
   readonly job?: { readonly name: string; readonly expression: string; readonly options: ScheduleOptions | undefined }

@@ -71,7 +71,6 @@ export interface AsyncOptions<O> extends Pick<ModuleMetadata, 'imports'> {
   readonly useFactory: (...dependencies: any[]) => O | Promise<O>
 }
 
-/** The injection token of the module's options. */
 export const optionsToken = Symbol('GossipModuleOptions')
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */

@@ -3,7 +3,6 @@ import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Sub
 import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update, Work } from '../../index.js'
 
-/** An event of `updates$` or `membership$`. */
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent
 
 const logger = new Logger('Gossip')

@@ -88,7 +88,6 @@ export function withTracing<M extends Pick<Messages, 'gaps$'>>(
 type Sent = [topic: string, value?: unknown, options?: SendOptions | undefined]
 type Method<R> = (...sent: Sent) => R
 
-/** A span, and the context in which it is the active one. */
 interface Traced {
   readonly span: Span
   readonly context: Context

@@ -43,7 +43,6 @@ const reasonFor = (error: unknown, timeoutMs: number): string => {
 
 /** What sets one kind of store apart from the other. */
 interface Rules<S, C> {
-  /** The name of the public function, for errors. */
   readonly factory: string
   /** Precedes the name of the store in the type of its entities. */
   readonly prefix: string

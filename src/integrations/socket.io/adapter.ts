@@ -25,13 +25,11 @@ const maxIdLength = 64
 /** One namespace of a Socket.IO server. It passes each operation to all servers. Its base class, the in-memory adapter, serves the local sockets. */
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
-  /** The shortened name of the namespace. */
   readonly #name: string
   /** The local rooms whose names are too long to travel, by their shortened names. */
   readonly #longRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
-  /** The sessions of the connected sockets, by their ids. */
   readonly #sessions = new Map<string, Session>()
 
   constructor(

@@ -15,7 +15,6 @@ export type Command = readonly ['join' | 'leave', rooms: Room[]] | readonly ['di
 export type Count = (clients: number) => void
 export type Ack = (answer: unknown) => void
 
-/** The sockets of one namespace on this server. */
 export interface LocalSockets {
   readonly nsp: IoNamespace
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void

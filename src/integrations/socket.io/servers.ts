@@ -27,7 +27,6 @@ export class Servers {
   readonly roster = new Roster(() => this.nowMs)
   /** Resolves when this server and the others know each other. */
   readonly ready: Promise<void>
-  /** Emits when the messages have closed. */
   readonly closed$: Observable<unknown>
   /** The work that waits for the start, in its order. `undefined` after the start. */
   #waiting: (() => void)[] | undefined = []

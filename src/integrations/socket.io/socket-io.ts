@@ -7,7 +7,6 @@ import { isWithinDepth } from '../../core/lib/json.js'
 /** The name of an event, and its arguments. */
 export type Data = readonly unknown[]
 
-/** An event for clients. */
 export interface Packet {
   readonly type: number
   readonly data: Data

@@ -19,7 +19,6 @@ export type Handler = (value: unknown, caller: Caller) => unknown
 const maxErrorLength = 600
 const closedDetail = 'the peer has closed its messages'
 
-/** One call of a handler. */
 class Run implements Caller {
   hasStarted = false
   isOver = false
@@ -46,7 +45,6 @@ class Run implements Caller {
   }
 }
 
-/** The answering side of requests and streams. */
 export class Answers {
   readonly #handlers = new Map<string, { readonly kind: Kind; readonly handler: Handler }>()
   readonly #added = new Subject<void>()

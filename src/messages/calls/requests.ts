@@ -13,7 +13,6 @@ import { drainTopic } from '../topics.js'
 import type { RequestOptions } from '../types.js'
 import { type RemoteError, RequestError } from './request-error.js'
 
-/** The target of `requestAny` and `streamAny`. */
 export const anyNode = Symbol('any node')
 
 type Target = PeerName | undefined | typeof anyNode
@@ -48,7 +47,6 @@ const maxQuietMs = 35_000
 
 const remoteCodes: readonly Code[] = ['GONE', 'INVALID', 'NO_HANDLER', 'OVERFLOW']
 
-/** The calling side of requests and streams. */
 export class Requests {
   /** The calls that are on their way or run, by peer and then by id. So only the peer that was asked can reply. */
   readonly #open = new Map<PeerName | undefined, Map<number, Call>>()
@@ -133,7 +131,6 @@ export class Requests {
       if (call.search && !call.entry?.wasWritten) this.#fail(call, errorOf(call, 'GONE', 'the peer cannot be reached'))
   }
 
-  /** Makes one attempt. */
   #ask(call: Call): void {
     const { directory, scheduler, phase } = this.context
     const { kind, topic, payload, timeoutMs, search } = call

@@ -82,7 +82,6 @@ export class Directory {
     this.#writeListing(0, false)
   }
 
-  /** Follows the other endpoints. */
   start(): void {
     const { gossip, keys, sightings } = this
     const listings$ = keys.updates$.pipe(tap(({ peer, key }) => key === listingKey && this.#update([peer])))

@@ -6,7 +6,6 @@ import { show } from '../../lib/show.js'
 import type { Parcel } from './queue.js'
 import type { Gap, LostMessage } from '../types.js'
 
-/** Why messages were lost. */
 export type Cause = Pick<LostMessage, 'reason' | 'detail'>
 
 export const causes = {

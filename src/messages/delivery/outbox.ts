@@ -30,7 +30,6 @@ export class Outbox {
   #wasBurst = false
   #isClosed = false
 
-  /** How many broadcasts this node has made. */
   broadcasts = 0
 
   constructor(private readonly context: MessagesContext) {
@@ -74,7 +73,6 @@ export class Outbox {
     return this.#senders.shrunk.pipe(startWith(undefined), filter(isReady), take(1))
   }
 
-  /** Takes a message of the application. */
   post(target: Target, topic: string, value: unknown, options: BroadcastOptions, isPaced = false): void {
     const { topics, phase, maxUnconfirmedBytes } = this.context
     const { headers, includeSelf = false } = options

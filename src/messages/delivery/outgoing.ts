@@ -12,7 +12,6 @@ import { Queue } from './queue.js'
 /** The senders of one node. Each is listed from its construction to its end. */
 export interface Senders {
   readonly byPeer: Map<PeerName, Outgoing>
-  /** The size of all queues, in which a shared parcel counts once. */
   bytes: number
   /** Emits when a queue has shrunk, or its peer has changed. */
   readonly shrunk: Subject<void>
@@ -141,7 +140,6 @@ export class Outgoing {
     this.senders.shrunk.next()
   }
 
-  /** Releases the connection and all timers. */
   #stop(): void {
     this.#ticks?.unsubscribe()
     this.#ticks = undefined

@@ -48,7 +48,6 @@ export class Queue {
   /** @param total The size of all queues of the node, in which a shared parcel counts once. */
   constructor(private readonly total: { bytes: number }) {}
 
-  /** Whether the receiver has confirmed every envelope and every gap. */
   get isSettled(): boolean {
     return this.confirmedNumber === this.nextNumber
   }

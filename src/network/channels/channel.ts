@@ -28,7 +28,6 @@ export interface ChannelEvents {
   readonly closed: (detail: string) => void
 }
 
-/** What happens on a channel that this node opens. */
 export interface DialledChannelEvents extends ChannelEvents {
   /** The peer has accepted the channel. Do not write before this event. */
   readonly opened: () => void
@@ -43,7 +42,6 @@ export interface ChannelOptions {
   readonly accept: (channel: Channel) => ChannelEvents
 }
 
-/** The channels of one service of a node. */
 export interface Channels {
   /** Rejects with a `BindError` if a custom transport has no TCP port, and the one of its number is in use. */
   readonly listening: Promise<void>

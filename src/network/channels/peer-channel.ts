@@ -23,7 +23,6 @@ export interface Service extends Omit<ChannelOptions, 'accept'> {
   readonly accept: (channel: PeerChannel) => ChannelEvents
 }
 
-/** What all channels of a node share. */
 export interface ChannelContext {
   readonly cluster: string
   readonly name: PeerName

@@ -78,7 +78,6 @@ const faultOf = (entry: unknown): string => {
   return `a key is ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
 }
 
-/** The keys that a node uses at the moment. */
 export class Keyring {
   constructor(public keys: KeyList) {}
 

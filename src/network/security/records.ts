@@ -14,7 +14,6 @@ const sealedKind = Buffer.of(kinds.sealed)
 const plainHeader = Buffer.of(kinds.plain)
 const maxReasonLength = 500
 
-/** The most that a record adds to its frame. */
 export const recordOverheadBytes = sealedHeaderBytes + tagBytes
 
 /** Why this node closes a connection. The peer gets the message unencrypted, so it must not quote a frame. */

@@ -38,7 +38,6 @@ export interface Session {
   readonly waitingBytes: number
 }
 
-/** What all sessions of a node share. */
 export interface SessionContext {
   readonly codec: Codec
   readonly keyring: Keyring | undefined

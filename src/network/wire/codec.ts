@@ -21,7 +21,6 @@ type MessageOf<Type extends Message['type']> = Extract<Message, { type: Type }>
 
 const v = 1
 
-/** The properties of every message: protocol version, cluster, type and sender. */
 const envelope = { v: t.number, c: name, t: t.string, s: sender }
 
 const exchange = integer('the number of an exchange')
@@ -29,7 +28,6 @@ const pullNumber = integer('the number of a pull')
 const flag = optional(t.literal(true))
 const observerText = optional(line(0, wireLimits.maxMessageBytes))
 
-/** The properties that a digest and its reply share. */
 const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
 
 const digest = converted(object({ ...exchangeProps, to: addressText, full: t.boolean, from: observerText }), {
@@ -121,7 +119,6 @@ export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes):
   }
 }
 
-/** The size of a message without encryption. */
 export const messageBytes = (message: Message): number => Buffer.byteLength(encode(message))
 
 const codecOf = (type: Message['type']) => messages[type] as t.Type<Message, unknown>

@@ -2,7 +2,6 @@ import { inspect } from 'node:util'
 import { TestScheduler } from 'rxjs/testing'
 import { isAlike } from './alike.js'
 
-/** One event of a marble diagram or a stream. */
 export interface Moment {
   /** Since the beginning of the diagram. */
   readonly atMs: number
@@ -13,7 +12,6 @@ export interface Moment {
   readonly symbol?: string
 }
 
-/** A parsed marble diagram. */
 export interface Diagram {
   readonly moments: readonly Moment[]
   /** The duration, including trailing dashes. */
@@ -50,7 +48,6 @@ export const readDiagram = (
   return { moments, lengthMs: end?.frame ?? 0 }
 }
 
-/** The expected and the received events of a stream. */
 interface Comparison {
   readonly expected: readonly Moment[]
   readonly received: readonly Moment[]

@@ -60,7 +60,6 @@ export const digestOfRows = ({ sizes, budget }: State<'budget'>, rows: readonly 
   rows: new RowList(sizes).addAll(rows, budget.digestBytes).rows,
 })
 
-/** A digest of this node and these peers. */
 export const digestOf = (state: State<'own' | 'budget'>, peers: readonly Replica[]): Digest => {
   const rows = [state.own, ...peers].map((peer) => digestRowOf(peer, state.now.monotonicMs))
   return digestOfRows(state, rows)

@@ -4,7 +4,6 @@ export interface IntervalEstimate {
   readonly deviationMs: number
 }
 
-/** How phi grows with silence. */
 export interface PhiSettings {
   /**
    * `normal`: intervals scatter around their mean (Hayashibara et al. 2004, section 4; as in Akka).
@@ -51,7 +50,6 @@ export const exponentialPhi = (silentMs: number, meanMs: number): number => Math
 /** The prior for the intervals of a new peer. It counts as `weight` measured intervals. */
 export type AssumedIntervals = IntervalEstimate & { readonly weight: number }
 
-/** How intervals are averaged. */
 export interface IntervalSettings {
   /** How many intervals count, the assumption included. */
   readonly phiWindow: number

@@ -38,7 +38,6 @@ export class RoundTripTimes {
     this.timeoutMs = minMs
   }
 
-  /** How long a node waits for its helpers. */
   get indirectTimeoutMs(): number {
     return indirectTimeouts * this.timeoutMs
   }

@@ -40,7 +40,6 @@ export const entryBytesOf = (deltas: readonly Delta[]): number => {
   return sum
 }
 
-/** A change of one key that subscribers see. */
 export interface Change extends Omit<Entry, 'bytes'> {
   /** The value before the change; `undefined` if there was none. */
   readonly previous: Json | undefined

@@ -49,12 +49,10 @@ export class Resync {
     this.gcVersion = first.gcVersion
   }
 
-  /** A resync whose new copy is this state. */
   static completeAs({ entries, maxVersion, gcVersion }: PeerState): Resync {
     return Object.assign(new Resync({ senderMaxVersion: maxVersion, gcVersion }, entries), { maxVersion })
   }
 
-  /** Whether a delta starts a resync of a copy at `maxVersion`. */
   static isStartedBy(delta: Delta, maxVersion: number): boolean {
     return delta.fromVersion === 0 && delta.gcVersion > maxVersion
   }

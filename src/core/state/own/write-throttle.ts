@@ -6,7 +6,6 @@ import { averageRounds } from '../tuning.js'
 import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { OwnPeer, Write } from './own-peer.js'
 
-/** The pressure of a node that has not written anything. */
 export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
 
 /** An average never quite reaches 0, so a lower rate counts as 0. */
@@ -112,7 +111,6 @@ export class WriteThrottle {
     this.own.shortenLeases(byMs)
   }
 
-  /** Emits the pressure, if it changed. */
   emitPressure(): void {
     const { pressure } = this
     const keys = ['limitPerSecond', 'wantedPerSecond', 'waitingKeys'] as const

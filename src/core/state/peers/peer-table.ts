@@ -8,7 +8,6 @@ import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
 import { Replica } from './replica.js'
 
-/** The peers with one status. */
 export class PeerGroup extends Set<Replica> {
   filter(isWanted: (replica: Replica) => boolean): Replica[] {
     return [...this].filter(isWanted)
@@ -76,7 +75,6 @@ export class PeerTable {
     return this.#replicas.values()
   }
 
-  /** Whether this generation of a peer is alive, and has not been replaced. */
   isLive(replica: Replica): boolean {
     return replica.status === 'alive' && this.get(replica.name) === replica
   }
@@ -140,12 +138,10 @@ export class PeerTable {
     return this.live.filter(({ lag }) => lag !== undefined)
   }
 
-  /** The names of the peers under back-pressure. */
   get declined(): PeerName[] {
     return [...this.all()].filter(({ isDeclined }) => isDeclined).map(({ name }) => name)
   }
 
-  /** The failed peers that are no longer gossiped. */
   get longFailed(): Replica[] {
     return this.failed.filter((replica) => !this.isGossiped(replica))
   }
@@ -169,7 +165,6 @@ export class PeerTable {
     if (this.#requested.size < maxRequested) this.#requested.add(name)
   }
 
-  /** Whether the state of a peer is to be requested. */
   isRequested(name: PeerName): boolean {
     return this.#requested.has(name)
   }
@@ -193,7 +188,6 @@ export class PeerTable {
     return this.isGossiped(known) ? undefined : known
   }
 
-  /** Whether digests and deltas contain a peer. */
   isGossiped(peer: PeerState): boolean {
     if (peer.status === 'alive') return true
     return this.environment.now.monotonicMs - peer.statusSinceMs < goneGossipMs(this.environment.settings)

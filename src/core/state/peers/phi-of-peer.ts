@@ -16,11 +16,9 @@ const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica
   return restingMs > intervals.meanMs ? { meanMs: restingMs, deviationMs: intervals.deviationMs } : intervals
 }
 
-/** Phi of a peer's silence alone. */
 export const silencePhi = (state: State<'peers'>, replica: Replica): number =>
   phi(intervalsOf(state, replica), replica.silentMs, state.settings.phi)
 
-/** Whether the silence of a peer alone is suspicious. */
 export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
   silencePhi(state, replica) >= state.settings.suspectPhi
 
@@ -41,7 +39,6 @@ export const phiOf = (
   return Math.min(maxPhi, silence + probesPhi(state, replica) + (isReported ? settings.suspectPhi : 0))
 }
 
-/** The total phi of each live peer. */
 export const phisOfLivePeers = (state: State<'own' | 'peers' | 'lossRate'>): ReadonlyMap<PeerName, number> =>
   new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer)]))
 

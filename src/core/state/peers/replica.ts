@@ -14,13 +14,10 @@ import type { PeerState } from '../maps/peer-state.js'
 import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds } from '../tuning.js'
 
-/** The result of applying a delta. */
 interface Applied {
   /** The changes that subscribers see, by ascending version. */
   readonly changes: readonly Change[]
-  /** Whether the copy advanced. */
   readonly advanced: boolean
-  /** Whether the limit of keys cut the delta. */
   readonly overKeyLimit: boolean
 }
 
@@ -106,7 +103,6 @@ export class Replica implements PeerState {
     return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
   }
 
-  /** Drops the failed probes and the suspicion. */
   clearDoubts(): void {
     this.failedProbes = undefined
     this.suspicion = undefined
@@ -197,7 +193,6 @@ export class Replica implements PeerState {
     this.#merge = undefined
   }
 
-  /** Replaces an expired entry by its tombstone. */
   expire(entry: Entry): Change | undefined {
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)

@@ -84,7 +84,6 @@ export class Seeds {
   readonly isDiscovered: boolean
   /** The latest list; `undefined` before the first one. */
   list: readonly SeedAddress[] | undefined
-  /** The seeds without this node itself. */
   others: readonly Seed[] = []
   /** Since when this node is one of its seeds; `Infinity` if it is not. */
   ownSinceMs = Infinity
@@ -136,7 +135,6 @@ export class Seeds {
     return pickOne(random, longest)?.address
   }
 
-  /** Records that a connection of this node has worked. */
   contacted(atMs: number): void {
     this.firstContactMs = Math.min(this.firstContactMs, atMs)
   }

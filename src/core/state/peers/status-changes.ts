@@ -59,7 +59,6 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
   return replica
 }
 
-/** A failed peer is alive again. */
 export const recover = (state: State<'peers'>, replica: Replica): void => {
   state.peers.setStatus(replica, 'alive')
   if (replica.announced) return emitMembership(state, 'recovered', replica)

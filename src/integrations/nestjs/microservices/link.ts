@@ -25,7 +25,6 @@ export const rpcErrorCode = 'RPC_EXCEPTION'
 
 export const queueTopic = (pattern: string, queue: string): string => `${pattern} in queue ${queue}`
 
-/** A handler of some process. */
 export interface Route {
   /** Normalized by Nest. It may have the wildcards of NATS. */
   readonly pattern: string

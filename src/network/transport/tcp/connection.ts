@@ -39,7 +39,6 @@ export interface Handler {
   readonly closed?: () => void
 }
 
-/** What all connections of a port share. */
 export interface ConnectionContext {
   readonly options: NssocketTransportOptions
   readonly watchdog: Watchdog

@@ -61,7 +61,6 @@ const maxNames = 16_384
 const refreshWaitMs = 50
 
 interface HostName {
-  /** The result of the last successful lookup. */
   addresses: readonly string[]
   /** The lookup in progress. It never rejects. */
   lookup?: Promise<void> | undefined

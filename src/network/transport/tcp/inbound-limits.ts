@@ -54,7 +54,6 @@ export class InboundLimits {
     private readonly dropped?: (address: string, kind: TransportProblem['kind'], detail: string) => void,
   ) {}
 
-  /** Counts an accepted socket until it closes. */
   add(socket: Socket): void {
     const { maxUnprovenConnections, stallTimeoutMs } = this.limits
     const expire = (): void => this.#drop(socket, `connected, and no valid message for ${stallTimeoutMs} ms`, 'stalled')

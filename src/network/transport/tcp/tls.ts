@@ -147,7 +147,6 @@ export class Tls {
     })
   }
 
-  /** Why this node's own certificate is not valid now. */
   get ownFault(): string | undefined {
     return this.#own?.dateFault()
   }

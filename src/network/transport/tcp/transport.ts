@@ -217,7 +217,6 @@ export class UnknownAddresses {
     return true
   }
 
-  /** A node answered at that address. */
   reached(address: string): void {
     this.#allowedUntilMs.set(address, Infinity)
   }
