@@ -38,7 +38,6 @@ export class Driver {
     return this.#node
   }
 
-  /** Connects a node to the transport, which is bound already. */
   start(node: GossipNode): void {
     const { received$, problems$ } = this.environment.transport
     this.#node = node

@@ -52,7 +52,6 @@ const rules: Record<keyof GossipEnvironment, Rule> = {
 
 const isPart = (name: string): name is keyof GossipEnvironment => Object.hasOwn(rules, name)
 
-/** The error message for options that contain a part of the environment. */
 export const misplacedPart = (options: unknown): string | undefined => {
   const given = Object.entries(Object(options) as object).filter(([, value]) => value !== undefined)
   const part = given.map(([option]) => option).find(isPart)

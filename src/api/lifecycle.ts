@@ -222,7 +222,6 @@ export abstract class Lifecycle implements GossipLifecycle {
     return firstValueFrom(defer(step).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
   }
 
-  /** Tells the node when the addresses of its seeds change, and when its own does. */
   #followAddresses(node: GossipNode, place: Place): void {
     const { config, driver } = this
     followSeeds(driver, place, this.#tracker.joined$)

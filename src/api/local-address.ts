@@ -168,7 +168,6 @@ export const refuseTooSmallMessages = ({ name: given, settings }: Config, addres
   )
 }
 
-/** What a node reports about valid options that may be a mistake. */
 export function* diagnosticsAtStart(
   { seeds, keys }: Config,
   { advertised, bound }: Place,

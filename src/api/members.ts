@@ -11,7 +11,6 @@ import type { NodeParts } from './lifecycle.js'
 import { changes } from './streams.js'
 import type { Gossip, Peer, ValuesOptions } from './types.js'
 
-/** The peers that `membership$` has announced. */
 export const peersOf = (node: GossipNode, now: Instant): Peer[] =>
   [...node.peers.all()].filter(({ announced }) => announced).map((peer) => viewOf(peer, now, peer.lastFailure))
 
@@ -28,7 +27,6 @@ const viewOf = (state: PeerState, { monotonicMs, wallMs }: Instant, lastFailure?
 
 export const byName = (one: { name: PeerName }, other: { name: PeerName }): number => (one.name < other.name ? -1 : 1)
 
-/** The state of this node, or of an announced peer. */
 export const stateOf = (node: GossipNode | undefined, member: PeerName): PeerState | undefined => {
   if (member === node?.name) return node.own
   const replica = node?.peers.get(member)

@@ -86,7 +86,6 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
     }
   }
 
-  /** The valid value of each live member that counts. */
   const liveValues = (fullKey: string, counts: (member: PeerState) => boolean) =>
     (driver.node === undefined ? [] : [driver.node.own, ...driver.node.peers.live])
       .filter(counts)

@@ -90,7 +90,6 @@ export class Streams {
     return this.#changesByKey.of$(key)
   }
 
-  /** Notes a change for the next emission of the states. */
   change(change: Change): void {
     this.#followers.get(change)?.forEach((follower) => this.#due.add(follower))
   }

@@ -71,7 +71,6 @@ export class TypedValues {
     }
   }
 
-  /** Applies the schema to an update of the core. */
   update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Diagnostic | undefined } {
     const { peer, key, kind } = core
     const previous = this.read(peer, key, core.previous).value

@@ -10,7 +10,6 @@ export interface ClusterFlags {
   readonly key?: string
 }
 
-/** Adds a command with the flags that find a cluster. */
 export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
@@ -22,7 +21,6 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
 
-/** The options of a node that finds this cluster. */
 export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   const secret = readSecret('--key', key, 'GOSSIP_KEY')
   return {

@@ -104,7 +104,6 @@ class SimulationRun {
     this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, options })
   }
 
-  /** Starts the cluster and measures it: idle first, then with writes, joins, a split and crashes. */
   measure(onPhase: (phase: string) => void): void {
     const [{ setup, measures }, cluster] = [this, this.#cluster]
     const { traffic } = cluster.network

@@ -60,7 +60,6 @@ export interface Sources {
   readonly inputs: Inputs
   /** Emits before an input that finds the node behind its timers. */
   readonly delays$: Observable<Delay>
-  /** Emits after each input. */
   readonly steps$: Observable<unknown>
 }
 
@@ -68,7 +67,6 @@ interface Streams extends Sources {
   readonly admitted$: Observable<Admitted>
   readonly newSeeds$: Observable<unknown>
   readonly heartbeats$: Observable<unknown>
-  /** Each message of this cluster, after it has been merged. */
   readonly merged$: Observable<Merged>
   /** The same without the messages that only bring writes. Few parts need those, so a write takes a short path. */
   readonly control$: Observable<Merged>

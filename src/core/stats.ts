@@ -62,7 +62,6 @@ export const counting = (
     ),
   )
 
-/** The figures at the time of the last step. */
 export const statsOf = ({ own, peers, counters, now }: State<'own' | 'peers' | 'counters'>): Stats => {
   const { roundTripSumMs, pauseSumMs, ...exchanges } = counters
   const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))

@@ -244,7 +244,6 @@ const isOutcome = (outcome: unknown): boolean =>
   Object.prototype.toString.call(outcome) === '[object Object]' &&
   Object.keys(outcome as object).every((key) => key === 'state' || key === 'reply')
 
-/** Describes what a function of the application has thrown. */
 const refusalFor = (code: Refusal['code'], thrown: unknown): Refusal => {
   try {
     return JSON.parse(textOf({ code, cause: remoteErrorOf(thrown) })) as Refusal

@@ -81,7 +81,6 @@ export class Placement {
     )
   }
 
-  /** Publishes this process, and follows the members and their markers. */
   follow$(): Observable<unknown> {
     this.self = `${this.#marker.id} ${this.gossip.name}`
     return this.publish$().pipe(switchMap(() => this.#followMembers$()))

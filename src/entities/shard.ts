@@ -93,7 +93,6 @@ export class Holder {
     )
   }
 
-  /** Stops serving, and takes part in no further takeover. */
   close(): void {
     this.#isClosed = true
     for (const shard of this.shards) shard.resign()
@@ -178,7 +177,6 @@ export class Shard {
     return true
   }
 
-  /** Applies a change as the backup. */
   append({ epoch, version, rows }: Steps['append'][0]): true | null {
     const { copy } = this
     if (epoch !== this.promised || copy?.version !== version - 1) return null

@@ -11,7 +11,6 @@ interface PeerDependency {
   readonly version: string
   /** An export that older versions lack. A bundle has no `package.json` from which to read the version. */
   readonly marker?: string
-  /** The arguments of `npm install`. */
   readonly install: string
 }
 

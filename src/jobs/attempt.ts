@@ -110,7 +110,6 @@ const recordEnd = (job: Job, claim: RunRecord, { kind, error }: Outcome, signal:
   job.write({ ...claim, state: 'released', interruptions: interruptions + 1, error: 'the lock failed' })
 }
 
-/** How an attempt has ended. */
 type Outcome = Pick<JobEvent, 'kind' | 'error'>
 
 /** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */

@@ -166,7 +166,6 @@ export const reportGap = (job: Job): void => {
   reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
 }
 
-/** A record that begins a new epoch. */
 const newRecord = ({ context: { gossip, replica, records }, key, timetable }: Job, atMs: number): RunRecord => {
   const nextMs = timetable?.after(atMs) ?? Infinity
   const runner = { node: gossip.name, processId: replica.id, predecessors: [] }

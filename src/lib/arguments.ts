@@ -65,7 +65,6 @@ export const aText = textLike('a non-empty string', /./s)
 export const aFlag = where('true or false', (value) => typeof value === 'boolean')
 export const aFunction = where('a function', (value) => typeof value === 'function')
 export const anObject = where('an object', (value) => typeof value === 'object' && value !== null)
-/** For an option that other code checks. */
 export const anything: Rule = t.unknown
 
 /** Node fires a longer timer at once. */

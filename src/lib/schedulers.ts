@@ -2,9 +2,9 @@ import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { maxTimerMs } from './arguments.js'
 import { inEmptyContext } from './async-context.js'
 
+/** The function that a scheduler calls. */
 export type Work<T> = (this: SchedulerAction<T>, state?: T) => void
 
-/** The timers of a scheduler, in real or in virtual time. */
 export interface Timers<Timer> {
   /** Must not call `run` before it returns. */
   readonly start: (run: () => void, delayMs: number) => Timer

@@ -34,5 +34,4 @@ export const formatCount = (count: number): string =>
     Math.round(count * 10) / 10,
   )
 
-/** The share of all keys that each of this many owners has. */
 export const formatShare = (owners: number): string => `${formatCount(100 / owners)} %`

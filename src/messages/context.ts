@@ -19,7 +19,6 @@ interface DeliveryEvents {
 
 /** What all parts of one node's messages share. */
 export interface MessagesContext extends Pick<Channels, 'connect'> {
-  /** The name of the gossip keys and of the channels. */
   readonly service: string
   readonly topics: Topics
   readonly maxPayloadBytes: number

@@ -92,7 +92,6 @@ export class Topics {
     return this.codecsOf(topic)[role].decode(value as Json)
   }
 
-  /** Throws an `UnknownKeyError` for a topic that is not in the schema. */
   codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
     if (this.#codecs === undefined || topic === drainTopic) return anyCall

@@ -37,7 +37,6 @@ export interface PresenceContext {
 }
 
 interface Held extends Listed {
-  /** The metadata before the schema decodes it. */
   readonly json: Json
   /** The latest session that has found the entry. */
   member: Session

@@ -29,7 +29,6 @@ const serialLength = 9
 export const keyOf = (serial: number, topic: string, id: string): string =>
   `${serial.toString(36).padStart(serialLength, '0')}${topic.length}:${topic}${id}`
 
-/** Throws if the key is malformed. */
 const parseKey = (key: string): { readonly topic: string; readonly id: string } => {
   const colon = key.indexOf(':')
   const topicEnd = colon + 1 + Number(key.slice(serialLength, colon))
@@ -69,7 +68,6 @@ export class Topics {
   readonly #pending = new Map<string, Change[]>()
   readonly #batches = new Subject<readonly Batch[]>()
   readonly #subscribers = new KeyedSubject<Batch>()
-  /** The number of the latest `emit`. */
   #sequence = 0
   /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
   readonly #held = { topics: new Set<string>(), reasons: 0 }

@@ -184,7 +184,6 @@ export class Exchange {
     this.#merge(entries, holder.name)
   }
 
-  /** Returns the entries of the store that win over these. */
   #merge(entries: readonly Entry[], peer: PeerName): Entry[] {
     const { store, space, name } = this.context
     const { wallMs } = space.clock()

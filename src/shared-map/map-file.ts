@@ -138,7 +138,6 @@ export class MapFile {
   }
 }
 
-/** The entries as lines of JSON, one for each slice. */
 function* linesOf(entries: Iterator<Entry, unknown>): Generator<string> {
   for (let slice; (slice = takeSlice(entries)).length > 0;) yield `${textOf(slice)}\n`
 }

@@ -1,4 +1,16 @@
-import { auditTime, EMPTY, exhaustMap, expand, merge, type Observable, share, Subject, takeUntil, tap } from 'rxjs'
+import {
+  auditTime,
+  EMPTY,
+  exhaustMap,
+  expand,
+  merge,
+  type Observable,
+  share,
+  startWith,
+  Subject,
+  takeUntil,
+  tap,
+} from 'rxjs'
 import type { Exchange } from './exchange.js'
 import type { Holder, Holders, MapContext } from './holders.js'
 import { takeSlice } from './store.js'
@@ -27,7 +39,7 @@ export class OwnWrites {
     private readonly holders: Holders,
     private readonly exchange: Exchange,
   ) {
-    const due$ = merge([0], this.#added.pipe(auditTime(0, context.space.scheduler), share()))
+    const due$ = this.#added.pipe(auditTime(0, context.space.scheduler), share(), startWith(0))
     const confirmations$ = holders
       .each$((holder) => due$.pipe(exhaustMap(() => this.#step$(holder).pipe(expand(() => this.#step$(holder))))))
       .pipe(takeUntil(context.closed$), share())

@@ -18,7 +18,6 @@ interface Segment {
   readonly sequence: number
   readonly bytes: number
   readonly sentMs: number
-  /** What happens at the other end. */
   readonly deliver: () => void
   hasArrived: boolean
 }
@@ -28,7 +27,6 @@ interface Segment {
  * later one arrives, and otherwise after a timeout. Acknowledgements are never lost, and there is no congestion window.
  */
 export class ReliableStream {
-  /** Whether the process has closed its socket. */
   isOrphan = false
   readonly #undelivered: Segment[] = []
   /** These wait for bandwidth. */
@@ -61,7 +59,6 @@ export class ReliableStream {
     else if (this.#unsent.push(segment) === 1) this.#sendPacket(segment, bytes)
   }
 
-  /** Drops all that is in transit, and ends the stream. */
   abort(): void {
     this.#isAborted = true
     this.#timer?.unsubscribe()

@@ -21,7 +21,6 @@ interface Process<S extends object> {
   readonly known: Known
 }
 
-/** What the cluster still needs of a process after it has stopped. */
 interface Known {
   readonly nodeOptions: NodeOptions
   address: Address

@@ -5,7 +5,6 @@ import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import type { Session, SessionConnection, Sessions } from '../network/transport/transport.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
 
-/** What one end of a connection for gossip needs of its transport. */
 interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> {
   /** Whether it stays open although it is idle. It still closes if the peer has not answered the last message. */
   readonly isKept: () => boolean

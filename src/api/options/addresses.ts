@@ -128,7 +128,6 @@ const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
   )
 }
 
-/** One address for each port; none if the seed is invalid. */
 const addressesIn = (text: string): readonly SeedAddress[] => {
   const [, first = text, lastPort] = /^(.*:\d+)-(\d+)$/.exec(text) ?? []
   const address = parseAddress(first)

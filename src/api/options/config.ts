@@ -39,7 +39,6 @@ export const defaults = {
   },
 } as const satisfies { pauseToleranceMs: number; limits: Required<Limits>; tuning: Required<Tuning> }
 
-/** The settings of the protocol that follow from `tuning`. */
 export const derivedSettings = ({
   roundIntervalMs = defaults.tuning.roundIntervalMs,
   heartbeatIntervalMs = defaults.tuning.heartbeatIntervalMs,
@@ -60,7 +59,6 @@ export const derivedSettings = ({
   }
 }
 
-/** The validated options, with defaults. */
 export interface Config extends Addresses, Pick<AllOptions, 'name' | 'schema' | 'admit'> {
   /** The node listens on the first of these that is free. */
   readonly ports: readonly number[]

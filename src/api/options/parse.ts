@@ -56,7 +56,6 @@ const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, pr
   return passed
 }
 
-/** Names that users know from papers and other libraries, with the option that serves the purpose. */
 const synonyms: ReadonlyMap<string, string> = new Map([
   ['keys', 'encryptionKeys'],
   ['address', 'host'],

@@ -21,7 +21,6 @@ export const get: AddCommand = (program, environment) =>
       }),
     )
 
-/** Throws an error that names some members if none has this name. */
 const findMember = ({ members }: Gossip, name: string, advice = ''): Peer => {
   const member = members.get(name)
   if (member !== undefined) return member

@@ -81,7 +81,6 @@ export interface FilterFlags {
   readonly where?: readonly string[]
 }
 
-/** Adds the filters for what stays the same while a member runs. */
 const withIdentityFilters = (command: Command): Command =>
   command
     .option('--name <pattern>', 'only members with this name; * stands for any text')
@@ -117,7 +116,6 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
 
 export type Member = ReturnType<typeof membersOf>[number]
 
-/** The selected members as the commands print them. */
 export const membersOf = (gossip: Gossip, isSelected: MemberFilter) =>
   [...gossip.members.values()]
     .filter((member) => isSelected(member, gossip))

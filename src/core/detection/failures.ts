@@ -38,7 +38,7 @@ export const failures = (
  * suspicions. When there are many, refutations spread more slowly.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): number => {
-  const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the witnesses
+  const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs

@@ -45,7 +45,6 @@ export interface ProbeMessage {
 
 type ProbeState = State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>
 
-/** The requests and results of indirect probes that concern a known peer. */
 export const probeMessages = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<ProbeMessage> =>
   merged$.pipe(
     mapToMany(({ message, origin }) =>

@@ -29,7 +29,6 @@ export interface HeardSuspicion {
   readonly origin: Origin
 }
 
-/** The plausible suspicions in the messages of other nodes. */
 export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<HeardSuspicion> =>
   merged$.pipe(
     mapToMany(({ message, origin }) =>

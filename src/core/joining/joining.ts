@@ -84,7 +84,6 @@ export const joining = (
   )
 }
 
-/** Lets a node that has just started join, if it has nobody to wait for. */
 export const joinIfAlone = (state: JoinState): void => {
   if (bootstrapMs(state, state.now.awakeMs) <= state.now.awakeMs) join(state)
 }

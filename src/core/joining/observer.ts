@@ -115,7 +115,6 @@ const copyPeer = (state: MergeState, delta: Delta, source: PeerName): void => {
   replica.announced = true // unlike a member, an observer shows peers that were gone before it started
 }
 
-/** The peers from a name on, in the order of their names. */
 const peersFrom = (from: string, peers: Iterable<PeerState>): PeerState[] =>
   [...peers].filter(({ name }) => name >= from).sort((one, other) => (one.name < other.name ? -1 : 1))
 

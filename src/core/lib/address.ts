@@ -6,6 +6,7 @@ export interface Address {
   readonly port: number
 }
 
+/** An address through which a node joins. */
 export interface SeedAddress extends Address {
   /** Whether it is one port of a range. Some of those ports are usually unused. */
   readonly isInRange?: boolean
@@ -59,12 +60,10 @@ export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf('
 /** Whether host and port are the same text and number; names are not resolved. */
 export const isSameAddress = (a: Address, b: Address): boolean => a.host === b.host && a.port === b.port
 
-/** The addresses without duplicates, in their order. */
 export const distinct = <A extends Address>(addresses: readonly A[]): A[] => [
   ...new Map(addresses.map((address) => [formatAddress(address), address])).values(),
 ]
 
-/** Whether a node may listen on the address: host and port are within bounds. */
 export const isAddress = ({ host, port }: Address): boolean =>
   host.length <= longestHost && hostPattern.test(host) && Number.isInteger(port) && port >= 0 && port <= 65_535
 

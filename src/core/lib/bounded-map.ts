@@ -4,7 +4,6 @@ export class BoundedMap<K, V> extends Map<K, V> {
     super()
   }
 
-  /** Sets a key and makes it the newest. */
   override set(key: K, value: V): this {
     this.delete(key)
     if (this.size >= this.maxSize) this.delete(this.keys().next().value as K)

@@ -16,7 +16,6 @@ export class LazyDeletionHeap<T> {
     private readonly isCurrent: (item: T) => boolean,
   ) {}
 
-  /** The first item, which may be obsolete. */
   peek(): T | undefined {
     return this.#items[0]
   }
@@ -49,7 +48,6 @@ export class LazyDeletionHeap<T> {
     if (index < this.#items.length) this.#place(last, index)
   }
 
-  /** Moves a hole up or down until the item fits into it. */
   #place(item: T, hole: number): void {
     const items = this.#items
     for (let parent; hole > 0 && this.before(item, items[(parent = (hole - 1) >>> 1)] as T); hole = parent) {

@@ -21,7 +21,6 @@ export class Backoff {
     return this.#waitMs
   }
 
-  /** Resets the wait to `firstMs`. */
   succeeded(): void {
     this.#waitMs = 0
     this.endsMs = -Infinity
@@ -30,7 +29,6 @@ export class Backoff {
 
 const maxRemembered = 1024
 
-/** Allows one event per interval for each key. */
 export class RateLimiter {
   readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 

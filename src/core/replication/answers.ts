@@ -14,7 +14,6 @@ import { renewCredit } from './pushes.js'
 
 type AnswerState = DigestState & State<'joining' | 'claim' | 'writes'>
 
-/** Gives each node what its digest or its reply shows it to lack. */
 export const answers = (merged$: Observable<Merged>, state: AnswerState): Observable<Outgoing> =>
   merged$.pipe(mapToMany(({ message, origin }) => answersTo(state, message).map((answer) => replyTo(origin, answer))))
 
@@ -24,7 +23,6 @@ const answersTo = (state: AnswerState, message: Merged['message']): Message[] =>
   return message.type === 'deltas' && message.pull === undefined ? goodbyesFor(state, message.deltas) : []
 }
 
-/** Tells the initiator what it lacks, and requests what this node lacks. */
 const replyToDigest = (state: AnswerState, digest: DigestMessage): Message => {
   const { peers, sizes, budget, joining } = state
   const { requests, newer, missing } = compare(state, digest)

@@ -57,7 +57,6 @@ export const mergeRow = (state: MergeState, row: DigestRow, sender: PeerName): r
   return mergeSighting(state, peer, row, sender)
 }
 
-/** Merges a delta, which may add or restart a peer. */
 export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): readonly PeerChange[] => {
   if (!acceptsDelta(state, delta, sender)) return none
   const known = state.peers.get(delta.name)
@@ -147,7 +146,6 @@ export const acceptsRow = (state: State<'peers'>, row: DigestRow, sender: PeerNa
   return row.generation > known.generation && !state.peers.isGossiped(known) && acceptsGeneration(state, row)
 }
 
-/** Whether to apply a delta: it is about the known generation, a later one, or a new peer. */
 export const acceptsDelta = (state: State<'peers'>, delta: Delta, sender: PeerName): boolean => {
   if (isLongGone(state, delta, sender)) return false
   const known = state.peers.get(delta.name)

@@ -37,7 +37,6 @@ export interface Rumor {
 /** Whether the cluster is so small that each writer pushes to all of its peers. */
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
-/** The rumors with which this node passes on the news that it has merged. */
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
     mapToMany(({ news }) => news),

@@ -28,7 +28,6 @@ export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
   reportLags(state)
 }
 
-/** Reports each live peer whose copy stays behind, with the likely cause. */
 const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => {
   for (const replica of peers.behind()) {
     const lagMs = replica.lagMs(now.monotonicMs)

@@ -121,7 +121,6 @@ export const askThrough =
       tap({ subscribe: () => requests.next(request) }),
     )
 
-/** Whether the exchange still waits for an answer after this outcome. */
 export const isOpen = ({ kind }: Outcome): boolean => kind === 'late' || kind === 'timed-out'
 
 const digestMessage = (state: State<'own' | 'peers' | 'requests'>, { to, peer, digest }: Request): DigestMessage => {

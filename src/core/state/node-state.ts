@@ -79,7 +79,6 @@ export interface Offer {
 
 class JoinProgress {
   hasJoined = false
-  /** Whether any node has replied to an exchange. */
   hasReply = false
   /** The last node that replied, and had joined itself. */
   member: PeerName | undefined

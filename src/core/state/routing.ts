@@ -14,12 +14,12 @@ export interface Origin {
   readonly reply: (message: Message) => void
 }
 
+/** A message of another node. */
 export interface Incoming<M extends Message = Message> {
   readonly message: M
   readonly origin: Origin
 }
 
-/** A message that has passed the gate. */
 export type Admitted =
   | ({ readonly kind: 'message' } & Incoming<InnerMessage>)
   | ({ readonly kind: 'refusal' } & Incoming<RefusalMessage>)
@@ -52,7 +52,6 @@ export const keptOrigin = ({ from, reply }: Origin): Origin => ({ from, reply })
 
 type SenderState = { readonly settings: Settings; readonly sizes: Sizes; readonly own: PeerState }
 
-/** The properties that each message of this node has. */
 export const envelopeOf = ({ settings, own }: SenderState) => ({ cluster: settings.cluster, sender: senderOf(own) })
 
 /** A rumor with one announcement, suspicion or indirect probe. There is none if long names would make it too large. */

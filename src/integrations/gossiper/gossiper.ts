@@ -41,7 +41,6 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   #legacy: Legacy | undefined
   #gossip!: Gossip<AnyValues>
   #following: Subscription | undefined
-  /** Why `createGossip` refused the options. */
   #fault: Error | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<unknown> = Promise.resolve()

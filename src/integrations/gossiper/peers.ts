@@ -10,7 +10,6 @@ export class PeerState {
   /** Always `undefined`, as in npm `grapevine` 1.0.6. */
   readonly metadata = undefined
 
-  /** @param name `host:port`, IPv6 hosts in brackets. */
   constructor(readonly name: string) {
     const { host, port } = parseAddress(name) ?? { host: name, port: 0 }
     this.address = host
@@ -98,7 +97,6 @@ export class Peers {
     return this.#peers.get(name)?.entries.get(key)?.value
   }
 
-  /** A peer joined, or is back. */
   up(protocol: Protocol, name: string): void {
     const held = this.#peers.get(name)
     const known = held ?? this.#add(name)
@@ -108,7 +106,6 @@ export class Peers {
     known.isAlive = true
   }
 
-  /** A peer failed or left. */
   down(protocol: Protocol, name: string): void {
     const known = this.#peers.get(name)
     if (known === undefined) return
@@ -128,7 +125,6 @@ export class Peers {
     if (!isDuplicate) this.emit('update', name, key, value, expiresAt)
   }
 
-  /** A key of a peer expired or was deleted. */
   remove(protocol: Protocol, name: string, key: string): void {
     const entries = this.#sourceOf(protocol, name)?.entries
     const entry = entries?.get(key)

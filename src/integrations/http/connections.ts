@@ -62,7 +62,6 @@ export class HttpConnections {
     return interval(sweepIntervalMs).pipe(tap(sweep), ignoreElements())
   }
 
-  /** Closes all connections, also WebSockets, which the server no longer knows. */
   destroy(): void {
     for (const socket of this.#open.keys()) socket.destroy()
     this.server.closeAllConnections()

@@ -21,7 +21,6 @@ export const checkAccess = (host: string, token: string | undefined): void => {
   }
 }
 
-/** A request that the client has to change or to repeat. */
 export class RequestError extends Error {
   constructor(
     readonly status: number,

@@ -36,7 +36,6 @@ export class History {
   #waitingKeys = 0
   /** The peaks and counts since the last sample. */
   #period = newPeriod(0)
-  /** The counters at the last sample. */
   #totals: ReturnType<typeof totalsOf>
 
   constructor(

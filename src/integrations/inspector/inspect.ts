@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { Registry } from 'prom-client'
+import { Counter, Gauge, Registry } from 'prom-client'
 import { isObservable, Subject, Subscription } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import { ConfigError, type Gossip } from '../../index.js'
@@ -10,10 +10,9 @@ import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
 import { checkMaps } from '../feed/maps.js'
-import { nodeMetrics } from '../metrics/node-metrics.js'
+import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 import { accessOf, checkAccess } from './access.js'
 import { announce, History } from './history.js'
-import { register } from './prometheus.js'
 import { answer, type InspectedMap } from './routes.js'
 
 /** Where the inspector listens, who may use it, and what it shows. */
@@ -139,3 +138,33 @@ const closeServer = async (server: Server): Promise<void> => {
   await new Promise((resolve) => server.close(resolve))
   clearTimeout(deadline)
 }
+
+/** Adds the metrics to a registry, which reads them whenever it is scraped. Returns a function that removes them. */
+const register = (metrics: readonly Metric[], registry: Registry): (() => void) => {
+  const names = metrics.map(prometheusName)
+  const taken = names.find((name) => registry.getSingleMetric(name) !== undefined)
+  if (taken !== undefined) {
+    throw new ConfigError(
+      `the registry already contains ${taken}: give the inspector of each node a registry of its own`,
+    )
+  }
+  for (const metric of metrics) {
+    const { attributeNames: labelNames, read, description: help, kind } = metric
+    const collect = (): void => {
+      instrument.reset() // `inc` adds, and the values are totals
+      for (const [labels, value] of read()) {
+        if (instrument instanceof Gauge) instrument.set(labels, value)
+        else instrument.inc(labels, value)
+      }
+    }
+    const options = { name: prometheusName(metric), help, labelNames, registers: [registry], collect }
+    const instrument = kind === 'gauge' ? new Gauge(options) : new Counter(options)
+  }
+  return () => names.forEach((name) => registry.removeSingleMetric(name))
+}
+
+/** The name as the exporters of OpenTelemetry write it: with the unit, and with `_total` for a counter. */
+export const prometheusName = ({ name, unit, kind }: Pick<Metric, 'name' | 'unit' | 'kind'>): string =>
+  name.replaceAll('.', '_') + (unit === undefined ? '' : unitSuffixes[unit]) + (kind === 'counter' ? '_total' : '')
+
+const unitSuffixes = { s: '_seconds', By: '_bytes' }

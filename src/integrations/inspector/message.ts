@@ -27,15 +27,11 @@ export interface NodeView {
   readonly name: string | undefined
   readonly status: 'idle' | 'joining' | 'starting' | 'ready' | 'draining' | 'stopped'
   readonly suspectPhi: number
-  /** Of each live peer. */
   readonly phi: ByPeer
-  /** Of the live peers whose writes the node waits for. */
   readonly lagMs: ByPeer
-  /** The live peers that the node cannot dial. */
   readonly relayedPeers: readonly string[]
   /** The members among which `gossip.owner` chooses: without a role, and then for each role. */
   readonly owners: readonly { readonly role?: string | undefined; readonly names: readonly string[] }[]
-  /** Of the live members that have entities. */
   readonly shards: readonly (readonly [member: string, Shards])[]
   /** A few peers that have an inspector, too. */
   readonly otherInspectors: readonly { readonly name: string; readonly url: string }[]
@@ -49,7 +45,6 @@ export interface NodeView {
 /** A membership event, a diagnostic, or a new status of the inspected node. */
 export interface LoggedEvent {
   readonly id: string
-  /** When it happened first. */
   readonly at: number
   readonly kind: MembershipEvent['kind'] | Diagnostic['kind'] | 'status'
   /** Only of a diagnostic. */
@@ -126,7 +121,6 @@ const samplesPerSpan = 300
 /** A sample names at most this many peers, so the size of the series does not depend on that of the cluster. */
 export const peersPerSample = 8
 
-/** For each span its samples, oldest first. */
 export type Series = Readonly<Record<Span, readonly Sample[]>>
 
 export const emptySeries: Series = { '5m': [], '1h': [], '24h': [] }

@@ -25,7 +25,6 @@ interface Inspected {
   readonly token: string | undefined
   readonly maps: Readonly<Record<string, InspectedMap>> | undefined
   readonly history: History
-  /** Ends the open event streams. */
   readonly closing$: Observable<void>
 }
 
@@ -154,7 +153,6 @@ const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
  */
 const maxQueuedBytes = 16 * 1024 * 1024
 
-/** Answers with server-sent events, one for each message, until the stream completes or the client disconnects. */
 export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
   // The connection ends with the stream: an idle one would delay the end of the server.
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })

@@ -103,7 +103,6 @@ export const nodeMetrics = (gossip: Gossip): { metrics: readonly Metric[]; count
 
 type Reading = Pick<Metric, 'unit' | 'attributeNames' | 'read'>
 
-/** By their names after `grapevine.`. */
 type Definitions = Readonly<Record<string, readonly [description: string, Reading]>>
 
 const metricsOf = (kind: Metric['kind'], definitions: Definitions): Metric[] =>
@@ -115,7 +114,6 @@ const one = (read: () => number): Reading => ({ attributeNames: [], read: () => 
 
 const seconds = (readMs: () => number): Reading => ({ ...one(() => readMs() / 1000), unit: 's' })
 
-/** One number for each value of an attribute. */
 const by = (attribute: string, read: () => Readonly<Record<string, number>>): Reading => ({
   attributeNames: [attribute],
   read: () => Object.entries(read()).map(([name, value]) => [{ [attribute]: name }, value]),

@@ -13,7 +13,6 @@ interface Trigger {
 
 type Method = (argument: unknown) => unknown
 
-/** A decorated method, bound to its instance. */
 interface Handler {
   readonly label: string
   readonly method: Method

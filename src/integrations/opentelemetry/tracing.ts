@@ -84,7 +84,6 @@ export function withTracing<M extends Pick<Messages, 'gaps$'>>(
   return outer as unknown as M
 }
 
-/** The arguments that all methods that send have in common. */
 type Sent = [topic: string, value?: unknown, options?: SendOptions | undefined]
 type Method<R> = (...sent: Sent) => R
 

@@ -44,7 +44,6 @@ const reasonFor = (error: unknown, timeoutMs: number): string => {
 /** What sets one kind of store apart from the other. */
 interface Rules<S, C> {
   readonly factory: string
-  /** Precedes the name of the store in the type of its entities. */
   readonly prefix: string
   readonly step: (counter: S | undefined, command: C, nowMs: number) => S
 }

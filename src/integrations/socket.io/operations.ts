@@ -170,7 +170,6 @@ export class Operations {
     }
   }
 
-  /** Returns `false` if the message cannot travel. */
   #send(selection: Selection, topic: 'event' | 'notice', message: Event | Notice): boolean {
     const peers = this.routes.select(selection)
     try {

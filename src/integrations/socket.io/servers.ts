@@ -25,7 +25,6 @@ export class Servers {
   readonly keys: Namespace
   readonly positions = new Positions(() => this.nowMs)
   readonly roster = new Roster(() => this.nowMs)
-  /** Resolves when this server and the others know each other. */
   readonly ready: Promise<void>
   readonly closed$: Observable<unknown>
   /** The work that waits for the start, in its order. `undefined` after the start. */

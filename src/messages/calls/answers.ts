@@ -124,7 +124,6 @@ export class Answers {
     for (const run of runs) this.#abort(run)
   }
 
-  /** Removes all handlers, and ends the running calls with an error. */
   close(): void {
     this.#registrations.unsubscribe()
     for (const runs of this.#runs.values()) for (const run of runs.values()) this.#fail(run, 'GONE', closedDetail)

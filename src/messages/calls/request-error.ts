@@ -38,7 +38,6 @@ export class RequestError extends GossipError {
   }
 }
 
-/** The parts of a thrown value that travel. */
 export const remoteErrorOf = (thrown: unknown): RemoteError => {
   const { name, message, code, data } = Object(thrown) as Partial<Record<keyof RemoteError, unknown>>
   return {

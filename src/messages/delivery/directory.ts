@@ -7,7 +7,6 @@ import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer
 import { messageOf, show } from '../../lib/show.js'
 import { isCount, isEndpointId } from './envelope.js'
 
-/** One result of `createMessages` in some process. */
 export interface Endpoint {
   /** Random. Another process may get the same name later, and a running process may get another address or generation. */
   readonly endpointId: string
@@ -16,7 +15,6 @@ export interface Endpoint {
   readonly isAlive: boolean
 }
 
-/** What a node publishes about its endpoint. */
 type Listing = {
   readonly endpointId: string
   /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
@@ -24,7 +22,6 @@ type Listing = {
   readonly isClosed: boolean
 }
 
-/** What gossip says about a peer at one moment. */
 export interface Sighting extends Pick<Peer, 'status' | 'generation' | 'address'> {
   readonly listing: Listing | undefined
 }
@@ -157,7 +154,6 @@ export class Directory {
     }
   }
 
-  /** An endpoint has an open connection to this node. */
   connected(peer: PeerName, endpoint: Endpoint): void {
     if (peer === this.gossip.name || this.#ended.has(endpoint.endpointId)) return
     if (endpoint.endpointId === this.#listed.get(peer)?.endpointId) this.#introduced.delete(peer)

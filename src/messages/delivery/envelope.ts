@@ -149,7 +149,6 @@ const isHeaders = (headers: unknown): boolean =>
 const isBody = (field: unknown): boolean =>
   typeof field === 'object' && field !== null && (!('headers' in field) || isHeaders(field.headers))
 
-/** The fields that follow each kind. */
 const fields = new Map<unknown, readonly ((field: unknown) => boolean)[]>(
   Object.entries({
     message: [isText, isBody],

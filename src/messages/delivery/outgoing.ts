@@ -118,7 +118,6 @@ export class Outgoing {
     this.#idleMs = 0
   }
 
-  /** The endpoint is gone. */
   end(cause: Cause): void {
     this.senders.byPeer.delete(this.peer)
     this.isSuspended = true

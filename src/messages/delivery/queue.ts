@@ -93,7 +93,6 @@ export class Queue {
     if (--parcel.holders === 0) this.total.bytes -= bytes
   }
 
-  /** Empties the queue, and returns what it held. */
   dropAll(): Parcel[] {
     const parcels = this.#entries.flatMap(({ parcel }) => parcel ?? [])
     for (const entry of this.#entries.splice(0)) this.drop(entry)

@@ -36,7 +36,6 @@ export interface DialledChannelEvents extends ChannelEvents {
 export interface ChannelOptions {
   /** Names the user of the channels. A channel connects the same service of two nodes. */
   readonly service: string
-  /** A longer frame from a peer is a fault. */
   readonly maxFrameBytes: number
   /** Takes a channel that a peer has opened. It can be written to at once. */
   readonly accept: (channel: Channel) => ChannelEvents
@@ -53,7 +52,6 @@ export interface Channels {
 
 /** Carries frames whole and in order: a connection, or a channel on top of one. */
 export interface Link {
-  /** The `host:port` of the other end on the network. */
   readonly remote: string
   /** The names in the other end's certificate, and why it is not accepted now. Left out without TLS. */
   readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
@@ -92,7 +90,6 @@ export interface Connections {
 /** The limit for a frame of a connection before the other end is authenticated. */
 export const maxHandshakeBytes = 16 * 1024
 
-/** The events of a link that has no owner yet. */
 export const ignored: ChannelEvents = { received: () => undefined, drained: () => undefined, closed: () => undefined }
 
 /**

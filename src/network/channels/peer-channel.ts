@@ -28,7 +28,6 @@ export interface ChannelContext {
   readonly name: PeerName
   readonly keyring: Keyring | undefined
   readonly scheduler: SchedulerLike
-  /** The usual round-trip time to the peers. */
   readonly roundTripMs: () => number
   /** The channels that have not closed yet. Each adds and removes itself. */
   readonly channels: Set<PeerChannel>

@@ -1,7 +1,6 @@
 import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import { createHash, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 
-/** The size of an AES-256 key, before base64. */
 const keyBytes = 32
 
 /** Names a key without revealing it: 8 hexadecimal digits of its hash. */
@@ -35,7 +34,6 @@ export class ClusterKey {
   }
 }
 
-/** Makes a new key, as text for the option `encryptionKeys`. */
 export const generateKey = (): string => randomBytes(keyBytes).toString('base64')
 
 const base64Key = /^[A-Za-z0-9+/]{43}=$/

@@ -101,7 +101,6 @@ export class Records {
     this.#salts = this.isDialler ? own + other : other + own
   }
 
-  /** Returns the parts of the next record. */
   wrap(frame: Buffer | string): Buffer[] {
     const key = this.keyring?.sending ?? plain
     const nonce = this.#sending.nextNonce()

@@ -30,7 +30,6 @@ export const fixedBytes = (template: string): number => template.replaceAll('_',
 export const fitsBytes = (text: string, maxBytes: number): boolean =>
   text.length * 3 <= maxBytes || (text.length <= maxBytes && Buffer.byteLength(text) <= maxBytes)
 
-/** The digits of a whole number that is not negative. */
 export const countBytes = (count: number): number => {
   let digits = 1
   for (let power = 10; power <= count && digits < maxDigits; power *= 10) digits++

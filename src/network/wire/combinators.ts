@@ -31,7 +31,6 @@ export const integer = <A extends number = number>(name: string, min = 0, max = 
 
 const controlCharacter = /[\p{Cc}\u2028\u2029]/u
 
-/** Whether a text fits into one line of a log: it has no control characters and no line separators. */
 export const isOneLine = (text: string): boolean => !controlCharacter.test(text)
 
 /** A text that is safe to write to a log. */

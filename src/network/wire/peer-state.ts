@@ -84,7 +84,6 @@ const rowBytes = (row: DigestRow): number => {
   return bytes
 }
 
-/** Restores the names and generations of a message's rows. */
 export const decodeRows = ({ s: sender, g: base = 0, rows }: PackedRows & { s: Sender }): DigestRow[] => {
   const invalid = (i: number, reason: string): Invalid => new Invalid(`rows[${i}]: ${reason}`)
   let { name } = sender
@@ -104,7 +103,6 @@ export const decodeRows = ({ s: sender, g: base = 0, rows }: PackedRows & { s: S
   })
 }
 
-/** Writes a message's rows in their shortest form. */
 export const encodeRows = (rows: readonly DigestRow[], sender: Sender): PackedRows => {
   let base: number | undefined
   for (const { generation } of rows) if (generation > 0) base = Math.min(generation, base ?? generation)

@@ -35,7 +35,6 @@ export interface StreamExpectation {
   readonly toBe: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
 }
 
-/** A column lasts until just before the next one. */
 const withinColumn = 1 - 1e-9
 
 const asyncCallback =

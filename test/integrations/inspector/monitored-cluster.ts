@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Diagnostic, Gossip } from '../../../src/index.js'
-import { prometheusName } from '../../../src/integrations/inspector/prometheus.js'
+import { prometheusName } from '../../../src/integrations/inspector/inspect.js'
 import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { type NodeOptions, SimulatedCluster } from '../../../src/testing/index.js'
 

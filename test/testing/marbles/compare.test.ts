@@ -1,7 +1,6 @@
 import { List } from '../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../src/lib/sorted-map.js'
-import { isAlike } from '../../../src/testing/marbles/alike.js'
-import { compare, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
+import { compare, isAlike, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>

@@ -68,14 +68,12 @@ export const missingDelta = (peer: PeerState, row: DigestRow | undefined): Missi
   return lacksGcVersion ? { peer, fromVersion: row.maxVersion, isWholeMap: false } : undefined
 }
 
-/** Whether the sender of `row` has writes of `peer` that this node lacks. */
 export const isBehind = (peer: PeerState, row: DigestRow): boolean => {
   if (row.generation !== peer.generation) return row.generation > peer.generation
   const maxVersion = digestMaxVersion(peer)
   return row.maxVersion !== maxVersion ? row.maxVersion > maxVersion : row.gcVersion > digestGcVersion(peer)
 }
 
-/** Whether this node knows a newer heartbeat of the same generation, or that the peer left. */
 export const isStatusNewer = (peer: PeerState, row: DigestRow): boolean =>
   peer.generation === row.generation &&
   (peer.heartbeat > row.heartbeat || (peer.status === 'left' && row.status !== 'left'))

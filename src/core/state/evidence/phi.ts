@@ -1,4 +1,3 @@
-/** The intervals between the arrivals of a peer's heartbeats. */
 export interface IntervalEstimate {
   readonly meanMs: number
   readonly deviationMs: number

@@ -7,7 +7,13 @@ const [priorRate, priorWeight] = [0.1, 4] as const
 /** The estimate is clamped to this range. */
 const [minRate, maxRate] = [0.02, 0.95] as const
 
-/** The share of exchanges with live peers that fail. It starts as a plain mean, to recognise a bad network quickly. */
+/**
+ * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the
+ * failure detector needs no option for loss.
+ *
+ * It starts as a plain mean, which recognises a bad network after a few exchanges, and continues as an exponential moving
+ * average.
+ */
 export class LossRate {
   /** How many exchanges the estimate rests on. */
   weight: number = priorWeight
@@ -48,6 +54,9 @@ export class FailedProbes {
   /** Nodes that say in their digests that the peer has failed. */
   readonly reportedFailedBy = new Set<PeerName>()
 
-  /** @param staleHeartbeat Heartbeats up to this one may be older than the first failed probe, so they prove nothing. */
+  /**
+   * @param staleHeartbeat Heartbeats up to this one may be older than the first failed probe: other nodes still pass them on, and they
+   * do not prove that the peer is alive.
+   */
   constructor(readonly staleHeartbeat: number) {}
 }

@@ -20,14 +20,14 @@ export class Suspicion {
     return union(this.unansweredBy, this.unreachableFrom)
   }
 
-  /** Whether enough nodes cannot connect to the peer to rule out a pause. `witnesses`: how many nodes could report it. */
-  isCrash(witnesses: number): boolean {
-    return this.unreachableFrom.length >= Math.min(unreachableQuorum, witnesses)
+  /** Whether enough nodes cannot connect to the peer to rule out a pause. `nodeCount`: how many nodes could report it. */
+  isCrash(nodeCount: number): boolean {
+    return this.unreachableFrom.length >= Math.min(unreachableQuorum, nodeCount)
   }
 
   /** Whether the suspicion needs no further confirmations. */
-  isConfirmed(witnesses: number): boolean {
-    return this.isCrash(witnesses) || this.reporters.length >= Math.min(maxReporters, witnesses)
+  isConfirmed(nodeCount: number): boolean {
+    return this.isCrash(nodeCount) || this.reporters.length >= Math.min(maxReporters, nodeCount)
   }
 
   isRefutedBy(heartbeat: number): boolean {

@@ -33,7 +33,6 @@ export const expired = (entry: Entry, sizes: Sizes): Entry => {
   return { ...entry, kind: 'expired', value: null, deadlineMs: Infinity, bytes }
 }
 
-/** An upper bound of the encoded bytes of the entries of these deltas. */
 export const entryBytesOf = (deltas: readonly Delta[]): number => {
   let sum = 0
   for (const { entries } of deltas) for (const { bytes } of entries) sum += bytes
@@ -72,7 +71,6 @@ export class EntryLog {
   readonly #cells: (Json | Entry | undefined)[] = []
   #rows = noRows
 
-  /** The number of entries and holes. */
   get length(): number {
     return this.#cells.length / 2
   }
@@ -91,7 +89,6 @@ export class EntryLog {
     return typeof first === 'string' ? this.#versionAt(index) === entry.version : first === entry
   }
 
-  /** Appends an entry whose version is higher than all before. */
   push(entry: Entry): void {
     const index = this.length
     if (index * row.length === this.#rows.byteLength) {
@@ -126,7 +123,6 @@ export class EntryLog {
     return copy
   }
 
-  /** The first index above `version`. */
   indexAfter(version: number): number {
     let low = 0
     let high = this.length

@@ -44,7 +44,6 @@ export class VersionedMap {
     return entry?.kind === 'set' && entry.deadlineMs > nowMs ? entry : undefined
   }
 
-  /** Whether this is the current entry of its key. */
   holds(entry: Entry): boolean {
     const index = this.#indexOf(entry.key)
     return index !== undefined && this.#log.has(index, entry)
@@ -150,7 +149,6 @@ interface Deadline {
 export class Deadlines {
   readonly #heap = new LazyDeletionHeap<Deadline>((a, b) => a.entry.deadlineMs < b.entry.deadlineMs, isCurrent)
 
-  /** An empty map whose entries expire through these deadlines. */
   newMap(owner: PeerName): VersionedMap {
     const map: VersionedMap = new VersionedMap((entry) => this.#heap.push({ owner, map, entry }))
     return map

@@ -80,7 +80,6 @@ export interface Sizes {
 /** An envelope names the address that was dialled. This is the longest one. */
 export const longestAddress = 'x'.repeat(262)
 
-/** How many bytes this node may use for the parts of a message. */
 export const messageBudget = (settings: Settings, sizes: Sizes, { name, address }: Sender) => {
   const { cluster, maxMessageBytes, maxDigestBytes } = settings
   // This node may take a later generation, with more digits.
@@ -96,7 +95,6 @@ export const messageBudget = (settings: Settings, sizes: Sizes, { name, address 
   }
 }
 
-/** The rows of a message, up to a number of bytes. */
 export class RowList {
   readonly rows: DigestRow[] = []
   /** An upper bound of the encoded bytes. */

@@ -160,7 +160,9 @@ export interface RumorMessage extends Envelope {
 export interface RefusalMessage extends Envelope {
   readonly type: 'refusal'
   readonly reason: 'cluster' | 'protocol-version' | 'certificate' | 'admission' | 'name'
+  /** What the node expected, as text for a log. */
   readonly expected: string
+  /** What it received. */
   readonly received: string
   /** The number of the digest that is refused, if it is one. */
   readonly exchange?: number | undefined

@@ -178,7 +178,6 @@ class TombstoneQueue {
     this.#compact()
   }
 
-  /** Whether the map has more tombstones than peers accept. */
   get isOverLimit(): boolean {
     const { tombstoneCount, valueCount } = this.entries
     return tombstoneCount + Math.max(valueCount, this.settings.maxKeysPerPeer) > maxEntriesPerPeer(this.settings)

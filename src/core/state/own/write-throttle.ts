@@ -41,14 +41,12 @@ export class WriteThrottle {
     }
   }
 
-  /** The latest value of a key, published or waiting. */
   value(key: string, nowMs: number): Json | undefined {
     const write = this.#queues.get(namespaceOf(key))?.get(key)
     if (write === undefined) return this.own.entries.live(key, nowMs)?.value
     return write.deadlineMs > nowMs ? write.value : undefined
   }
 
-  /** Publishes a write of the application, or adds it to the queue. */
   write(write: Write): void {
     const { own } = this
     const { now, journal } = this.environment
@@ -191,7 +189,6 @@ export class WriteQueue {
     if (publishedUntilMs !== Infinity) this.#expiring.push(slot)
   }
 
-  /** Lets the values that wait expire `byMs` sooner. */
   shortenLeases(byMs: number): void {
     for (const slot of this.#slots.values()) slot.write = { ...slot.write, deadlineMs: slot.write.deadlineMs - byMs }
   }

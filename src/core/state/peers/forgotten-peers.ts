@@ -31,7 +31,6 @@ export class ForgottenPeers {
     return this.#records.get(name)
   }
 
-  /** Records a peer that the node removes, and drops the records that are both old and surplus. */
   remember({ name, address, generation, heartbeat, status, statusSinceMs }: EndedGeneration, nowMs: number): void {
     const { maxPeers, failedGraceMs } = this.settings
     const records = this.#records
@@ -43,7 +42,6 @@ export class ForgottenPeers {
     }
   }
 
-  /** Drops the record of a peer that has returned. */
   readmit(name: PeerName): void {
     this.#records.delete(name)
   }

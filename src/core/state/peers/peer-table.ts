@@ -13,7 +13,6 @@ export class PeerGroup extends Set<Replica> {
     return [...this].filter(isWanted)
   }
 
-  /** Up to `count` different random peers. */
   pick(random: Random, count: number): Replica[] {
     return pickSome(random, [...this], count)
   }
@@ -106,7 +105,6 @@ export class PeerTable {
     return replica
   }
 
-  /** Removes a peer, and remembers its generation and heartbeat. */
   forget(replica: Replica): void {
     const { settings, now } = this.environment
     this.#evictedUntilMs = Math.max(this.#evictedUntilMs, replica.statusSinceMs + goneGossipMs(settings))
@@ -160,7 +158,6 @@ export class PeerTable {
     return !this.isTaken && this.environment.now.monotonicMs >= outdatedUntilMs
   }
 
-  /** Notes a name from a digest, to request the state of the peer. */
   request(name: PeerName): void {
     if (this.#requested.size < maxRequested) this.#requested.add(name)
   }
@@ -176,7 +173,6 @@ export class PeerTable {
     return names
   }
 
-  /** The state of a peer, or of this node. */
   stateOf(name: PeerName): PeerState | undefined {
     return name === this.own.name ? this.own : this.get(name)
   }

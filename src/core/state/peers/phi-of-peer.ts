@@ -26,7 +26,10 @@ export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
 export const probesPhi = ({ lossRate }: State<'lossRate'>, { failedProbes }: Replica): number =>
   failedProbes ? unansweredPhi(failedProbes.unanswered, lossRate) + failedProbes.unreachable * unreachablePhi : 0
 
-/** The sum of the phis of a peer's silence and failed probes, plus `suspectPhi` if another node reports it. */
+/**
+ * The total phi of a peer. Its parts are logarithms of probabilities, so they add up: the silence, the failed probes, and
+ * `suspectPhi` if another node suspects the peer or has declared it failed.
+ */
 export const phiOf = (
   state: State<'own' | 'peers' | 'lossRate'>,
   replica: Replica,
@@ -58,7 +61,10 @@ export const unreachedHeartbeat = (state: State<'peers'>, replica: Replica): num
 export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes =>
   (replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(state, replica)))
 
-/** A live peer has failed a probe, as over a cut link. That costs several nodes a probe, so the backoff doubles. */
+/**
+ * Records that a peer failed a probe but is alive, as happens when a link is cut. Each false alarm costs several nodes a probe, so the
+ * backoff doubles until the peer answers this node again.
+ */
 export const recordFalseAlarm = ({ settings: { roundIntervalMs }, now }: Environment, replica: Replica): void => {
   replica.falseAlarms ??= new Backoff(minBackoffRounds * roundIntervalMs, maxBackoffRounds * roundIntervalMs)
   if (!replica.falseAlarms.isActive(now.awakeMs)) replica.falseAlarms.failed(now.awakeMs)

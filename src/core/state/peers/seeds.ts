@@ -70,7 +70,6 @@ export class Seed {
       this.refusal = undefined
   }
 
-  /** Returns true once for each outage, when the silence is long enough to report. */
   takeReport(): boolean {
     const isDue = !this.#isReported && this.refusal === undefined && this.failedMs - this.failingSinceMs >= silentSeedMs
     this.#isReported ||= isDue
@@ -111,7 +110,6 @@ export class Seeds {
     })
   }
 
-  /** The seed at `host:port`. */
   at(address: string): Seed | undefined {
     return this.others.find((seed) => formatAddress(seed.address) === address)
   }
@@ -139,7 +137,6 @@ export class Seeds {
     this.firstContactMs = Math.min(this.firstContactMs, atMs)
   }
 
-  /** Records that the node at a seed's address refuses this one, or the other way round. */
   refused(address: string, isOtherCluster: boolean): void {
     const seed = this.at(address)
     if (seed === undefined) return

@@ -10,7 +10,6 @@ import { graceMs } from './forgotten-peers.js'
 import { failedProbesOf, phiOf } from './phi-of-peer.js'
 import type { Replica } from './replica.js'
 
-/** Tells subscribers that a peer joined, recovered, left, restarted or was forgotten. */
 const emitMembership = (
   { journal, now }: Environment,
   kind: Exclude<MembershipEvent['kind'], 'failed'>,
@@ -109,7 +108,6 @@ export const adoptFailure = (
   replica.statusSinceMs = state.now.monotonicMs - ageMs
 }
 
-/** Forgets the peers that failed or left, at the end of their grace time. */
 export const forgetGone = (state: State<'peers'>): void => {
   const { now, settings, peers } = state
   for (const replica of [...peers.failed, ...peers.left]) {

@@ -41,10 +41,8 @@ export type Answer = t.TypeOf<typeof answer>
 /** A message of npm `grapevine` 1.x. */
 export type Message = t.TypeOf<typeof line>[1]
 
-/** The line for a message, with its newline. */
 export const encode = (message: Message): string => `${linePrefix}${JSON.stringify(message)}]\n`
 
-/** Reads a line; throws if it is not a valid message. */
 export const decode = (text: string): Message => {
   const parsed = parse(text)
   if (isRight(parsed) && line.is(parsed.right)) return parsed.right[1]

@@ -57,7 +57,6 @@ export class LegacyNode {
     return this.names(true).filter((name) => this.#others.get(name)?.speaksNew === true)
   }
 
-  /** Publishes a value of this process. */
   set(key: string, value: Json, expiresAt: number | null = null): void {
     if (key === heartbeatKey) return
     this.#inherited.delete(key)
@@ -77,7 +76,6 @@ export class LegacyNode {
     }
   }
 
-  /** The message that begins an exchange. */
   request(): Request {
     const maps = [this.#own, ...this.#others.values()]
     const digest = maps.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
@@ -161,7 +159,6 @@ export class LegacyNode {
 
 const isExpired = ([, , , , expiresAt]: Update, nowMs: number): boolean => expiresAt !== null && expiresAt <= nowMs
 
-/** One peer and its map, as old nodes keep it. */
 class LegacyPeer {
   /** The latest update of each key, in the order of their versions. */
   readonly entries = new Map<string, Update>()
@@ -193,7 +190,6 @@ class LegacyPeer {
     return [...this.entries.values()].filter(([, , , ofEntry]) => ofEntry > version)
   }
 
-  /** Removes the expired entries and returns their keys. */
   expire(nowMs: number): string[] {
     const expired = [...this.entries].flatMap(([key, update]) => (isExpired(update, nowMs) ? [key] : []))
     for (const key of expired) this.entries.delete(key)

@@ -80,7 +80,6 @@ export class Link {
     merge(keys.updates$, gossip.membership$).subscribe((event) => this.#changed('key' in event ? event.key : undefined))
   }
 
-  /** Returns a function that withdraws the route. */
   publish({ pattern, ...rest }: Route): () => void {
     this.keys.set(pattern, rest)
     this.#changed(pattern)

@@ -7,12 +7,10 @@ import type { NssocketTransportOptions } from './options.js'
 import type { PeerCertificate } from './tls.js'
 import type { Watchdog } from './timeouts.js'
 
-/** A connected socket, after its TLS handshake if there is one. */
 export interface Established {
   readonly tcp: Socket
   /** Carries the frames: the TLS socket, or else `tcp`. */
   readonly stream: Socket
-  /** The remote IP address and port. */
   readonly remote: string
   /** The `host:port` that this node dialled. Left out for an inbound connection. */
   readonly dialled?: string
@@ -90,7 +88,6 @@ export class Connection {
       })
   }
 
-  /** Passes all further frames and events to this handler. */
   use(handler: Handler): void {
     this.#handler = handler
     this.#reader.maxBytes = handler.maxFrameBytes

@@ -47,7 +47,6 @@ export class GossipConnection {
   readonly #session: Session
   #bytesSincePause = 0
 
-  /** @param dialled Left out for an inbound connection. */
   constructor(
     readonly connection: Connection,
     sessions: Sessions,

@@ -20,7 +20,6 @@ interface Inbound {
   readonly socket: Socket
   readonly host: string
   readonly cancelTimeout: () => void
-  /** The size of its incomplete frame. */
   bytes: number
 }
 

@@ -126,7 +126,6 @@ const idOf = (socket: Socket): string => `${socket.localAddress} ${remoteOf(sock
 /** `readCertificate` checks the certificates of the clients. */
 const serverOptions = { requestCert: true, rejectUnauthorized: false }
 
-/** The credentials of a port, and both sides of its TLS handshakes. */
 export class Tls {
   /** It does not listen itself. */
   readonly #server = createServer(serverOptions)
@@ -215,7 +214,6 @@ export class Tls {
     return securedOf(stream)
   }
 
-  /** Ends the server's handshakes, and stops following the credentials. */
   close(): void {
     for (const { tcp } of this.#accepting.values()) tcp.destroy()
     this.#accepting.clear()
