@@ -7,6 +7,7 @@ import {
   filter,
   from,
   ignoreElements,
+  map,
   merge,
   mergeMap,
   Observable,
@@ -111,7 +112,8 @@ export class Draining {
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),
-        takeWhile(() => --running > 0),
+        map(() => --running),
+        takeWhile((count) => count > 0),
         ignoreElements(),
       )
     })

@@ -100,12 +100,12 @@ export class OwnValues {
  * Makes a write for which no caller could catch a refusal, and emits when it has succeeded. A full node reports the first refusal, and
  * tries again each second.
  */
-export const written$ = ({ report, scheduler }: Namespace, write: () => unknown): Observable<unknown> => {
-  const delay = (cause: unknown, count: number): Observable<unknown> => {
-    if (count === 1) report({ kind: 'sink', message: `${messageOf(cause)}; this node keeps trying` })
-    return timer(1000, scheduler)
+export const written$ = (keys: Namespace, write: () => unknown): Observable<unknown> => {
+  const pause$ = (cause: unknown, count: number): Observable<unknown> => {
+    if (count === 1) keys.report({ kind: 'sink', message: `${messageOf(cause)}; this node keeps trying` })
+    return timer(1000, keys.scheduler)
   }
-  return defer(() => of(write())).pipe(retry({ delay }))
+  return defer(() => of(write())).pipe(retry({ delay: pause$ }))
 }
 
 /** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */

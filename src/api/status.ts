@@ -107,6 +107,7 @@ export class StatusTracker {
     if (this.#pending.size === 0) return
     this.driver.command({ kind: 'starting', isOver: false })
     const { scheduler } = this.driver.environment
+    // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- the timer only counts the reports
     const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(takeWhile(() => this.#pending.size > 0))
     this.driver.follow(reports$, (count) => {
       const reason = this.#failure?.message ?? `it waits for ${this.#names.map(show).join(', ')} (delayReady)`

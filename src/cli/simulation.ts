@@ -133,7 +133,7 @@ class SimulationRun {
     const { nodes, durationS, repeats } = this.setup
     const [{ idle }, { core, network }] = [this.measures, this.#cluster]
     const { traffic } = network
-    const before = { ...traffic, busyMs: core.busyMs, cpu: process.cpuUsage() }
+    const before = { bytes: traffic.bytes, messages: traffic.messages, busyMs: core.busyMs, cpu: process.cpuUsage() }
     traffic.largestBytes = 0
     this.#cluster.advanceBy(1000 * durationS)
     const { user, system } = process.cpuUsage(before.cpu)

@@ -36,8 +36,8 @@ export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: S
   const losses = new Losses(keys, scheduler)
   const phase = new BehaviorSubject<'waiting' | 'open' | 'closed'>('waiting')
   /** Completes when the node is ready, or errors if it closes before. */
-  const ready$ = new Subject<never>()
-  const closed$ = new Subject<never>()
+  const ready = new Subject<never>()
+  const closed = new Subject<never>()
   const silence$ = timer(silentPeerMs, scheduler)
   const steps = new Subscription()
   let channels: Channels | undefined
@@ -112,7 +112,7 @@ export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: S
     if (steps.closed) return
     const becomeReady = (): void => {
       inbox.isReady = true
-      ready$.complete()
+      ready.complete()
       // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
       const gaps$ = absenceGaps$(context, inbox, (5 / 6) * goneGossipMs(gossip.config.settings))
       steps.add(gaps$.subscribe((gap) => losses.missed(gap)))
@@ -125,7 +125,7 @@ export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: S
   const close = (reason: Error = new LifecycleError('the messages were closed before they were ready')): void => {
     if (steps.closed) return
     steps.unsubscribe()
-    ready$.error(reason)
+    ready.error(reason)
     phase.next('closed')
     answers.close()
     inbox.confirmAll()
@@ -137,7 +137,7 @@ export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: S
       directory.close(outbox.broadcasts)
       losses.close()
       inbox.subscribers.complete()
-      closed$.complete()
+      closed.complete()
     })
   }
 
@@ -155,5 +155,6 @@ export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: S
   steps.add(gossip.status$.subscribe({ next: publish, complete: () => close(gossip.status.reason) }))
   steps.add(started$.pipe(take(1)).subscribe(listen))
   steps.add(joined$.pipe(take(1)).subscribe(join))
+  const [ready$, closed$] = [ready.asObservable(), closed.asObservable()]
   return { context, inbox, outbox, requests, answers, close, ready$, closed$ }
 }

@@ -74,7 +74,7 @@ export class SimulatedCluster<S extends object = Schema> {
 
   /** The node of that name; throws if it does not run. */
   gossip(name: string): NodeFor<S> {
-    return this.#process(name).gossip as NodeFor<S>
+    return this.#process(name).gossip
   }
 
   /** @internal The core of a running node, with its state. */
@@ -120,7 +120,7 @@ export class SimulatedCluster<S extends object = Schema> {
     const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
-    return gossip as NodeFor<S>
+    return gossip
   }
 
   /** Starts a prepared node. If that fails, the node is removed. */

@@ -112,7 +112,7 @@ export class Routes {
     if (route === undefined) return this.direct$(peer, at, salt)
     route.search ??= this.#search$(route).subscribe()
     const direct$ = this.direct$(peer, at, salt).pipe(
-      catchError((cause: unknown) => (route.via.value === undefined ? throwError(() => cause) : EMPTY)),
+      catchError((cause: unknown) => (route.via.value === undefined ? throwError(() => cause as Error) : EMPTY)),
     )
     const tunnelled$ = route.via.pipe(
       filter((via) => via !== undefined),
