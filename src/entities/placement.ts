@@ -32,6 +32,7 @@ export class Placement {
   readonly #marker: Marker = { id: crypto.randomUUID().slice(0, 13), isClosing: false }
   readonly #teams = new BehaviorSubject<readonly Team[]>([])
   readonly #key: string
+  #isWithdrawn = false
   self: Process = ''
   /** The live processes that may hold shards, also those that start or end. */
   live: readonly Process[] = []
@@ -58,10 +59,12 @@ export class Placement {
 
   /** A process that closes gives up its shards, as one that drains does. */
   publish$(change?: Partial<Marker>): Observable<unknown> {
-    return written$(this.keys, () => this.keys.set(this.#key, Object.assign(this.#marker, change)))
+    Object.assign(this.#marker, change)
+    return written$(this.keys, () => this.#isWithdrawn || this.keys.set(this.#key, this.#marker))
   }
 
   withdraw(): void {
+    this.#isWithdrawn = true
     this.keys.delete(this.#key)
   }
 

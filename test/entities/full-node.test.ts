@@ -1,4 +1,4 @@
-import { config } from 'rxjs'
+import { config, NEVER } from 'rxjs'
 import { type Gossip, ValueError } from 'grapevine-rx'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -46,6 +46,22 @@ test('a node without room for its marker reports that, and serves entities once 
   expect(fleet.diagnostics.map(({ kind }) => kind)).toContain('sink')
   free()
   expect(await fleet.addToAll('a')).toEqual([1])
+})
+
+test('a node that leaves without a marker does not publish one when it has room again', () => {
+  const fleet = new Fleet([], {}, { options })
+  const gossip = fleet.cluster.start('a', { seeds: ['b'] })
+  fleet.create('a')
+  const free = fill(gossip)
+  fleet.cluster.start('b', { seeds: [] })
+  fleet.cluster.advanceBy(10_000)
+  gossip.delayLeave('another handover', NEVER, { isHandover: true })
+  void gossip.leave()
+  fleet.cluster.advanceBy(5000)
+  free()
+  fleet.cluster.advanceBy(5000)
+  expect(gossip.status.kind).toBe('draining')
+  expect(gossip.namespace('entities').get('process/counter')).toBeUndefined()
 })
 
 test('a shared map on a node without room for its id reports that, and is ready once it has room', async () => {

@@ -223,7 +223,7 @@ describe('createMessages', () => {
     expect(() => createMessages(gossip)).not.toThrow()
   })
 
-  test('reports it if a full node cannot update that key', () => {
+  test('reports it if a full node cannot update that key, and closes nevertheless', async () => {
     const cluster = new SimulatedCluster({ options: { limits: { maxStateBytes: 90_000 } } })
     const gossip = cluster.start('a')
     const [messages, diagnostics] = [createMessages(gossip), outcomeOf(gossip.diagnostics$)]
@@ -232,8 +232,10 @@ describe('createMessages', () => {
     }).toThrow(ValueError)
     gossip.set('filler', 'x'.repeat(8000))
     cluster.advanceBy(1000)
-    messages.broadcast('x', 1)
+    for (let i = 0; i < 100; i++) messages.broadcast('x', i)
     expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'sink' }))
+    await cluster.settle(messages.close())
+    expect(gossip.namespace('messages').get('endpoint')).toMatchObject({ isClosed: true })
   })
 
   test('starts nothing, and its messages and calls wait until the node has joined', async () => {
