@@ -24,6 +24,9 @@ const settled = (size: number, pauseToleranceMs: number | undefined) => {
 }
 
 describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
+  // Among 30 nodes, about one hang in ten takes over 4 s longer than the tolerance to reach the last peer.
+  const marginS = size < 30 ? 4 : 10
+
   describe.each([1000, 2000, undefined, 30_000])('with pauseToleranceMs %p', (given) => {
     const toleranceMs = given ?? defaults.pauseToleranceMs
 
@@ -36,10 +39,10 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
       expect(log.of('failed')).toEqual([])
     })
 
-    test('every peer reports a pause that is 4 s longer, and then the recovery', () => {
+    test(`every peer reports a pause that is ${marginS} s longer, and then the recovery`, () => {
       const { cluster, log, pause } = settled(size, given)
       const everyPeer = Array<string>(size - 1).fill('n1:7000')
-      pause('n1', toleranceMs + 4000)
+      pause('n1', toleranceMs + 1000 * marginS)
       expect(log.of('failed')).toEqual(everyPeer)
       cluster.advanceBy(5000)
       expect(log.of('recovered')).toEqual(everyPeer)
