@@ -24,7 +24,7 @@ interface ChangedMap extends FeedMap {
   readonly changedKeys?: Set<string>
 }
 
-/** What has changed since the last message to one subscriber. It holds only the keys: a message reads their latest values. */
+/** The keys that have changed since the last message to one subscriber. The next message reads their latest values. */
 export class Backlog {
   readonly events: MembershipEvent[] = []
   refusedTopics: string[] = []
