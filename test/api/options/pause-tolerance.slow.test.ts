@@ -40,9 +40,13 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
     })
 
     test(`every peer reports a pause that is ${marginS} s longer, and then the recovery`, () => {
-      const { cluster, log, pause } = settled(size, given)
+      const { cluster, log } = settled(size, given)
       const everyPeer = Array<string>(size - 1).fill('n1:7000')
-      pause('n1', toleranceMs + 1000 * marginS)
+      cluster.pause('n1')
+      cluster.advanceBy(toleranceMs + 4000)
+      expect(log.of('failed').length).toBeGreaterThanOrEqual(0.9 * everyPeer.length)
+      cluster.advanceBy(1000 * marginS - 4000)
+      cluster.resume('n1')
       expect(log.of('failed')).toEqual(everyPeer)
       cluster.advanceBy(5000)
       expect(log.of('recovered')).toEqual(everyPeer)
