@@ -48,6 +48,21 @@ test('a node without room for its marker reports that, and serves entities once 
   expect(await fleet.addToAll('a')).toEqual([1])
 })
 
+test('a deploy with a full new node and a crash loses no command, and the new node takes over once it has room', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'], {}, { options })
+  expect(await fleet.addToAll('a')).toEqual([1])
+  fleet.start('d')
+  const free = fill(fleet.cluster.gossip('d'))
+  fleet.crash('c')
+  expect(await fleet.addToAll('a')).toEqual([2])
+  expect(fleet.diagnostics.map(({ kind }) => kind)).toContain('sink')
+  free()
+  await fleet.leave('a')
+  await fleet.leave('b')
+  expect(await fleet.addToAll('d')).toEqual([3])
+  expect(fleet.problems).toEqual(['entities-no-backup'])
+})
+
 test('a node that leaves without a marker does not publish one when it has room again', () => {
   const fleet = new Fleet([], {}, { options })
   const gossip = fleet.cluster.start('a', { seeds: ['b'] })
