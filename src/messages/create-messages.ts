@@ -2,7 +2,7 @@ import { defer, type Observable, tap } from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
 import { unreserved } from '../api/namespace.js'
 import { type AnyValues, type Gossip, type RequestResult, ValueError } from '../index.js'
-import { anything, checkNode, checkOptions, textLike, wholeNumberIn } from '../lib/arguments.js'
+import { checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
@@ -11,7 +11,7 @@ import { anyNode, type Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/outbox.js'
 import { createMessageNode } from './node.js'
-import { type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
+import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
 /** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
@@ -58,7 +58,10 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
     namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
-    schema: anything,
+    schema: where(
+      'an object with a validator or a { request, response } of validators for each topic',
+      isMessageSchema,
+    ),
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
     maxUnconfirmedBytes: wholeNumberIn(minBytes),
   })

@@ -1,5 +1,5 @@
 import type { Observable, Subscription } from 'rxjs'
-import { anyValue, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
+import { anyValue, isCodec, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { type Payload, payloadOf } from './delivery/envelope.js'
@@ -18,6 +18,12 @@ export type TopicSchema = Entry | Call<Entry, Entry>
 
 /** What the values about each topic must be. */
 export type MessageSchema = { readonly [topic: string]: TopicSchema }
+
+const isTopicSchema = (entry: Partial<Call> | undefined): boolean =>
+  isCodec(entry) || (isCodec(entry?.request) && isCodec(entry?.response))
+
+export const isMessageSchema = (schema: unknown): boolean =>
+  typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isTopicSchema)
 
 /** The types of the topics that a schema describes: as receivers get them, or with `'input'` as senders pass them. */
 export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {

@@ -1,6 +1,7 @@
 // Mistakes that a program without types can make with the entry points.
 import { ConfigError, ValueError } from 'grapevine-rx'
 import { firstValueFrom, NEVER } from 'rxjs'
+import { z } from 'zod'
 import { nodeOptions } from '../../src/cli/cluster.js'
 import { inspect } from '../../src/integrations/inspector/inspect.js'
 import { createAdapter } from '../../src/integrations/socket.io/index.js'
@@ -35,6 +36,18 @@ test('an unknown option is refused, with the nearest one or with all', async () 
   expect(() => createPresence(gossip, { shema: {} } as never)).toThrow('did you mean "schema"?')
   expect(() => createMessages(gossip, { nameSpace: 'x' } as never)).toThrow('did you mean "namespace"?')
   await expect(inspect(gossip, { tokem: 'x' } as never)).rejects.toThrow('did you mean "token"?')
+})
+
+test.each([
+  ['one validator for all topics', z.string()],
+  ['a misspelt request', { price: { req: z.string(), response: z.number() } }],
+  ['a request without a response', { price: { request: z.string() } }],
+  ['a topic without a validator', { chat: undefined }],
+  ['null', null],
+])('createMessages refuses %s as its schema', (_, schema) => {
+  const create = () => createMessages(new SimulatedCluster().start('a'), { schema } as never)
+  expect(create).toThrow(ConfigError)
+  expect(create).toThrow('{ request, response }')
 })
 
 test.each([{ timeout: 100 }, 100])('a request refuses the options %j', async (options) => {
