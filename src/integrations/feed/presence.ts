@@ -1,6 +1,6 @@
-import { types } from 'node:util'
 import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, take, tap } from 'rxjs'
 import type { PresenceList } from '../../lib/presence-list.js'
+import { isThenable } from '../../lib/arguments.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { type Backlog, type FeedMap, serializable } from './backlog.js'
 import { topicParameter } from './message.js'
@@ -26,8 +26,8 @@ export interface PresenceFeedOptions<M> {
   /** Whether this browser may see a topic. Called once for each requested topic. If it throws or rejects, the feed errors. */
   readonly allow: (topic: string) => boolean | PromiseLike<boolean>
   /**
-   * The JSON that this browser sees of an entry's metadata, or `'all'` for the whole metadata. `undefined` from the function hides the
-   * entry. It must be synchronous, and the same arguments must always give the same result.
+   * The JSON that this browser sees of an entry's metadata, or `'all'` for the whole metadata. The function hides the entry if it
+   * returns `undefined`, `null` or `false`. It must be synchronous, and the same arguments must always give the same result.
    */
   readonly select: 'all' | ((meta: M, entry: { readonly topic: string; readonly id: string }) => unknown)
 }
@@ -56,8 +56,9 @@ export const allowedTopics$ = <M>(options: PresenceFeedOptions<M>, backlog: Back
 export const followTopic$ = <M>(topic: string, options: PresenceFeedOptions<M>, backlog: Backlog) => {
   const { from } = options
   const select = (meta: M, id: string): unknown => {
-    const selected = options.select === 'all' ? meta : options.select(meta, { topic, id })
-    return types.isPromise(selected) ? undefined : selected
+    if (options.select === 'all') return meta
+    const selected = options.select(meta, { topic, id })
+    return selected === null || selected === false || isThenable(selected) ? undefined : selected
   }
   const get = (id: string): readonly unknown[] | undefined => {
     const metas = from.list(topic).get(id) ?? []

@@ -159,6 +159,16 @@ describe('a mistake in the options of a feed', () => {
     const [message] = follow(gossip, options).messages
     expect([message?.maps?.[0]?.set, message?.presence?.[0]?.set]).toEqual([[], []])
   })
+
+  it.each([
+    ['false', false],
+    ['null', null],
+    ['a thenable', { then: () => undefined }],
+  ])('hides the id of a user for whom "select" returns %s', (_, selected) => {
+    const idsOf = (result: unknown) =>
+      follow(gossip, { presence: { ...presence, select: () => result } }).messages[0]?.presence?.[0]?.set
+    expect([idsOf(0)?.length, idsOf(selected)]).toEqual([1, []])
+  })
 })
 
 describe('the feed of a shared map', () => {
