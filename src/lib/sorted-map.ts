@@ -137,3 +137,7 @@ const remove = (node: Node, height: number, key: string): Node => {
   if (child !== undefined && child.keys.length > 0) return { keys, items: items.with(index, child) }
   return { keys: keys.toSpliced(index, 1), items: items.toSpliced(index, 1) }
 }
+
+/** Assertions and `JSON.stringify` see only own properties. Without one, `node:assert` would call any two sorted maps equal. */
+export const comparable = <V>(entries: SortedMap<V>): SortedMap<V> =>
+  Object.defineProperty(entries, 'items', { enumerable: true, configurable: true, get: () => [...entries] })

@@ -26,17 +26,13 @@ import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
 import { messageOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
-import { SortedMap } from '../lib/sorted-map.js'
+import { comparable, SortedMap } from '../lib/sorted-map.js'
 import type { Replica } from './replica.js'
 import type { Entry } from './store.js'
 import type { SharedMap, SharedMapChange, SharedMapOptions } from './types.js'
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
-
-/** Assertions and `JSON.stringify` see only own properties. Without one, `node:assert` would call any two sorted maps equal. */
-const comparable = (entries: SortedMap<Json>): SortedMap<Json> =>
-  Object.defineProperty(entries, 'items', { enumerable: true, configurable: true, get: () => [...entries] })
 
 /** Sorts entries by their expiry. */
 const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
