@@ -103,7 +103,7 @@ const onePodBlocked: KubernetesEvent = {
       within(240_000, async () => (await delay(1000, alertsSince(startMs))).includes(alert)),
     )
     assert.ok(hasFired, `${alert} has not fired`)
-    return 'alert fires'
+    return `alert fires after ${Math.round((Date.now() - startMs) / 1000)} s`
   },
 }
 
