@@ -6,7 +6,9 @@ import type { AddressInfo } from 'node:net'
 import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
 import { createPresence, type Presence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as rxjs from 'rxjs'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
 import { z } from 'zod'
@@ -22,6 +24,9 @@ const load = (source: string, imports: Record<string, unknown>, globals: Record<
   Reflect.apply(compileFunction(code, Object.keys(scope)), undefined, Object.values(scope))
   return scope.exports
 }
+
+/** Jest cannot load NestJS, and the methods under test need none of its decorators. */
+const decorator = () => () => undefined
 
 /** A presence that has room for a few entries only. */
 const smallPresence = (): Presence =>
@@ -60,10 +65,33 @@ test('the server-sent events of the presence guide refuse invalid paths, long na
   }
 })
 
+test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {
+  const imports = {
+    '@nestjs/common': { Controller: decorator, Req: decorator, Sse: decorator, UseGuards: decorator },
+    'grapevine-rx': grapevine,
+    'grapevine-rx/nestjs': { InjectSharedMap: decorator },
+    rxjs,
+  }
+  const recipe = blockWith('docs/guides/browsers.md', 'class FeedController')
+  const { FeedController } = load(recipe, imports, { AuthGuard: {} }) as {
+    FeedController: new (...services: object[]) => { feed(request: object): rxjs.Observable<unknown> }
+  }
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  const presence = createPresence(gossip)
+  const controller = new FeedController(gossip, presence, createSharedMap(gossip, 'flags'))
+  const firstMessage = async (url: string, rooms = ['lobby']) =>
+    JSON.stringify(await cluster.settle(rxjs.firstValueFrom(controller.feed({ url, user: { id: 'ada', rooms } }))))
+
+  expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')
+  for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
+    expect(await firstMessage(url)).not.toContain('ada')
+  await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow(grapevine.ValueError)
+  expect(presence.list('lobby').size).toBe(0)
+})
+
 test('the chat gateway of the example disconnects clients with invalid credentials, and too many clients', async () => {
   const folder = 'examples/nest-and-angular/server'
-  // Jest cannot load NestJS, and the hook needs none of its decorators.
-  const decorator = () => () => undefined
   const imports = {
     '@nestjs/common': { createParamDecorator: decorator, Logger: { warn: () => undefined } },
     '@nestjs/websockets': { WebSocketGateway: decorator, WebSocketServer: decorator },

@@ -131,6 +131,7 @@ it.each([
     expect(await page.locator('#connection').innerText()).toBe('open')
     await page.getByText('eve on desktop and phone;').waitFor()
     await page.getByText('beta: true, flags: 1').waitFor()
+    await page.getByText('as assertions see them: {"items":[["beta",true]]}').waitFor()
     expect(requests).toEqual(['/cluster?topic=lobby']) // one connection for all signals
 
     const enter = async (label: string, text: string) => {

@@ -43,6 +43,7 @@ class Room {
     <app-room />
     <p>refused: {{ cluster.refusedTopics().join() || 'none' }}</p>
     <p>beta: {{ flags().get('beta') ?? 'unknown' }}, flags: {{ flags().size }}</p>
+    <p>as assertions see them: {{ stringify(flags()) }}</p>
     <input aria-label="room" (change)="session.room.set(room.value)" #room />
     <input aria-label="token" (change)="session.token.set(token.value)" #token />
     <p id="events">
@@ -57,6 +58,7 @@ class Page {
   readonly loads = this.cluster.values('load')
   readonly flags = injectSharedMap<{ beta: boolean }>('flags')
   readonly session = inject(Session)
+  readonly stringify = JSON.stringify
 }
 
 export const bootstrap = (serverProviders: EnvironmentProviders[] = [], context?: BootstrapContext) => {
