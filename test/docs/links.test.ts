@@ -47,7 +47,8 @@ test('every page in docs is in the index for users or in the index of the intern
 })
 
 test('a page of the package links only to files of the package', () => {
-  const isPacked = (path: string) => /^(docs\/(?!internals\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path)
+  const isPacked = (path: string) =>
+    /^(docs\/(?!internals\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$|examples\/caches\/recipes\.ts$)/.test(path)
   const outside = (page: string) => linkedFrom(page).flatMap((path) => (isPacked(path) ? [] : `${page}: ${path}`))
   expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
 })
