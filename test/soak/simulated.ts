@@ -48,7 +48,8 @@ export const soakSimulated = async (days: number): Promise<Result> => {
   const after = await soak.idle()
   const { damage, replaced } = soak
   const checked = `One pod in ${crashOneIn} crashed. Wrong reports of failures, flags or presence lists: ${damage.length}.`
-  return { title: `Simulated: ${days} days, ${replaced} replacements`, before, during, after, checked, damage }
+  const title = `Simulated: ${days} ${days === 1 ? 'day' : 'days'}, ${replaced} replacements`
+  return { title, before, during, after, checked, damage }
 }
 
 class Soak {
