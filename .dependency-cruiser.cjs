@@ -88,6 +88,13 @@ module.exports = {
       to: { path: layer('network/transport'), pathNot: '^src/network/transport/transport\\.ts$' },
     },
     {
+      name: 'integrations-are-on-top',
+      comment: 'Integrations import the library. Whatever index.ts exports lives outside their folder.',
+      severity: 'error',
+      from: { path: '^src/', pathNot: layer('integrations', 'cli') },
+      to: { path: layer('integrations') },
+    },
+    {
       name: 'testing-is-apart',
       comment: 'The testing entry point may import everything; only the command line imports it.',
       severity: 'error',

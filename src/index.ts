@@ -59,13 +59,13 @@ export type { Json } from './core/lib/json.js'
 export type { PeerName, Status } from './core/state/messages/message.js'
 
 // The end of an HTTP server.
-export { type HttpServer, type ShutdownOptions, shutDownOnSignal } from './integrations/http/shutdown.js'
+export { type HttpServer, type ShutdownOptions, shutDownOnSignal } from './http/shutdown.js'
 
 // The cluster for browsers.
-export { clusterFeed, type ClusterFeedOptions } from './integrations/feed/cluster-feed.js'
-export type { MapFeedOptions } from './integrations/feed/maps.js'
-export type { ClusterFeedMessage, MapChanges, MemberView } from './integrations/feed/message.js'
-export type { PresenceFeedOptions } from './integrations/feed/presence.js'
+export { clusterFeed, type ClusterFeedOptions } from './feed/cluster-feed.js'
+export type { MapFeedOptions } from './feed/maps.js'
+export type { ClusterFeedMessage, MapChanges, MemberView } from './feed/message.js'
+export type { PresenceFeedOptions } from './feed/presence.js'
 
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'

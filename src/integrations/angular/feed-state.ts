@@ -1,4 +1,4 @@
-import type { ClusterFeedMessage, MapChanges, MemberView } from '../feed/message.js'
+import type { ClusterFeedMessage, MapChanges, MemberView } from '../../feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 
 type Maps = SortedMap<SortedMap<unknown>>

@@ -4,7 +4,7 @@ import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptions } from '../../lib/arguments.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
-import { type ShutdownOptions as HttpShutdownOptions, shutdownTimes } from '../http/shutdown.js'
+import { type ShutdownOptions as HttpShutdownOptions, shutdownTimes } from '../../http/shutdown.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions extends Pick<HttpShutdownOptions, 'eventStreamsMs'> {

@@ -1,7 +1,7 @@
 import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, take, tap } from 'rxjs'
-import type { PresenceList } from '../../lib/presence-list.js'
-import { isThenable } from '../../lib/arguments.js'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
+import type { PresenceList } from '../lib/presence-list.js'
+import { isThenable } from '../lib/arguments.js'
+import { inContextOfSubscriber } from '../lib/async-context.js'
 import { type Backlog, type FeedMap, serializable } from './backlog.js'
 import { topicParameter } from './message.js'
 

@@ -3,8 +3,8 @@ import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { type Observable, Subject } from 'rxjs'
-import { applyMessage, emptyState } from '../../../src/integrations/angular/feed-state.js'
-import { countPerTurn } from '../../support/turns.js'
+import { applyMessage, emptyState } from '../../src/integrations/angular/feed-state.js'
+import { countPerTurn } from '../support/turns.js'
 
 const keys = Array.from({ length: 2500 }, (_, i) => `k${i}`)
 

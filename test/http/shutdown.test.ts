@@ -2,8 +2,8 @@ import { once } from 'node:events'
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
-import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../../src/index.js'
-import { record } from '../../support/virtual-cluster.js'
+import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
+import { record } from '../support/virtual-cluster.js'
 
 const prepare = async (options?: ShutdownOptions) => {
   const gossip = createGossip({ cluster: 'test' })

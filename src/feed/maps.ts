@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 import { catchError, defer, EMPTY, filter, isObservable, map, merge, type Observable, tap } from 'rxjs'
-import { anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
+import { anything, checkOptions, checkValue, type Rule, where } from '../lib/arguments.js'
+import { inContextOfSubscriber } from '../lib/async-context.js'
 import type { Backlog, FeedMap } from './backlog.js'
 
 /** A shared map in a feed. */

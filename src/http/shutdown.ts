@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, raceWith, timer } from 'rxjs'
-import type { Gossip } from '../../api/types.js'
-import { aFunction, anything, checkNode, checkOptions, numberIn } from '../../lib/arguments.js'
-import { ConfigError } from '../../lib/errors.js'
+import type { Gossip } from '../api/types.js'
+import { aFunction, anything, checkNode, checkOptions, numberIn } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
 import { HttpConnections } from './connections.js'
 
 /** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */

@@ -1,10 +1,10 @@
 import { concat, filter, interval, map, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
-import type { Peer } from '../../api/types.js'
-import { formatAddress } from '../../core/lib/address.js'
-import type { MembershipEvent } from '../../core/state/events.js'
-import { entriesPerTurn } from '../../core/state/tuning.js'
-import { hasMethod } from '../../lib/arguments.js'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
+import type { Peer } from '../api/types.js'
+import { formatAddress } from '../core/lib/address.js'
+import type { MembershipEvent } from '../core/state/events.js'
+import { entriesPerTurn } from '../core/state/tuning.js'
+import { hasMethod } from '../lib/arguments.js'
+import { inContextOfSubscriber } from '../lib/async-context.js'
 import type { ClusterFeedMessage, MemberView } from './message.js'
 
 /** The values of a member, a shared map, or the list of a presence topic, as one subscriber may see it. */

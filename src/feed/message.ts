@@ -1,6 +1,6 @@
 // The messages of a feed. Browsers get these types, too.
-import type { Failure, MembershipEvent } from '../../core/state/events.js'
-import type { Status } from '../../core/state/messages/message.js'
+import type { Failure, MembershipEvent } from '../core/state/events.js'
+import type { Status } from '../core/state/messages/message.js'
 
 /** One member of the cluster, ready for JSON. */
 export interface MemberView {

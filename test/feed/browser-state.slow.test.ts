@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { clusterFeed, type ClusterFeedMessage } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { applyMessage, emptyState } from '../../../src/integrations/angular/feed-state.js'
+import { applyMessage, emptyState } from '../../src/integrations/angular/feed-state.js'
 
 test('a feed gives a browser the state of its server after any writes, expiries, restarts and forgotten members', () => {
   const kinds = ['set', 'set', 'expire', 'delete', 'hidden', 'restart', 'crash'] as const
