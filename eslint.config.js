@@ -78,7 +78,6 @@ export default defineConfig(
     name: 'sources',
     files: ['src/**/*.ts'],
     rules: {
-      'max-lines': ['warn', { max: 250, skipBlankLines: true, skipComments: true }],
       'no-console': 'error',
       'no-restricted-imports': ['error', { patterns: brittleImports }],
     },

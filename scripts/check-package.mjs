@@ -6,6 +6,7 @@
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
+import { anchors, isGenerated, links, read, target } from '../test/docs/support.ts'
 import { checkMissingPeers, checkOldPeers, checkPlatforms, installTools } from './package/platforms.mjs'
 import { Failed, manifest, npmInstall, project, root, run, step } from './package/steps.mjs'
 
@@ -18,8 +19,8 @@ const bin = (name) => join(root, 'node_modules', '.bin', name)
 
 /** `{ name: 'grapevine-rx/testing', dual: true }` for `./testing`; `dual` entry points can also be required. */
 const entryPoints = Object.entries(manifest.exports)
-  .filter(([, target]) => typeof target === 'object')
-  .map(([path, target]) => ({ name: manifest.name + path.slice(1), dual: target.default.startsWith('./dist/cjs/') }))
+  .filter(([, files]) => typeof files === 'object')
+  .map(([path, files]) => ({ name: manifest.name + path.slice(1), dual: files.default.startsWith('./dist/cjs/') }))
 
 function pack() {
   const [packed] = Object.values(
@@ -33,17 +34,18 @@ function pack() {
   return packed
 }
 
-/** Links in the packed documents must lead to packed files. */
+/** Links in the packed documents must lead to packed files. A link in a hand-written page must also find its heading. */
 function brokenLinks(files) {
   const packed = new Set(files.map(({ path }) => path))
+  const isBroken = (page, link) => {
+    const to = target(page, link)
+    if (to === undefined) return false
+    if (!packed.has(to.path)) return true
+    return to.anchor !== undefined && !isGenerated(page) && !anchors(read(to.path)).has(to.anchor)
+  }
   return [...packed]
-    .filter((path) => path.endsWith('.md'))
-    .flatMap((path) =>
-      [...readFileSync(join(root, path), 'utf8').matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)]
-        .map(([, target]) => join(dirname(path), target))
-        .filter((target) => !packed.has(target))
-        .map((target) => `${path} links to ${target}`),
-    )
+    .filter((page) => page.endsWith('.md'))
+    .flatMap((page) => links(read(page)).flatMap((link) => (isBroken(page, link) ? `${page} links to ${link}` : [])))
 }
 
 /** The bundler marks the origin of the code that it copies. The dashboard has no such marks, but it must contain Angular. */

@@ -1,7 +1,4 @@
-import { anchors, codeSpans, exists, foldersIn, pages, prose, read, rowsUnder, target } from './support.js'
-
-const links = (markdown: string): string[] =>
-  [...prose(markdown).matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => link)
+import { anchors, codeSpans, exists, foldersIn, isGenerated, links, pages, read, rowsUnder, target } from './support.js'
 
 /** Code spans that name a file or folder of this repository; `NAME` stands for any name. */
 const paths = (markdown: string): string[] =>
@@ -15,7 +12,7 @@ describe.each(pages)('%s', (page) => {
   it('has links that lead somewhere', () => {
     const broken = links(markdown).filter((link) => {
       const to = target(page, link)
-      if (to === undefined) return false
+      if (to === undefined || isGenerated(to.path)) return false
       if (!exists(to.path)) return true
       return to.anchor !== undefined && !anchors(read(to.path)).has(to.anchor)
     })
@@ -23,7 +20,7 @@ describe.each(pages)('%s', (page) => {
   })
 
   it('names files that exist', () => {
-    expect(paths(markdown).filter((path) => !exists(path))).toEqual([])
+    expect(paths(markdown).filter((path) => !isGenerated(path) && !exists(path))).toEqual([])
   })
 
   it('names commands that exist', () => {

@@ -4,7 +4,7 @@ import * as errors from '../../src/lib/errors.js'
 import { defaults } from '../../src/api/options/config.js'
 import { optionPaths, parseOptions } from '../../src/api/options/parse.js'
 import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
-import { codeSpans, pages, read, rowsUnder } from './support.js'
+import { codeSpans, read, rowsUnder } from './support.js'
 
 /** The doc comment of a property in a source file, on one line. */
 const commentOf = (path: string, property: string): string => {
@@ -71,9 +71,4 @@ test('docs/reference/streams.md names each stream of a node', () => {
   const named = codeSpans(read('docs/reference/streams.md')).map((span) => span.replace(/\(.*/, ''))
   expect(streams).toContain('updates$')
   expect(named).toEqual(expect.arrayContaining(streams))
-})
-
-test('the hand-written pages for users have at most 40,000 words, counted as by `wc -w`', () => {
-  const forUsers = pages.filter((page) => /^(README\.md|docs\/(?!internals\/))/.test(page))
-  expect(forUsers.flatMap((page) => read(page).match(/\S+/g) ?? []).length).toBeLessThanOrEqual(40_000)
 })

@@ -8,15 +8,18 @@ export const read = (path: string): string => readFileSync(join(root, path), 'ut
 
 export const exists = (path: string): boolean => existsSync(join(root, path))
 
-/** Everything that is written by hand for people. docs/api is generated, and its examples are fragments. */
+/** The API reference is generated when the package is packed. `npm run check:package` checks the links into it. */
+export const isGenerated = (path: string): boolean => /^docs\/api(\/|$)/.test(path)
+
+/** Everything that is written by hand for people. */
 export const pages: readonly string[] = [
   'README.md',
   'CONTRIBUTING.md',
   'CHANGELOG.md',
   'SECURITY.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.md') && !name.startsWith('api/'))
-    .map((name) => `docs/${name}`),
+    .map((name) => `docs/${name}`)
+    .filter((path) => path.endsWith('.md') && !isGenerated(path)),
   'examples/README.md',
   ...readdirSync(join(root, 'examples'))
     .map((name) => `examples/${name}/README.md`)
@@ -40,6 +43,10 @@ const fenced = /^( *)```(.*)\n([^]*?)^ *```$/gm
 
 /** The text without fenced code. */
 export const prose = (markdown: string): string => markdown.replace(fenced, '')
+
+/** The destinations of the links in a text, as they are written. */
+export const links = (markdown: string): string[] =>
+  [...prose(markdown).matchAll(/\]\(([^)\s]+)\)/g)].map(([, link = '']) => link)
 
 /** A block of fenced code. */
 export interface Block {
