@@ -1,7 +1,11 @@
-import type { Diagnostic as Reported } from '../core/state/events.js'
+import type { CoreDiagnosticKind, Diagnostic as DiagnosticOf } from '../core/state/events.js'
+import { show } from '../lib/show.js'
 
-/** A problem that a node reports instead of throwing, with advice. */
-export interface Diagnostic extends Reported {
+/** A diagnostic as a part of the library reports it. Its kind determines the severity. */
+export type Report = DiagnosticOf<keyof typeof diagnosticKinds>
+
+/** A problem that a node reports instead of throwing, with advice. docs/reference/diagnostics.md explains each kind. */
+export interface Diagnostic extends Report {
   /**
    * - `error`: this node cannot do its work until somebody acts.
    * - `warning`: something is wrong, and the node works around it.
@@ -10,30 +14,131 @@ export interface Diagnostic extends Reported {
   readonly severity: 'info' | 'warning' | 'error'
 }
 
-/** All kinds that are in neither list are warnings. */
-const errors: readonly Reported['kind'][] = [
-  'refused-by-peer',
-  'keys',
-  'start-failed',
-  'name-conflict',
-  'messages-unavailable',
-  'map-file',
-  'entities-lost',
-  'entities-conflict',
-  'entities-store',
-  'internal-error',
-]
-const infos: readonly Reported['kind'][] = [
-  'seed-unresolved',
-  'self-as-seed',
-  'address-changed',
-  'generation-raised',
-  'own-pause',
-  'unknown-key',
-  'stopped',
-]
+interface KindOfDiagnostic {
+  readonly severity: 'info' | 'warning' | 'error'
+  /**
+   * A message may quote data that the inspector must not show: keys and values of shared maps, presence and messages, or errors of
+   * the application. This function then returns a sentence without them, or `undefined` if this message quotes nothing. `false` means
+   * that no message of the kind does.
+   */
+  readonly redacted: false | ((diagnostic: DiagnosticOf<string>) => string | undefined)
+}
 
-export const withSeverity = (reported: Reported): Diagnostic => ({
-  severity: errors.includes(reported.kind) ? 'error' : infos.includes(reported.kind) ? 'info' : 'warning',
-  ...reported,
+/** Keeps the names of the kinds as a type, and checks that those of the core are among them. */
+const table = <Kind extends string>(
+  kinds: Record<Kind, KindOfDiagnostic> & Record<CoreDiagnosticKind, unknown>,
+): Readonly<Record<Kind, KindOfDiagnostic>> => kinds
+
+/** All kinds of diagnostics. A new kind needs an entry here, and a row in docs/reference/diagnostics.md. */
+export const diagnosticKinds = table({
+  // Starting and stopping
+  'not-joined': { severity: 'warning', redacted: false },
+  unreachable: { severity: 'warning', redacted: false },
+  'seed-unresolved': { severity: 'info', redacted: false },
+  'self-as-seed': { severity: 'info', redacted: false },
+  seeds: { severity: 'warning', redacted: () => 'the source of seeds failed, or gave no usable list' },
+  'not-ready': {
+    severity: 'warning',
+    redacted: () => 'this node is not ready, because the application has not started',
+  },
+  'start-failed': {
+    severity: 'error',
+    redacted: () => 'this node stays unready, because the start of the application failed',
+  },
+  'name-conflict': { severity: 'error', redacted: false },
+  'leave-timeout': { severity: 'warning', redacted: false },
+  stopped: { severity: 'info', redacted: () => 'the application writes to a node that has stopped' },
+  'internal-error': { severity: 'error', redacted: false },
+
+  // Network and security
+  'refused-message': { severity: 'warning', redacted: false },
+  'wrong-cluster': { severity: 'warning', redacted: false },
+  'refused-by-peer': { severity: 'error', redacted: false },
+  'other-key': { severity: 'warning', redacted: false },
+  'not-admitted': {
+    severity: 'warning',
+    redacted: ({ peer, address = 'a node' }) =>
+      `this node refuses ${peer ?? address} because of its certificate or the option "admit"`,
+  },
+  keys: { severity: 'error', redacted: false },
+  unencrypted: { severity: 'warning', redacted: false },
+  transport: { severity: 'warning', redacted: false },
+  relayed: { severity: 'warning', redacted: false },
+  'address-unreachable': { severity: 'warning', redacted: false },
+  'address-changed': { severity: 'info', redacted: false },
+
+  // Clocks and pauses
+  'own-pause': { severity: 'info', redacted: false },
+  'generation-raised': { severity: 'info', redacted: false },
+  'far-future-generation': { severity: 'warning', redacted: false },
+
+  // Values
+  'value-refused': {
+    severity: 'warning',
+    redacted: ({ peer = 'a peer' }) => `${peer} publishes a value that fails validation on this node`,
+  },
+  'unknown-key': {
+    severity: 'info',
+    redacted: ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
+  },
+  sink: { severity: 'warning', redacted: () => 'a stream that writes a key failed, or emitted an invalid value' },
+  'replication-lag': { severity: 'warning', redacted: false },
+  'write-pressure': { severity: 'warning', redacted: false },
+  'large-entry': { severity: 'warning', redacted: false },
+  'too-many-keys': { severity: 'warning', redacted: false },
+  'state-full': { severity: 'warning', redacted: false },
+  'too-many-peers': { severity: 'warning', redacted: false },
+
+  // Messages
+  'messages-unavailable': { severity: 'error', redacted: false },
+  'messages-delayed': { severity: 'warning', redacted: false },
+  'messages-lost': {
+    severity: 'warning',
+    // Without a peer, an integration could not send a packet, and quotes the error.
+    redacted: ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),
+  },
+  'messages-missed': {
+    severity: 'warning',
+    redacted: ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
+  },
+  'handler-failed': { severity: 'warning', redacted: () => 'a function of the application threw an error' },
+
+  // Shared maps
+  'clock-ahead': {
+    severity: 'warning',
+    redacted: ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
+  },
+  'map-file': { severity: 'error', redacted: () => 'this node cannot read or write the file of a shared map' },
+  'map-unconfirmed': { severity: 'warning', redacted: false },
+  'map-outdated': {
+    severity: 'warning',
+    redacted: ({ peer = 'a peer' }) => `${peer} brings old entries of a shared map, which may be deleted ones`,
+  },
+
+  // Jobs
+  'job-failed': {
+    severity: 'warning',
+    redacted: ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
+  },
+  'job-late': { severity: 'warning', redacted: false },
+  'job-repeated': { severity: 'warning', redacted: false },
+  'job-skipped': { severity: 'warning', redacted: false },
+  'job-clock': { severity: 'warning', redacted: false },
+
+  // Entities and rate limits
+  'entities-no-backup': { severity: 'warning', redacted: false },
+  'entities-waiting': { severity: 'warning', redacted: false },
+  'entities-lost': { severity: 'error', redacted: false },
+  'entities-conflict': { severity: 'error', redacted: false },
+  'entities-store': {
+    severity: 'error',
+    redacted: ({ key }) => `this node cannot load or save the entities ${show(key)}`,
+  },
+  'entities-not-handed-over': { severity: 'warning', redacted: false },
+  'rate-limit-local': { severity: 'warning', redacted: false },
+})
+
+export const withSeverity = (report: Report): Diagnostic => ({
+  severity: diagnosticKinds[report.kind].severity,
+  ...report,
 })

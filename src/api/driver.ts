@@ -3,8 +3,8 @@ import { Observable, Subscription, tap } from 'rxjs'
 import type { Command, Input } from '../core/inputs.js'
 import { hostOf } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
+import type { Report } from './diagnostic.js'
 import type { GossipNode } from '../core/node.js'
-import type { Diagnostic } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
 import { maxTimerMs } from '../lib/arguments.js'
 import type { TaskQueue } from '../lib/in-order.js'
@@ -62,7 +62,7 @@ export class Driver {
   }
 
   /** Reports in order: after all subscribers have received the event that caused the report. */
-  readonly report = (diagnostic: Diagnostic): void =>
+  readonly report = (diagnostic: Report): void =>
     this.queue.run(() => {
       if (this.node === undefined || this.#isClosed) this.stepped([{ kind: 'diagnostic', diagnostic }])
       else this.#step({ kind: 'reported', diagnostic })

@@ -5,7 +5,6 @@ import { auditTime, interval, merge, mergeMap, type Observable } from 'rxjs'
 import { type Address, formatAddress, isSameAddress, type SeedAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
-import type { Diagnostic } from '../core/state/events.js'
 import { makeGeneration } from '../core/state/generation.js'
 import { longestAddress } from '../core/state/messages/codec.js'
 import type { NodeIdentity } from '../core/state/node-state.js'
@@ -14,6 +13,7 @@ import { canonicalIp, isLoopback, isWildcard } from '../lib/hosts.js'
 import { messageOf } from '../lib/show.js'
 import type { Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
+import type { Report } from './diagnostic.js'
 import type { Driver } from './driver.js'
 import type { Config } from './options/config.js'
 
@@ -172,7 +172,7 @@ export function* diagnosticsAtStart(
   { seeds, keys }: Config,
   { advertised, bound }: Place,
   { isProtected }: Transport,
-): Iterable<Diagnostic> {
+): Iterable<Report> {
   if (seeds.length > 0 && seeds.every((seed) => isSameAddress(seed, advertised))) {
     const address = formatAddress(advertised)
     const message = `the only seed, ${address}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`

@@ -3,7 +3,7 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Effect } from '../core/state/journal.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
-import { type Diagnostic, withSeverity } from './diagnostic.js'
+import { type Diagnostic, type Report, withSeverity } from './diagnostic.js'
 import type { TypedValues } from './typed-values.js'
 import type { UnknownValues, Update } from './types.js'
 
@@ -141,8 +141,10 @@ export class Streams {
         this.#changesByKey.next(update.key, update)
       }
       if (refused !== undefined) this.#diagnostics.next(withSeverity(refused))
-    } else if (effect.kind === 'diagnostic') this.#diagnostics.next(withSeverity(effect.diagnostic))
-    else this.#effectsByKind.next(effect.kind, effect)
+    } else if (effect.kind === 'diagnostic') {
+      // The kind is one of the core, or one that `Driver.report` has passed through it.
+      this.#diagnostics.next(withSeverity(effect.diagnostic as Report))
+    } else this.#effectsByKind.next(effect.kind, effect)
     if (effect.kind === 'own-update') this.#changesByKey.next(effect.key, effect)
   }
 }

@@ -1,10 +1,11 @@
 import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
-import type { Diagnostic, Update as CoreUpdate } from '../core/state/events.js'
+import type { Update as CoreUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
 import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
+import type { Report } from './diagnostic.js'
 import type { Config } from './options/config.js'
 import { type ValueCodec, valueCodecOf } from './schema.js'
 import type { UnknownValues, Update } from './types.js'
@@ -13,7 +14,7 @@ import type { UnknownValues, Update } from './types.js'
 export const isReserved = (key: string): boolean => key.startsWith('\0')
 
 /** A value that passes validation, or the diagnostic to report instead. */
-type Reading = { readonly value?: unknown; readonly refused?: Diagnostic }
+type Reading = { readonly value?: unknown; readonly refused?: Report }
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
 export class TypedValues {
@@ -71,7 +72,7 @@ export class TypedValues {
     }
   }
 
-  update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Diagnostic | undefined } {
+  update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Report | undefined } {
     const { peer, key, kind } = core
     const previous = this.read(peer, key, core.previous).value
     const { value, refused } = this.read(peer, key, core.value)

@@ -50,7 +50,7 @@ export type Input =
   /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */
   | { readonly kind: 'unsent'; readonly address: string; readonly detail: string }
   /** A diagnostic of the layers around the core, reported in order with all others. `about`: the peer, if its address differs each time. */
-  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic; readonly about?: string }
+  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic<string>; readonly about?: string }
 
 export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
 

@@ -252,7 +252,7 @@ const connect = (inputs: Inputs, state: NodeState, scheduler: SchedulerLike) => 
   )
   const basics$ = merge(
     matching$,
-    inputs('reported').pipe(perform(({ diagnostic, about }) => state.journal.report(diagnostic, about))),
+    inputs('reported').pipe(perform(({ diagnostic, about }) => state.journal.pass(diagnostic, about))),
     inputs('unsent').pipe(
       perform(({ address, detail }) => {
         const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`

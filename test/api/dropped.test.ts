@@ -1,4 +1,4 @@
-import type { Diagnostic } from '../../src/core/state/events.js'
+import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { createGossip } from '../../src/api/gossip.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } from 'rxjs'
 import { createGossip, type GossipInstance } from '../../src/api/gossip.js'
-import type { Diagnostic } from '../../src/core/state/events.js'
+import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
 import type { KeyTexts } from '../../src/api/options/options.js'
 import { generateKey, readKey } from '../../src/network/security/keyring.js'

@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import type { Diagnostic } from '../../src/core/state/events.js'
+import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { createGossip } from '../../src/api/gossip.js'
 import type { Gossip } from '../../src/api/types.js'

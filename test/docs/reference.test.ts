@@ -1,6 +1,7 @@
 // The reference states defaults, ranges and lists that the compiler cannot check: in doc comments, and in docs/reference.
 import { isLeft } from 'fp-ts/lib/Either.js'
 import * as errors from '../../src/lib/errors.js'
+import { diagnosticKinds } from '../../src/api/diagnostic.js'
 import { defaults } from '../../src/api/options/config.js'
 import { optionPaths, parseOptions } from '../../src/api/options/parse.js'
 import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
@@ -49,8 +50,7 @@ describe('docs/reference/diagnostics.md explains', () => {
   const page = read('docs/reference/diagnostics.md')
 
   it('each kind of diagnostic, and no other', () => {
-    const [union = ''] = /export interface Diagnostic[^]*?readonly message/.exec(read('src/core/state/events.ts')) ?? []
-    const kinds = union.match(/(?<=\| ')[\w-]+/g) ?? []
+    const kinds = Object.keys(diagnosticKinds)
     const documented = rowsUnder(page, /^kind$/).map(([kind]) => kind)
     expect(kinds.length).toBeGreaterThan(10)
     expect(documented.sort()).toEqual(kinds.sort())

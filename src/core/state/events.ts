@@ -56,73 +56,44 @@ export interface Failure extends PeerEvent {
 export type MembershipEvent =
   Failure | (PeerEvent & { readonly kind: 'joined' | 'recovered' | 'left' | 'restarted' | 'forgotten' })
 
+/** The problems that the core reports or throttles. The layers around it have further kinds, which it only passes on. */
+export type CoreDiagnosticKind =
+  | 'refused-message'
+  | 'wrong-cluster'
+  | 'refused-by-peer'
+  | 'other-key'
+  | 'not-admitted'
+  | 'seeds'
+  | 'not-joined'
+  | 'unreachable'
+  | 'transport'
+  | 'seed-unresolved'
+  | 'self-as-seed'
+  | 'address-unreachable'
+  | 'address-changed'
+  | 'generation-raised'
+  | 'name-conflict'
+  | 'far-future-generation'
+  | 'own-pause'
+  | 'replication-lag'
+  | 'too-many-peers'
+  | 'too-many-keys'
+  | 'large-entry'
+  | 'state-full'
+  | 'write-pressure'
+
 /** A problem that a node reports. It never ends a stream. */
-export interface Diagnostic {
-  readonly kind:
-    | 'refused-message' // data arrived that is not a valid message
-    | 'wrong-cluster' // a node of another cluster sent a message
-    | 'refused-by-peer' // another node refused a message of this one: it has another cluster, protocol version or key
-    | 'other-key' // a node uses a key that this one does not accept, or none
-    | 'not-admitted' // a message was refused for its sender: its certificate, or the option `admit`
-    | 'keys' // a new list of keys is invalid; the old one stays in use
-    | 'seeds' // the source of seeds failed, or gave an empty or invalid list
-    | 'unencrypted' // messages cross a network without encryption
-    | 'not-joined' // the node has neither found nor bootstrapped a cluster
-    | 'not-ready' // the node has waited long for work from `delayReady`
-    | 'start-failed' // work from `delayReady` failed, so the node stays unready
-    | 'unreachable' // a seed does not answer, and the node knows no member
-    | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent
-    | 'seed-unresolved' // DNS has no address for the name of a seed yet
-    | 'self-as-seed' // a seed leads to this node
-    | 'address-unreachable' // no peer reaches this node at the address that it advertises
-    | 'address-changed' // the automatically discovered address has changed
-    | 'generation-raised' // an earlier generation of this node looks newer, so the node raises its generation
-    | 'name-conflict' // another process uses this name, and this one stops
-    | 'far-future-generation' // a peer's generation is more than 100 years ahead; it is ignored
-    | 'own-pause' // this node was suspended or overloaded; no peer fails because of that time
-    | 'replication-lag' // this node has lacked writes of a live peer for 20 rounds
-    | 'too-many-peers' // there are more than `maxPeers` peers
-    | 'too-many-keys' // a peer has more keys than `maxKeysPerPeer` allows
-    | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed
-    | 'state-full' // the state of all peers exceeds `maxStateBytes`
-    | 'write-pressure' // writes wait, because no peer takes them as fast
-    | 'value-refused' // a peer's value fails validation
-    | 'relayed' // this node cannot connect to a live peer, so its messages take another way
-    | 'messages-unavailable' // the messages of `grapevine-rx/messages` could not open
-    | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`
-    | 'messages-lost' // this node gave up messages for a peer
-    | 'messages-missed' // this node did not get messages of a peer, or could not use them
-    | 'clock-ahead' // an entry of a shared map has a time far in the future
-    | 'map-file' // the file of a shared map is damaged, or cannot be written
-    | 'map-unconfirmed' // this node ends with writes to a shared map that no peer has confirmed
-    | 'map-outdated' // a peer brings entries of a shared map that are older than deletions which this node has forgotten
-    | 'entities-no-backup' // this node confirms commands of entities alone
-    | 'entities-waiting' // entities wait for missing processes
-    | 'entities-lost' // entities go on without processes that may hold a newer state
-    | 'entities-conflict' // both sides of a partition have changed an entity
-    | 'entities-store' // `load` or `save` of entities has failed
-    | 'rate-limit-local' // a rate limit counts some requests on this node alone
-    | 'entities-not-handed-over' // this process ends with entities that no other has taken over
-    | 'handler-failed' // a function of the application threw an error that no caller can receive
-    | 'leave-timeout' // the node leaves although work still runs
-    | 'job-failed' // the work or the lock of a job threw, or all its attempts were interrupted
-    | 'job-late' // a run starts late, or waits: for a node that can run it, or for a run that does not end
-    | 'job-skipped' // runs of a job were too late to start
-    | 'job-repeated' // a run starts again, or has run on both sides of a partition
-    | 'job-clock' // the clock of this node differs from the others, or a wrong clock has moved a job into the future
-    | 'stopped' // the application writes to a node that has stopped
-    | 'internal-error' // the library or a part of its environment threw, and this node stops
-    | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses
-    | 'unknown-key' // a peer's key is not in the schema
+export interface Diagnostic<Kind extends string = CoreDiagnosticKind> {
+  readonly kind: Kind
   /** What happened, and what to do about it. */
   readonly message: string
   /** The peer, if it is about one. */
   readonly peer?: PeerName
   /** The address, as `host:port`. */
   readonly address?: string
-  /** The key, for `large-entry`, `value-refused`, `unknown-key` and `sink`; the name of the job, for `job-...`. */
+  /** The key, if it is about one; or the name of the job, the type of entities or the rate limit. */
   readonly key?: string
-  /** The number of messages, for `messages-lost` and `messages-missed`. */
+  /** The number of affected messages or entries. */
   readonly count?: number
 }
 

@@ -13,7 +13,7 @@ export type Effect =
   /** A published value of this node was set, was deleted or expired. */
   | { readonly kind: 'own-update'; readonly key: string; readonly isSet: boolean }
   | { readonly kind: 'membership'; readonly event: MembershipEvent }
-  | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic }
+  | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic<string> }
   | { readonly kind: 'round'; readonly round: Round }
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
   /** The peers changed, or the candidates for ownership did. A step has at most one, after its other effects. */
@@ -51,12 +51,17 @@ export class Journal {
     if (kind !== 'peers') this.#effects.push(effect)
   }
 
+  /** Emits a diagnostic. One that describes a lasting state is emitted once a minute, and not for each message that the state affects. */
+  report(diagnostic: Diagnostic): void {
+    this.pass(diagnostic)
+  }
+
   /**
-   * Emits a diagnostic. One that describes a lasting state is emitted once a minute, and not for each message that the state affects.
+   * Like `report`, for a diagnostic of the layers around the core.
    *
    * @param about The peer, for diagnostics whose address differs each time.
    */
-  report(diagnostic: Diagnostic, about?: string): void {
+  pass(diagnostic: Diagnostic<string>, about?: string): void {
     const keyOf = lastingStates[diagnostic.kind]
     const key = keyOf && `${diagnostic.kind} ${keyOf(diagnostic, about) ?? ''}`
     if (key === undefined || this.#reports.tryAcquire(key, this.now.monotonicMs)) {
@@ -74,12 +79,13 @@ export class Journal {
 }
 
 /** The text without the address and without numbers, which differ each time. */
-const patternOf = ({ message, address = '' }: Diagnostic): string => message.replace(address, '').replace(/\d+/g, '')
+const patternOf = ({ message, address = '' }: Diagnostic<string>): string =>
+  message.replace(address, '').replace(/\d+/g, '')
+
+type KeyOfReport = (diagnostic: Diagnostic<string>, about?: string) => string | undefined
 
 /** The diagnostics that describe a lasting state. Two of them are the same report if this text is the same. */
-const lastingStates: {
-  readonly [K in Diagnostic['kind']]?: (diagnostic: Diagnostic, about?: string) => string | undefined
-} = {
+const lastingStates: Partial<Record<string, KeyOfReport>> = {
   'too-many-peers': () => '', // the names may be invented
   'too-many-keys': ({ peer }) => peer,
   'large-entry': ({ peer }) => peer,
@@ -93,4 +99,4 @@ const lastingStates: {
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
   'address-unreachable': () => '',
   'far-future-generation': ({ peer }) => peer,
-}
+} satisfies Partial<Record<Diagnostic['kind'], KeyOfReport>>

@@ -1,7 +1,7 @@
+import { diagnosticKinds } from '../../api/diagnostic.js'
 import { explainFailure } from '../../core/state/events.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import type { Diagnostic, MembershipEvent, NodeStatus } from '../../index.js'
-import { show } from '../../lib/show.js'
 import type { JobStatus } from '../../jobs/index.js'
 import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
 
@@ -11,33 +11,6 @@ const maxPerDiagnosticKind = 30
 /** A diagnostic that returns within this time continues its entry. */
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
-
-/**
- * The messages of these diagnostics may quote what the inspector does not show: keys and values of shared maps, presence and
- * messages, or errors of the application. The log keeps a sentence of its own in their place; `undefined` keeps the message.
- */
-export const withoutData = {
-  'value-refused': ({ peer = 'a peer' }) => `${peer} publishes a value that fails validation on this node`,
-  'unknown-key': ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
-  'clock-ahead': ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
-  'map-file': () => 'this node cannot read or write the file of a shared map',
-  'map-outdated': ({ peer = 'a peer' }) => `${peer} brings old entries of a shared map, which may be deleted ones`,
-  'messages-missed': ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
-  // Without a peer, an integration could not send a packet, and quotes the error.
-  'messages-lost': ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),
-  'not-ready': () => 'this node is not ready, because the application has not started',
-  'start-failed': () => 'this node stays unready, because the start of the application failed',
-  'entities-store': ({ key }) => `this node cannot load or save the entities ${show(key)}`,
-  'handler-failed': () => 'a function of the application threw an error',
-  'job-failed': ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
-  seeds: () => 'the source of seeds failed, or gave no usable list',
-  'not-admitted': ({ peer, address = 'a node' }) =>
-    `this node refuses ${peer ?? address} because of its certificate or the option "admit"`,
-  sink: () => 'a stream that writes a key failed, or emitted an invalid value',
-  stopped: () => 'the application writes to a node that has stopped',
-} satisfies Replacements
-
-type Replacements = Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) => string | undefined>>
 
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
@@ -81,8 +54,8 @@ export class EventLog {
 
 const textOf = (diagnostic: Diagnostic): string => {
   const { kind, message } = diagnostic
-  const replacements: Replacements = withoutData
-  const replacement = replacements[kind]?.(diagnostic)
+  const { redacted } = diagnosticKinds[kind]
+  const replacement = redacted ? redacted(diagnostic) : undefined
   if (replacement !== undefined) return `${replacement}; its log has the details`
   // A slice would keep the whole message in memory, and a clone does not.
   return message.length > maxTextLength ? structuredClone(`${message.slice(0, maxTextLength)}…`) : message

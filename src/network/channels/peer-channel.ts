@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { type Observable, type SchedulerLike, Subscription } from 'rxjs'
-import type { Diagnostic } from '../../core/state/events.js'
+import type { CoreDiagnosticKind, Diagnostic } from '../../core/state/events.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
@@ -35,7 +35,7 @@ export interface ChannelContext {
   /** Why the peer may not take part, by its certificate or by the option `admit`. */
   readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
   readonly count: (direction: 'sent' | 'received', bytes: number) => void
-  readonly report: (diagnostic: Diagnostic) => void
+  readonly report: (diagnostic: Diagnostic<CoreDiagnosticKind | 'relayed'>) => void
 }
 
 /** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */

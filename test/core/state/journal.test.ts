@@ -25,7 +25,7 @@ const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: str
   const journal = new Journal(now)
   return diagnostics.map((diagnostic, i) => {
     now.monotonicMs = i * stepMs
-    journal.report(diagnostic, about)
+    journal.pass(diagnostic, about)
     return journal.take().length > 0
   })
 }

@@ -33,5 +33,5 @@ export const meet = (state: NodeState, name: string, parts: Partial<Delta> = {})
 }
 
 /** Removes the effects from the journal, and returns the diagnostics among them. */
-export const takeDiagnostics = ({ journal }: NodeState): Diagnostic[] =>
+export const takeDiagnostics = ({ journal }: NodeState): Diagnostic<string>[] =>
   journal.take().flatMap((effect) => (effect.kind === 'diagnostic' ? [effect.diagnostic] : []))

@@ -3,7 +3,6 @@ import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
 import { createEntities } from '../../../src/entities/index.js'
-import type { Diagnostic } from '../../../src/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import {
   addSample,
@@ -11,7 +10,7 @@ import {
   type HistoryMessage,
   type Sample,
 } from '../../../src/integrations/inspector/message.js'
-import { withoutData } from '../../../src/integrations/inspector/logs.js'
+import { diagnosticKinds } from '../../../src/api/diagnostic.js'
 import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
@@ -239,48 +238,12 @@ describe('the history of the inspector', () => {
   })
 })
 
-/** The diagnostics whose messages quote no data of the application. */
-type Harmless =
-  | 'refused-message'
-  | 'wrong-cluster'
-  | 'refused-by-peer'
-  | 'other-key'
-  | 'keys'
-  | 'unencrypted'
-  | 'not-joined'
-  | 'unreachable'
-  | 'transport'
-  | 'seed-unresolved'
-  | 'self-as-seed'
-  | 'address-unreachable'
-  | 'address-changed'
-  | 'generation-raised'
-  | 'name-conflict'
-  | 'far-future-generation'
-  | 'own-pause'
-  | 'replication-lag'
-  | 'too-many-peers'
-  | 'too-many-keys'
-  | 'large-entry'
-  | 'state-full'
-  | 'write-pressure'
-  | 'relayed'
-  | 'messages-unavailable'
-  | 'messages-delayed'
-  | Exclude<Diagnostic['kind'] & `entities-${string}`, 'entities-store'>
-  | 'rate-limit-local'
-  | 'map-unconfirmed'
-  | 'leave-timeout'
-  | 'job-late'
-  | 'job-skipped'
-  | 'job-repeated'
-  | 'job-clock'
-  | 'internal-error'
-
-test('each kind of diagnostic is known to be harmless, or has a sentence without data', () => {
-  // A new kind fails the type check here until it is listed in `Harmless` or in `withoutData`.
-  const sentences: Record<Exclude<Diagnostic['kind'], Harmless>, unknown> = withoutData
-  expect(sentences).toHaveProperty('value-refused')
+test('no sentence that replaces the message of a diagnostic repeats that message', () => {
+  const sentences = Object.entries(diagnosticKinds).flatMap(([kind, { redacted }]) =>
+    redacted ? [redacted({ kind, message: 'secret' })] : [],
+  )
+  expect(sentences).toContain('a peer publishes a value that fails validation on this node')
+  expect(sentences.join()).not.toContain('secret')
 })
 
 test('the series keep a short peak for a day, in 300 samples of at most 8 peers each', () => {

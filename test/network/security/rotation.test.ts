@@ -1,6 +1,6 @@
 import { BehaviorSubject } from 'rxjs'
 import type { Gossip } from '../../../src/api/types.js'
-import type { Diagnostic, MembershipEvent } from '../../../src/core/state/events.js'
+import type { Diagnostic, MembershipEvent } from '../../../src/index.js'
 import { type ClusterKey, generateKey, readKey } from '../../../src/network/security/keyring.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 

@@ -1,4 +1,3 @@
-import type { Diagnostic } from '../../../src/core/state/events.js'
 import type { Generation } from '../../../src/core/state/generation.js'
 import type { Resync } from '../../../src/core/state/maps/resync.js'
 import { PerPeer, type Step } from '../checkers/step.js'
@@ -26,7 +25,7 @@ export const wanted: readonly string[] = [
 ]
 
 /** Diagnostics that are counted under their own name. */
-const reported: readonly Diagnostic['kind'][] = [...(['generation-raised', 'too-many-peers', 'state-full'] as const)]
+const reported: readonly string[] = ['generation-raised', 'too-many-peers', 'state-full']
 
 /** Adds one count to another. */
 export const add = (total: Census, more: Census): void => {
