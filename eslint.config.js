@@ -2,6 +2,7 @@ import js from '@eslint/js'
 import { defineConfig } from 'eslint/config'
 import rxjsX from 'eslint-plugin-rxjs-x'
 import tseslint from 'typescript-eslint'
+import { legibility } from './scripts/legibility-rules.js'
 
 // Import paths that work in bundlers and tests but fail, or are private, in Node ESM.
 const brittleImports = [
@@ -35,6 +36,16 @@ export default defineConfig(
   { ignores: ['dist/', 'coverage/', 'examples/nest-and-angular/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
+  { plugins: { legibility } },
+  {
+    name: 'a change of state is a statement',
+    files: ['src/**'],
+    rules: {
+      'legibility/no-nested-assignment': 'error',
+      'legibility/no-comma-operator': 'error',
+      'legibility/no-parallel-assignment': 'error',
+    },
+  },
 
   {
     name: 'typescript',
@@ -78,6 +89,7 @@ export default defineConfig(
     name: 'sources',
     files: ['src/**/*.ts'],
     rules: {
+      'legibility/class-comment': 'error',
       'no-console': 'error',
       'no-restricted-imports': ['error', { patterns: brittleImports }],
     },

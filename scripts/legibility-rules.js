@@ -1,0 +1,48 @@
+// Rules of ESLint against dense code. They need no type information.
+
+/** A rule that reports each node that matches a selector, and for which `isViolation` holds. */
+const rule = (selector, message, isViolation = () => true) => ({
+  meta: { type: 'suggestion', schema: [], messages: { violation: message } },
+  create: (context) => ({
+    [selector]: (node) => {
+      if (isViolation(node, context.sourceCode)) context.report({ node, messageId: 'violation' })
+    },
+  }),
+})
+
+const isSwap = (targets, values, source) => {
+  const textsOf = ({ elements }) => elements.map((element) => element && source.getText(element)).sort()
+  return textsOf(targets).join() === textsOf(values).join()
+}
+
+/** `[first] = [...set]` takes a real list apart, and `[a, b] = [b, a]` swaps two related values. */
+const pairsUnrelatedValues = (node, source) => {
+  const targets = node.id ?? node.left
+  let values = node.init ?? node.right
+  while (values?.type === 'TSAsExpression') values = values.expression
+  if (targets.type !== 'ArrayPattern' || values?.type !== 'ArrayExpression') return false
+  return values.elements.every((value) => value?.type !== 'SpreadElement') && !isSwap(targets, values, source)
+}
+
+/** The comment stands before the decorators and `export`, whichever comes first. */
+const lacksDocComment = (node, source) => {
+  const starts = [node, ...(node.decorators ?? []), ...(node.parent.type.startsWith('Export') ? [node.parent] : [])]
+  const comments = starts.flatMap((start) => source.getCommentsBefore(start))
+  return !comments.some(({ type, value }) => type === 'Block' && value.startsWith('*'))
+}
+
+export const legibility = {
+  rules: {
+    'no-nested-assignment': rule(
+      'AssignmentExpression:not(ExpressionStatement > *, ForStatement > .init, ForStatement > .update)',
+      'Make this assignment a statement of its own.',
+    ),
+    'no-comma-operator': rule('SequenceExpression', 'Write one statement for each step.'),
+    'no-parallel-assignment': rule(
+      'VariableDeclarator, AssignmentExpression',
+      'Declare or assign each of these values in a statement of its own.',
+      pairsUnrelatedValues,
+    ),
+    'class-comment': rule('ClassDeclaration', 'Say in a doc comment what this class is for.', lacksDocComment),
+  },
+}
