@@ -67,6 +67,9 @@ export const diagnosticKinds = table({
   'address-unreachable': { severity: 'warning', redacted: false },
   'address-changed': { severity: 'info', redacted: false },
 
+  // Upgrades
+  'unknown-format': { severity: 'error', redacted: false },
+
   // Clocks and pauses
   'own-pause': { severity: 'info', redacted: false },
   'generation-raised': { severity: 'info', redacted: false },

@@ -86,6 +86,7 @@ type KeyOfReport = (diagnostic: Diagnostic<string>, about?: string) => string | 
 
 /** The diagnostics that describe a lasting state. Two of them are the same report if this text is the same. */
 const lastingStates: Partial<Record<string, KeyOfReport>> = {
+  'unknown-format': ({ message }) => message,
   'too-many-peers': () => '', // the names may be invented
   'too-many-keys': ({ peer }) => peer,
   'large-entry': ({ peer }) => peer,
@@ -99,4 +100,4 @@ const lastingStates: Partial<Record<string, KeyOfReport>> = {
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
   'address-unreachable': () => '',
   'far-future-generation': ({ peer }) => peer,
-} satisfies Partial<Record<Diagnostic['kind'], KeyOfReport>>
+} satisfies Partial<Record<Diagnostic['kind'] | 'unknown-format', KeyOfReport>>
