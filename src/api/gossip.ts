@@ -67,7 +67,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly entries = this.#keys.entries
   readonly values$ = this.#keys.values$
   readonly updates$ = this.#keys.updates$
-  readonly namespace = namespaces(this.parts)
+  readonly namespace = namespaces(this.parts, this.config)
 
   readonly #ownership = ownership(this.parts)
   readonly owner = this.#ownership.owner

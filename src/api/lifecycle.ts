@@ -2,7 +2,7 @@ import { count, defer, filter, firstValueFrom, interval, merge, takeUntil, throw
 import type { Address } from '../core/lib/address.js'
 import { GossipNode } from '../core/node.js'
 import type { Effect } from '../core/state/journal.js'
-import { rolesKey } from '../core/state/maps/peer-state.js'
+import { rolesKey, zoneKey } from '../core/state/maps/peer-state.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { SharedTaskQueue } from '../lib/in-order.js'
@@ -181,8 +181,9 @@ export abstract class Lifecycle implements GossipLifecycle {
       driver.start(node)
       // These are the first writes, so that peers learn them together with the node.
       this.#tracker.start()
-      const { roles } = config
+      const { roles, zone } = config
       if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+      if (zone !== undefined) driver.command({ kind: 'set', key: zoneKey, value: zone, expiresInMs: Infinity })
       if (this.#tracker.isDraining) driver.command({ kind: 'drain' })
       const kind = node.hasJoined ? 'starting' : 'joining'
       this.#queue.run(() => this.#tracker.reach({ kind }))

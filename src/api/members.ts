@@ -2,7 +2,7 @@ import { distinctUntilChanged, skipWhile } from 'rxjs'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { GossipNode } from '../core/node.js'
-import { isDraining, isReady, isStarting, type PeerState, rolesOf } from '../core/state/maps/peer-state.js'
+import { isDraining, isReady, isStarting, type PeerState, rolesOf, zoneOf } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { ValueError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/hash.js'
@@ -22,7 +22,7 @@ const viewOf = (state: PeerState, { monotonicMs, wallMs }: Instant, lastFailure?
   const { name, address, generation, status, statusSinceMs } = state
   const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
   const work = { roles: rolesOf(state), isReady: isReady(state), isDraining: status === 'alive' && isDraining(state) }
-  return { name, address, generation, status, since, ...work, ...(lastFailure && { lastFailure }) }
+  return { name, address, zone: zoneOf(state), generation, status, since, ...work, ...(lastFailure && { lastFailure }) }
 }
 
 export const byName = (one: { name: PeerName }, other: { name: PeerName }): number => (one.name < other.name ? -1 : 1)
@@ -35,13 +35,17 @@ export const stateOf = (node: GossipNode | undefined, member: PeerName): PeerSta
 
 /** The test for the members that count in `values$`. Throws for options that only JavaScript lets through. */
 export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) => boolean) => {
-  const { role, includeDraining = true, includeStarting = true, ...others } = { ...options }
+  const { role, zone, includeDraining = true, includeStarting = true, ...others } = { ...options }
   const hasFlags = typeof includeDraining === 'boolean' && typeof includeStarting === 'boolean'
-  if (typeof options !== 'object' || typeof (role ?? '') !== 'string' || !hasFlags || Object.keys(others).length > 0) {
-    throw new ValueError(`values$ takes the options { role, includeDraining, includeStarting }, not ${show(options)}`)
+  const hasTexts = typeof (role ?? '') === 'string' && typeof (zone ?? '') === 'string'
+  if (typeof options !== 'object' || !hasTexts || !hasFlags || Object.keys(others).length > 0) {
+    throw new ValueError(
+      `values$ takes the options { role, zone, includeDraining, includeStarting }, not ${show(options)}`,
+    )
   }
   return (member) =>
     (role === undefined || rolesOf(member).includes(role)) &&
+    (zone === undefined || zoneOf(member) === zone) &&
     (includeDraining || !isDraining(member)) &&
     (includeStarting || !isStarting(member))
 }

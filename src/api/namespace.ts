@@ -6,6 +6,7 @@ import { GossipError, UnknownKeyError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { NodeParts } from './lifecycle.js'
 import { byName, memberFilter, stateOf } from './members.js'
+import type { Config } from './options/config.js'
 import { changes } from './streams.js'
 import { isReserved } from './typed-values.js'
 import type { AnyValues, Gossip, Namespace, Sink } from './types.js'
@@ -22,7 +23,7 @@ export const prefixOf = (name: string): string => {
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
 
-export const namespaces = (parts: NodeParts): Gossip['namespace'] => {
+export const namespaces = (parts: NodeParts, { zone }: Config): Gossip['namespace'] => {
   const { driver, streams, tracker } = parts
   const { scheduler, clock, random } = driver.environment
   let lastExchangeId = 0
@@ -51,6 +52,7 @@ export const namespaces = (parts: NodeParts): Gossip['namespace'] => {
         const start$ = of(id).pipe(tap(() => driver.feed({ kind: 'exchange', peer, id })))
         return merge(end$, start$).pipe(ignoreElements())
       }),
+    isZoneSet: zone !== undefined,
     report: driver.report,
     scheduler,
     clock,

@@ -22,6 +22,8 @@ export interface Peer {
   readonly since: number
   /** Its option `roles`. */
   readonly roles: readonly string[]
+  /** Its option `zone`, or else the host of its address. The nodes of one zone can fail together. */
+  readonly zone: string
   /** Whether it takes work: it is alive, does not wait for `delayReady`, and does not drain. */
   readonly isReady: boolean
   /** Whether it is alive and has called `drain` or `leave`. It still communicates, but should get no new work. */
@@ -40,6 +42,8 @@ export interface OwnerOptions {
 export interface ValuesOptions {
   /** Only members with this role count. */
   readonly role?: string | undefined
+  /** Only members in this zone count. */
+  readonly zone?: string | undefined
   /** `false` leaves out the members that drain. Use it when you choose a member for new work. */
   readonly includeDraining?: boolean | undefined
   /** `false` leaves out the members that still wait for `delayReady`. */
@@ -266,6 +270,8 @@ export interface Namespace extends Pick<
    * give up, but it only fetches, and learns of no other peers.
    */
   exchange$(peer: PeerName): Observable<never>
+  /** Whether this node has the option `zone`. Without it, its zone is its host. */
+  readonly isZoneSet: boolean
   /** Emits a problem of the library on the node's `diagnostics$`. */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
   /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */

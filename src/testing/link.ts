@@ -41,7 +41,7 @@ export class Traffic {
   largestBytes = 0
   /** Packets that the rules `loss` and `mtuBytes` dropped. */
   lost = 0
-  /** Packets that a partition, a cut or `blockInbound` stopped. */
+  /** Packets that a partition, a cut, `blockInbound` or the loss of a machine stopped. */
   cutOff = 0
   /** Packets that waited for bandwidth. */
   queued = 0
@@ -83,6 +83,11 @@ export class Links {
   readonly hostOf: (name: string) => string
   /** @internal The hosts of `blockInbound`. */
   readonly blocks = new Map<string, 'drop' | 'reject'>()
+  /** @internal The machine of each host that has one. */
+  readonly machines = new Map<string, string>()
+  /** @internal The machines that are switched off. */
+  readonly switchedOff = new Set<string>()
+  readonly #isolated = new Set<string>()
   readonly #rules = new Map<string, Partial<LinkRule>>()
   readonly #cuts = new Set<string>()
   readonly #busyUntilMs = new Map<string, number>()
@@ -124,6 +129,11 @@ export class Links {
     this.#cuts.add(linkKey(from, to)).add(linkKey(to, from))
   }
 
+  /** Cuts a machine off. Its nodes keep running and reach only each other, and so do those that start there later. */
+  isolate(machine: string): void {
+    this.#isolated.add(this.checkedMachine(machine))
+  }
+
   /**
    * Blocks the ports of a host, as a firewall does. The connections that others have opened to it stall, and new ones time out, or with
    * `reject` are refused. The host can still open connections itself.
@@ -132,18 +142,23 @@ export class Links {
     this.blocks.set(this.hostOf(host), how)
   }
 
-  /** Removes the partition, all cuts and blocks, and all rules of single links. A stalled connection resumes at its next retransmission. */
+  /**
+   * Removes the partition, all cuts, isolations and blocks, and all rules of single links. A stalled connection resumes at its next
+   * retransmission.
+   */
   heal(): void {
     this.#groups = undefined
     this.#cuts.clear()
+    this.#isolated.clear()
     this.blocks.clear()
     this.#rules.clear()
   }
 
-  /** Whether no partition and no cut separates the two hosts. */
+  /** Whether no partition, no cut and no lost machine separates the two hosts. */
   connects(from: string, to: string): boolean {
     const isSplit = this.#groups !== undefined && (this.#groups.get(from) ?? 0) !== (this.#groups.get(to) ?? 0)
-    return !isSplit && (this.#cuts.size === 0 || !this.#cuts.has(linkKey(from, to)))
+    const isCut = this.#cuts.size > 0 && this.#cuts.has(linkKey(from, to))
+    return !isSplit && !isCut && this.#machineLetsPass(from, to) && this.#machineLetsPass(to, from)
   }
 
   /** Sets a listener for all gossip messages. `undefined` removes it. */
@@ -154,6 +169,13 @@ export class Links {
   /** Lets a test record, change, repeat or drop frames, as an attacker on the path can. It needs `encodes`. `undefined` ends it. */
   intercept(interceptor: Interceptor | undefined): void {
     this.#interceptor = interceptor
+  }
+
+  /** @internal Throws for a machine on which no node has run, because a fault with a wrong name would do nothing. */
+  checkedMachine(machine: string): string {
+    const known = new Set(this.machines.values())
+    if (known.has(machine) || this.switchedOff.has(machine)) return machine
+    throw new Error(`no node runs on the machine ${machine}: start one with { machine: '${machine}' }`)
   }
 
   /** @internal Counts a gossip message, and returns its size in bytes. */
@@ -192,6 +214,14 @@ export class Links {
   /** @internal */
   later(work: () => void, delayMs: number): Subscription {
     return this.scheduler.schedule(work, delayMs)
+  }
+
+  /** Whether the machine of a host passes the packets between that host and another. */
+  #machineLetsPass(host: string, other: string): boolean {
+    const machine = this.machines.get(host)
+    if (machine === undefined) return true
+    if (this.switchedOff.has(machine)) return false
+    return !this.#isolated.has(machine) || this.machines.get(other) === machine
   }
 }
 

@@ -33,6 +33,11 @@ export interface SimulatedClusterOptions<S extends object = Schema> {
 export interface NodeOptions<S extends object = Schema> {
   /** Its seeds, as names of nodes or as `host:port`. Default: the first node that was started. */
   readonly seeds?: readonly string[]
+  /**
+   * The machine on which it runs, for `switchOff` and `network.isolate`. This is also its zone, unless the options set one. Each node
+   * keeps an address of its own, as a container does.
+   */
+  readonly machine?: string
   /** By how much its wall clock is off at the start. */
   readonly clockOffsetMs?: number
   /** Overrides the cluster's options for this node. */

@@ -72,6 +72,11 @@ export class SimulatedCluster<S extends object = Schema> {
     return [...this.#running.keys()]
   }
 
+  /** Those of `names` that are on a machine. */
+  namesOn(machine: string): readonly string[] {
+    return this.names.filter((name) => this.#process(name).known.nodeOptions.machine === machine)
+  }
+
   /** The node of that name; throws if it does not run. */
   gossip(name: string): NodeFor<S> {
     return this.#process(name).gossip
@@ -97,12 +102,15 @@ export class SimulatedCluster<S extends object = Schema> {
   /** Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them. */
   prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
+    const { machine } = nodeOptions
+    if (machine !== undefined && this.network.switchedOff.has(machine))
+      throw new Error(`${name} cannot start, because ${machine} is switched off: call switchOn("${machine}") first`)
     const time = new NodeTime(this.scheduler, Math.floor(this.random() * 1e9), this.core)
     time.step(nodeOptions.clockOffsetMs ?? 0)
     const transport = this.network.transport(time)
     const withPort = (seed: string): string => (seed.includes(':') ? seed : formatAddress(this.#addressOf(seed)))
     const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map(withPort)
-    const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds }
+    const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds, zone: machine }
     const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
     // The simulated machine has one address, which is the name of the node.
     if (isWildcard(options.host ?? name)) options.host = name
@@ -114,6 +122,8 @@ export class SimulatedCluster<S extends object = Schema> {
     const gossip = new GossipInstance<ValuesFor<S>>(config.right, environment)
     const known = { nodeOptions, address: { host: config.right.host, port: config.right.ports[0] ?? simulatedPort } }
     const process = { gossip, time, transport, known }
+    if (machine === undefined) this.network.machines.delete(known.address.host)
+    else this.network.machines.set(known.address.host, machine)
     this.#known.set(name, known)
     this.#running.set(name, process)
     // the node may also stop through its own API, or after a name conflict
@@ -170,6 +180,23 @@ export class SimulatedCluster<S extends object = Schema> {
     process.transport.crash()
     void process.gossip.stop()
     this.#ended(this.#givenName(name), process)
+  }
+
+  /**
+   * Switches a machine off. Its processes die, and it answers no packet until `switchOn`. So its peers get neither the end of their
+   * connections nor a refusal, as they do after `crash`.
+   */
+  switchOff(machine: string): void {
+    this.network.switchedOff.add(this.network.checkedMachine(machine))
+    for (const name of this.namesOn(machine)) {
+      this.#process(name).transport.vanish()
+      this.crash(name)
+    }
+  }
+
+  /** Switches a machine on again, without processes. `restart` and `start` bring them back. */
+  switchOn(machine: string): void {
+    this.network.switchedOff.delete(this.network.checkedMachine(machine))
   }
 
   /** Lets a node drain, say goodbye and stop. A node with running work stays in `names` until it has stopped. */

@@ -174,6 +174,12 @@ export class SimulatedTransport implements Transport {
     for (const socket of this.#owner.sockets) socket.close()
   }
 
+  /** Ends as when its machine loses power. No message in transit arrives, and no peer learns that its connection has ended. */
+  vanish(): void {
+    for (const socket of this.#owner.sockets) socket.vanish()
+    this.crash()
+  }
+
   /** Resets all open connections of this process. The messages in transit are lost, and both ends notice the reset. */
   resetConnections(): void {
     for (const socket of this.#owner.sockets) socket.reset()

@@ -137,6 +137,13 @@ export class SimulatedSocket {
     this.#sendReset()
   }
 
+  /** Disappears with its machine, and sends nothing more. Once the machine is back, a frame from the other end causes a reset. */
+  vanish(): void {
+    this.#stopWriting()
+    this.#markClosed()
+    this.#outgoing.abort()
+  }
+
   /** Breaks an open connection from outside. The frames in transit are lost in both directions, and both ends notice it. */
   reset(): void {
     if (this.#stage !== 'open' || this.#other === undefined) return

@@ -14,11 +14,14 @@ test.each<[ValuesOptions, string[]]>([
   [{}, ['api db']],
   [{ role: 'api' }, ['api']],
   [{ role: 'api', includeDraining: false }, ['api', '']],
+  [{ zone: 'east' }, ['api']],
+  [{ zone: 'db' }, ['db']],
+  [{ zone: 'db', role: 'api' }, ['']],
   [{ includeStarting: false }, ['db', 'api db']],
 ])('while a server starts and drains, values$ with %j shows %j on it and on a peer', (options, expected) => {
   const cluster = new SimulatedCluster<{ url: string }>()
   const db = cluster.start('db')
-  const api = cluster.prepare('api', { options: { roles: ['api'] } })
+  const api = cluster.prepare('api', { options: { roles: ['api'], zone: 'east' } })
   const listening = new Subject<never>()
   api.delayReady('HTTP server', listening)
   cluster.run('api')
@@ -37,7 +40,7 @@ test.each<[ValuesOptions, string[]]>([
   expect(seen).toEqual([expected, expected])
 })
 
-test.each(['api', { roles: 'api' }, { role: ['api'] }, { includeDraining: 'false' }])(
+test.each(['api', { roles: 'api' }, { role: ['api'] }, { zone: 1 }, { includeDraining: 'false' }])(
   'values$ refuses %j',
   (options) => {
     expect(() => new SimulatedCluster().start('a').values$('url', options as never)).toThrow(ValueError)

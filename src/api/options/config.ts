@@ -59,7 +59,7 @@ export const derivedSettings = ({
   }
 }
 
-export interface Config extends Addresses, Pick<AllOptions, 'name' | 'schema' | 'admit'> {
+export interface Config extends Addresses, Pick<AllOptions, 'name' | 'zone' | 'schema' | 'admit'> {
   /** The node listens on the first of these that is free. */
   readonly ports: readonly number[]
   readonly roles: readonly string[]

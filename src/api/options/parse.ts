@@ -59,6 +59,7 @@ const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, pr
 const synonyms: ReadonlyMap<string, string> = new Map([
   ['keys', 'encryptionKeys'],
   ['address', 'host'],
+  ['machine', 'zone'],
   ['phiThreshold', 'suspectPhi'],
   ['phiAcceptablePauseMs', 'pauseToleranceMs'],
 ])
@@ -118,6 +119,7 @@ const optionCodecs = {
     "a list of up to 16 names of 1 to 64 characters, like ['worker']",
     (input) => t.array(text(64)).is(input) && input.length <= 16,
   ),
+  zone: text(255),
   schema: where('an object with a codec or validator for each key, like { load: t.number }', t.UnknownRecord.is),
   encryptionKeys: t.unknown, // checked by `checkKeys`, whose errors never quote the value
   admit: aFunction,

@@ -50,10 +50,14 @@ export const startingKey = '\0starting'
 /** Holds the option `roles`. It is written before all values, so it arrives with the first of them. */
 export const rolesKey = '\0roles'
 
+/** Holds the option `zone`, if it is set. It is written before all values, so it arrives with the first of them. */
+export const zoneKey = '\0zone'
+
 /** Holds `true` from the moment at which the node drains. */
 export const drainingKey = '\0draining'
 
-export const isMemberKey = (key: string): boolean => key === startingKey || key === rolesKey || key === drainingKey
+export const isMemberKey = (key: string): boolean =>
+  key === startingKey || key === rolesKey || key === zoneKey || key === drainingKey
 
 /** The namespace of a key of the form NUL, name, slash, rest. `undefined` for a key of the application. */
 export const namespaceOf = (key: string): string | undefined =>
@@ -65,6 +69,12 @@ const noRoles: readonly string[] = Object.freeze([])
 export const rolesOf = ({ entries }: PeerState): readonly string[] => {
   const roles = entries.get(rolesKey)?.value
   return Array.isArray(roles) && roles.every((role) => typeof role === 'string') ? Object.freeze(roles) : noRoles
+}
+
+/** The zone of a member. Without an entry that is a string, it is the advertised host. */
+export const zoneOf = ({ entries, address }: PeerState): string => {
+  const zone = entries.get(zoneKey)?.value
+  return typeof zone === 'string' ? zone : address.host
 }
 
 /** A rumor introduces a peer without its entries. Until the first one arrives, the introduction tells whether the peer is starting. */

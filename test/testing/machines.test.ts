@@ -1,0 +1,71 @@
+import type { Failure, Gossip } from 'grapevine-rx'
+import { differences, SimulatedCluster } from 'grapevine-rx/testing'
+
+const twoOnEachMachine = (): SimulatedCluster => {
+  const cluster = new SimulatedCluster()
+  for (const machine of ['m1', 'm2', 'm3']) cluster.startMany([`${machine}a`, `${machine}b`], { machine })
+  cluster.advanceBy(3000)
+  return cluster
+}
+
+const livePeersOf = ({ peers }: Pick<Gossip, 'peers'>): string[] =>
+  [...peers.values()].flatMap(({ status, address }) => (status === 'alive' ? [address.host] : [])).sort()
+
+test('the machine of a node is its zone, unless its options set one', () => {
+  const cluster = new SimulatedCluster()
+  const a = cluster.start('a', { machine: 'm1' })
+  cluster.start('b', { machine: 'm1', options: { zone: 'east' } })
+  cluster.start('c')
+  cluster.advanceBy(2000)
+  expect([...a.members.values()].map(({ zone }) => zone)).toEqual(['m1', 'east', 'c'])
+  expect(cluster.namesOn('m1')).toEqual(['a', 'b'])
+})
+
+test('a machine that is switched off loses its processes, and its peers notice only the silence', () => {
+  const cluster = twoOnEachMachine()
+  const failures: Failure[] = []
+  cluster.gossip('m1a').failures$.subscribe((failure) => failures.push(failure))
+  cluster.switchOff('m2')
+  cluster.advanceBy(15_000)
+  expect(cluster.names).toEqual(['m1a', 'm1b', 'm3a', 'm3b'])
+  expect(failures.map(({ address }) => address.host).sort()).toEqual(['m2a', 'm2b'])
+  for (const { silentForMs } of failures) expect(silentForMs).toBeGreaterThan(2000)
+})
+
+test('a write that was on its way when its machine was switched off never arrives, also after the machine is back', () => {
+  const cluster = twoOnEachMachine()
+  cluster.gossip('m2a').set('last', true)
+  cluster.advanceBy(0)
+  cluster.switchOff('m2')
+  cluster.switchOn('m2')
+  cluster.advanceBy(15_000)
+  expect(cluster.gossip('m1a').value('m2a:7000', 'last')).toBeUndefined()
+})
+
+test('a node restarts on its machine once that is switched on again', () => {
+  const cluster = twoOnEachMachine()
+  cluster.switchOff('m2')
+  cluster.advanceBy(15_000)
+  expect(() => cluster.restart('m2a')).toThrow('call switchOn("m2") first')
+  cluster.switchOn('m2')
+  cluster.restart('m2a')
+  cluster.advanceBy(5000)
+  expect(cluster.gossip('m1a').peers.get('m2a:7000')).toMatchObject({ status: 'alive', zone: 'm2' })
+})
+
+test('the nodes of an isolated machine reach only each other, also one that starts later, until the network heals', () => {
+  const cluster = twoOnEachMachine()
+  cluster.network.isolate('m2')
+  cluster.start('m2c', { machine: 'm2', seeds: ['m1a', 'm2a'] })
+  cluster.advanceBy(20_000)
+  expect(livePeersOf(cluster.gossip('m2a'))).toEqual(['m2b', 'm2c'])
+  expect(livePeersOf(cluster.gossip('m1a'))).toEqual(['m1b', 'm3a', 'm3b'])
+  cluster.network.heal()
+  expect(cluster.runUntil(() => differences(cluster).length === 0, 60_000)).toBeDefined()
+})
+
+test('a fault of an unknown machine throws, instead of doing nothing', () => {
+  const cluster = twoOnEachMachine()
+  expect(() => cluster.switchOff('m4')).toThrow('no node runs on the machine m4')
+  expect(() => cluster.network.isolate('m1a')).toThrow('no node runs on the machine m1a')
+})
