@@ -1,7 +1,12 @@
+// `npx jest PATH` runs all tests of a path. test/suites divides the tests into a fast and a slow suite.
 import { availableParallelism } from 'node:os'
 import nssocketPatches from './scripts/nssocket-patches.cjs'
 
 const patched = `(${nssocketPatches.files.join('|')})$`
+
+// Jest starts its workers with the flags of this process. The simulations make much short-lived garbage, and the workers
+// already use all cores, so a worker collects rarely and on one thread.
+process.execArgv.push('--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc')
 
 /** @type {import('jest').Config} */
 export default {

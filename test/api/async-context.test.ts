@@ -77,7 +77,7 @@ test('the timers of a namespace run outside the request that set them', async ()
   expect(await request.run('timer', () => Promise.all([0, 1].map(storeAfter)))).toEqual([undefined, undefined])
 })
 
-test('a connection runs outside the request that opened it', async () => {
+test('a connection runs outside the request that opened it [slow]', async () => {
   const ada = await startNode('ada')
   const bob = await startNode('bob', ada)
   const ignore = (): void => undefined
@@ -99,7 +99,7 @@ test('a connection runs outside the request that opened it', async () => {
   expect(store).toBeUndefined()
 })
 
-test('no subscriber of a shared map sees the store of a request that creates it or writes to it', async () => {
+test('no subscriber of a shared map sees the store of a request that creates it or writes to it [slow]', async () => {
   const ada = await startNode('ada')
   const bob = await startNode('bob', ada)
   const maps = request.run('creation', () => [ada, bob].map((node) => createSharedMap(node, 'flags')))

@@ -128,7 +128,7 @@ const actions = {
   drainWatcher: (cluster) => void cluster.gossip('watcher').drain(),
 } satisfies Record<string, (cluster: SimulatedCluster, name: string, n: number) => void>
 
-test('in any history, withLatestFrom gives each stream the state that the getters show', () => {
+test('in any history, withLatestFrom gives each stream the state that the getters show [slow]', () => {
   const step = fc.tuple(
     fc.constantFrom(...(Object.keys(actions) as (keyof typeof actions)[])),
     fc.constantFrom(...others),

@@ -38,7 +38,7 @@ describe('phi$', () => {
     expect([samples.slice(4), others.slice(4), record(a.phi$)]).toEqual([['end'], ['end'], ['end']])
   })
 
-  test.each([0, 30, 300, 600, 900])('does not count a pause of this node as silence, %p ms later', (ms) => {
+  test.each([0, 30, 300, 600, 900])('does not count a pause of this node as silence, %p ms later [slow]', (ms) => {
     const simulated = new SimulatedCluster()
     const [a] = simulated.startMany(['a', 'b', 'c'])
     simulated.advanceBy(20_000 + ms)

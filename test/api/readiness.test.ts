@@ -39,7 +39,7 @@ describe('delayReady', () => {
     ])
   })
 
-  test('hides the node from all owners from its first appearance, although a delta without entries introduces it', () => {
+  test('hides the node from all owners from its first appearance, although a delta without entries introduces it [slow]', () => {
     const simulation = new SimulatedCluster({ encode: true, link: { latencyMs: 5 } })
     const nodes = Array.from({ length: 3 }, (_, i) => simulation.start(`n${i}`, { seeds: ['n0'] }))
     for (const node of nodes) for (let i = 0; i < 20; i++) node.set(`key-${i}`, 'x'.repeat(7000))

@@ -66,7 +66,7 @@ test('the values of live peers reduce the share, and those of a failed peer do n
   expect(fill(b).count).toBe(alone)
 })
 
-test('on a congested link, a small namespace and the drain do not wait for the backlog of a large one', () => {
+test('on a congested link, a small namespace and the drain do not wait for the backlog of a large one [slow]', () => {
   const cluster = new SimulatedCluster({ link: { bytesPerSecond: 100_000 } })
   const [a, b] = cluster.startMany(['a', 'b'])
   cluster.advanceBy(3000)

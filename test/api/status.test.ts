@@ -26,7 +26,7 @@ describe('status$', () => {
 })
 
 describe('ready', () => {
-  test('resolves when a new node knows all members of the cluster', async () => {
+  test('resolves when a new node knows all members of the cluster [slow]', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
     for (const name of names) await cluster.start(name, { seeds: ['n0:9000'] })
     cluster.run(5000)

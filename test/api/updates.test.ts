@@ -74,7 +74,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['2 b set config {"limit":2}'])
   })
 
-  test('emits the updates of each peer exactly once and in version order', async () => {
+  test('emits the updates of each peer exactly once and in version order [slow]', async () => {
     const nodes = await Promise.all(
       ['a', 'b', 'c', 'd', 'e'].map((name) => cluster.start(name, { seeds: ['a:9000', 'b:9000'] })),
     )
@@ -117,7 +117,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load 2'])
   })
 
-  test('a value that expires during start does not make start fail', async () => {
+  test('a value that expires during start does not make start fail [slow]', async () => {
     for (let inMs = 1; inMs < 20; inMs++) {
       let nowMs = 1_700_000_000_000
       const clock = () => ({ monotonicMs: nowMs, wallMs: nowMs++ }) // each look takes a millisecond

@@ -136,7 +136,7 @@ describe('values$', () => {
 })
 
 describe('pressure$', () => {
-  test('stops emitting some time after the last write', async () => {
+  test('stops emitting some time after the last write [slow]', async () => {
     const { a } = await cluster.trio()
     const pressures = record(a.pressure$, ({ wantedPerSecond }) => wantedPerSecond)
     a.set('load', 1)

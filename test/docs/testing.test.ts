@@ -6,19 +6,26 @@ import * as protocol from '../../src/protocol/index.js'
 import * as testing from '../../src/testing/index.js'
 import { blockWith } from './support.js'
 
-// Without their imports and type arguments, these blocks are plain JavaScript.
+/** Without their imports and type arguments, these blocks are plain JavaScript. */
+function runBlock(path: string, text: string): unknown {
+  const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
+  const imports = { ...rxjs, ...testing, ...protocol, createMessages, TestScheduler, expect }
+  return runInNewContext(`(async () => {${code}})()`, imports)
+}
+
 test.each([
   ['README.md', 'withCluster('],
   ['docs/guides/testing.md', 'runUntil('],
   ['docs/guides/testing.md', 'settle('],
-  ['docs/guides/testing.md', 'inputCostMs'],
   ['docs/guides/testing.md', 'withCluster('],
   ['docs/guides/testing.md', 'testScheduler.run('],
   ['docs/reference/protocol-streams.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', async (path, text) => {
-  const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  const imports = { ...rxjs, ...testing, ...protocol, createMessages, TestScheduler, expect }
-  await expect(runInNewContext(`(async () => {${code}})()`, imports)).resolves.toBeUndefined()
+  await expect(runBlock(path, text)).resolves.toBeUndefined()
+})
+
+test('the test in docs/guides/testing.md with "inputCostMs" passes [slow]', async () => {
+  await expect(runBlock('docs/guides/testing.md', 'inputCostMs')).resolves.toBeUndefined()
 })
 
 test('the sum in docs/guides/services.md adds the values of all nodes, and drops that of a failed node', () => {

@@ -54,7 +54,7 @@ test('fifty jobs that were registered before the start write their first record 
   expect(turns).toEqual([50, 50, 20])
 })
 
-test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn', async () => {
+test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn [slow]', async () => {
   const cluster = new SimulatedCluster()
   const jobs = createJobs(cluster.start('a'))
   for (let i = 0; i < 1001; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)

@@ -43,7 +43,7 @@ test.each(['0 * * * *', '@hourly'])('%j is due every hour, also when the clocks 
   expect(timesOf(timetable, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
 })
 
-test('the next time and the time to catch up with do not depend on when a node asks', () => {
+test('the next time and the time to catch up with do not depend on when a node asks [slow]', () => {
   const someOf = (...values: number[]) => fc.subarray(values, { minLength: 1 })
   const offsets = fc.oneof(
     fc.nat(14 * hourMs),

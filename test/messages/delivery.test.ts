@@ -31,7 +31,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
   })
 })
 
-test('a minute of steady messages, some always unconfirmed, loses none and keeps its connection', async () => {
+test('a minute of steady messages, some always unconfirmed, loses none and keeps its connection [slow]', async () => {
   const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
   const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
   for (const i of numbers(600)) {
@@ -89,7 +89,7 @@ test('a node with a lower maxPayloadBytes receives the larger messages of its pe
 })
 
 describe('losses', () => {
-  test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message', async () => {
+  test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message [slow]', async () => {
     const { cluster, a, b } = startThree()
     const metrics = ['a', 'b'].map((host) =>
       nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!,
@@ -118,7 +118,7 @@ describe('losses', () => {
     expect(a.diagnostics).toMatchObject([{ kind: 'messages-lost', peer: b.name, count: 1 }])
   })
 
-  test('a peer that returns after it was forgotten sees a gap, and then new messages', async () => {
+  test('a peer that returns after it was forgotten sees a gap, and then new messages [slow]', async () => {
     const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
     cluster.network.partition(['b'])
     cluster.advanceBy(30_000)
@@ -132,7 +132,7 @@ describe('losses', () => {
     expect(b.received.filter((value) => typeof value === 'string')).toEqual(['new'])
   })
 
-  test('a live peer that confirms nothing causes a warning after 10 s, and a loss after 45 s', async () => {
+  test('a live peer that confirms nothing causes a warning after 10 s, and a loss after 45 s [slow]', async () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
     a.broadcast('x', 'x'.repeat(6000))
@@ -174,7 +174,7 @@ describe('losses', () => {
 })
 
 describe('queue limits', () => {
-  test('12,000 broadcasts of 1 KB in one loop all arrive', () => {
+  test('12,000 broadcasts of 1 KB in one loop all arrive [slow]', () => {
     const { cluster, a, b, c } = startThree()
     for (let i = 0; i < 12_000; i++) a.broadcast('x', kilobyte)
     cluster.advanceBy(3000)

@@ -4,7 +4,7 @@ import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
 
 test.each([1, 80, 300])(
-  'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast',
+  'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast [slow]',
   async (latencyMs) => {
     const { cluster, a, b } = startThree({}, { link: { latencyMs } })
     let sent = 0
@@ -47,12 +47,12 @@ describe('a sender that starts while the receiver is paused', () => {
     return { cluster, d, resumeAfter }
   }
 
-  test('delivers its broadcasts, or tells their number', () => {
+  test('delivers its broadcasts, or tells their number [slow]', () => {
     const { d, resumeAfter } = broadcastDuringPause()
     expect([numbers(3), [{ peer: d.name, count: 3 }]]).toContainEqual(resumeAfter(1000))
   })
 
-  test('tells their number in its goodbye', () => {
+  test('tells their number in its goodbye [slow]', () => {
     const { cluster, d, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(5000)).toEqual([{ peer: d.name, count: 3 }])
@@ -64,7 +64,7 @@ describe('a sender that starts while the receiver is paused', () => {
     expect(resumeAfter(5000)).toEqual([possibleGap(d.name)])
   })
 
-  test('causes a gap without a name if gossip has forgotten it before the receiver wakes', () => {
+  test('causes a gap without a name if gossip has forgotten it before the receiver wakes [slow]', () => {
     const { cluster, resumeAfter } = broadcastDuringPause()
     cluster.leave('d')
     expect(resumeAfter(70_000)).toEqual([possibleGap(undefined)])
@@ -96,7 +96,7 @@ test('a sender that had closed its messages before the receiver started causes n
   expect([d.received, d.diagnostics]).toEqual([[], []])
 })
 
-test('a sender that opens and closes its messages again keeps the gap of the first ones', () => {
+test('a sender that opens and closes its messages again keeps the gap of the first ones [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)
@@ -111,7 +111,7 @@ test('a sender that opens and closes its messages again keeps the gap of the fir
   expect(b.received).toEqual([{ peer: a.name, count: 1 }])
 })
 
-test('a sender that restarts without a goodbye causes one gap, and no diagnostic', () => {
+test('a sender that restarts without a goodbye causes one gap, and no diagnostic [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.restart('a')
   attach(cluster, 'a')
@@ -119,7 +119,7 @@ test('a sender that restarts without a goodbye causes one gap, and no diagnostic
   expect([b.received, b.diagnostics]).toEqual([[possibleGap(a.name)], []])
 })
 
-test('a peer that fails causes a gap after 25 s, and another when it returns', () => {
+test('a peer that fails causes a gap after 25 s, and another when it returns [slow]', () => {
   const { cluster, a, b } = startThree()
   cluster.network.partition(['a'])
   cluster.advanceBy(25_000)

@@ -47,7 +47,7 @@ describe('a node that has just started', () => {
   })
 })
 
-test('a peer without messages gets no broadcasts, and a request to it fails with GONE', async () => {
+test('a peer without messages gets no broadcasts, and a request to it fails with GONE [slow]', async () => {
   const { cluster, a } = startThree()
   const { name } = cluster.start('d')
   cluster.advanceBy(2000)
@@ -112,7 +112,7 @@ describe('a node that drains or leaves', () => {
     await expect(cluster.gossip('b').drain({ timeoutMs: -1 })).rejects.toThrow(ValueError)
   })
 
-  test.each([10, 300])('loses none of a steady flow of requestAny over links of %i ms', (latencyMs) => {
+  test.each([10, 300])('loses none of a steady flow of requestAny over links of %i ms [slow]', (latencyMs) => {
     const { cluster, a, b, c } = startThree({}, { link: { latencyMs } })
     for (const member of [b, c]) member.answer('ping', () => 'pong')
     const outcomes: unknown[][] = []
@@ -383,7 +383,7 @@ describe('a node that delayReady holds', () => {
     expect(echo).toHaveBeenCalledTimes(1)
   })
 
-  test('keeps 10,000 messages, and reports once that more have arrived', async () => {
+  test('keeps 10,000 messages, and reports once that more have arrived [slow]', async () => {
     const { cluster, a, d } = startLate()
     for (let i = 0; i < 10_002; i++) a.send(d.name, 'late')
     cluster.advanceBy(1000)
@@ -409,7 +409,7 @@ test('a node that leaves answers the request of a peer that it has not heard of 
 test.each([
   ['has nothing queued', false],
   ['waits for a confirmation', true],
-])('a node that %s reports a gap if it stops in the same turn', async (_, hasQueued) => {
+])('a node that %s reports a gap if it stops in the same turn [slow]', async (_, hasQueued) => {
   const { cluster, a, b, c } = startThree()
   cluster.network.partition(['b'])
   cluster.advanceBy(8000)

@@ -75,7 +75,7 @@ test.each([[['message', 7]], [['skip', 0, 0, 0]], [['confirm', 1]]])(
   },
 )
 
-test('a request ignores the answer, the error and the reset of a third node', async () => {
+test('a request ignores the answer, the error and the reset of a third node [slow]', async () => {
   const { cluster, a, b, hello, connect } = startRawPeer()
   b.answer('slow', () => timer(1000, cluster.scheduler))
   const outcome = outcomeOf(a.request(b.name, 'slow'))

@@ -102,7 +102,7 @@ test('a request runs once and gets its answer although its connections are reset
 test.each([
   ['TIMEOUT', 1000],
   ['GONE', 60_000],
-])('a request that has failed with %s in a partition is not delivered afterwards', async (code, timeoutMs) => {
+])('a request that has failed with %s in a partition is not delivered afterwards [slow]', async (code, timeoutMs) => {
   const { cluster, a, b } = startThree()
   const signals = neverAnswer(b)
   cluster.network.partition(['b'])

@@ -143,7 +143,7 @@ const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
   return link
 }
 
-test('a quiet stream lasts while its source runs, and errors with GONE when no reply of its live source arrives', () => {
+test('a quiet stream lasts while its source runs, and errors with GONE when no reply of its live source arrives [slow]', () => {
   const { cluster, a } = startThree()
   const link = silenceConnectionsOf(cluster, 'd')
   const d = attach(cluster, 'd')
@@ -156,7 +156,7 @@ test('a quiet stream lasts while its source runs, and errors with GONE when no r
   expect([outcome, cluster.gossip('a').peers.get(d.name)?.status]).toEqual([['GONE'], 'alive'])
 })
 
-test('an Observable of 20,000 rows of 500 bytes arrives whole', () => {
+test('an Observable of 20,000 rows of 500 bytes arrives whole [slow]', () => {
   const { cluster, a, b } = startThree()
   b.answerStream('rows', () => range(0, 20_000).pipe(map(() => 'x'.repeat(500))))
   const outcome = outcomeOf(a.stream(b.name, 'rows'))

@@ -19,7 +19,7 @@ describe('death certificates (Demers et al. 1987, section 2): a deleted value do
     return { updates: missed.updatesOf('owner').slice(2), gcVersion: missed.state.peers.get('owner')?.gcVersion }
   }
 
-  it('from a peer that missed its deletion', () => {
+  it('from a peer that missed its deletion [slow]', () => {
     expect(afterMissing('deletion', 600_000)).toEqual({ updates: ['deleted k@3'], gcVersion: 0 })
   })
 

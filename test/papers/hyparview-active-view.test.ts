@@ -31,7 +31,7 @@ const shareOfStrangers = (rounds: readonly string[][][]): number => {
 }
 
 describe('the active view of HyParView (Leitão et al. 2007): its members', () => {
-  it('are contacted in turn, are replaced now and then, and are dropped when they crash', () => {
+  it('are contacted in turn, are replaced now and then, and are dropped when they crash [slow]', () => {
     const { cluster, roundsWithin } = started(16)
     const share = shareOfStrangers(roundsWithin(30_000))
     expect(share).toBeGreaterThan(0.01)
@@ -41,7 +41,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(roundsWithin(5000).flat(2)).not.toContain('n5')
   })
 
-  it('are not used with `partners: 0`', () => {
+  it('are not used with `partners: 0` [slow]', () => {
     expect(shareOfStrangers(started(16, { partners: 0 }).roundsWithin(10_000))).toBeGreaterThan(0.6)
   })
 

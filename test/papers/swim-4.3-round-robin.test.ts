@@ -18,6 +18,6 @@ test('the nodes of a small cluster at rest skip about half of their rounds', () 
   expect(exchangesPerRound(() => undefined)).toBeCloseTo(0.53, 1)
 })
 
-test('the nodes of a small cluster skip no round while values change', () => {
+test('the nodes of a small cluster skip no round while values change [slow]', () => {
   expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeGreaterThan(0.98)
 })

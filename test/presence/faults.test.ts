@@ -30,7 +30,7 @@ const announcements = (presence: Presence): string[] => {
 }
 
 describe.each([1, 2, 3])('nobody is announced who has gone (seed %i)', (seed) => {
-  test('after a partition', () => {
+  test('after a partition [slow]', () => {
     const { cluster, a, c } = startThree({}, seed)
     const gone = trackMany(c, 300)
     c.track('room', 'ada', {})
@@ -93,7 +93,7 @@ test('the first list of a new node has the first entry of a peer, although the s
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
-test('ready waits for a silent peer until it has failed, and rejects after close', async () => {
+test('ready waits for a silent peer until it has failed, and rejects after close [slow]', async () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
@@ -122,7 +122,7 @@ test('a peer whose entries do not fit holds back the lists only until its lag is
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
-test('a peer that accepts no connection holds back the lists only until it is reported', () => {
+test('a peer that accepts no connection holds back the lists only until it is reported [slow]', () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
@@ -146,7 +146,7 @@ test('an observer lists the entries of the members', () => {
   expect(observer.list('room').size).toBe(0)
 })
 
-test('the entries of a large peer leave and return a thousand in each turn, and list$ emits only the result', () => {
+test('the entries of a large peer leave and return a thousand in each turn, and list$ emits only the result [slow]', () => {
   const { cluster, a, c } = startThree()
   trackMany(c, 2500)
   cluster.advanceBy(3000)

@@ -244,7 +244,7 @@ describe('the entries of a shared map', () => {
     expect(cluster.join('c').get('x')).toBe(1)
   })
 
-  it.each(['b', 'c', 'd'])('spread from %s if no other survivor has seen them', (witness) => {
+  it.each(['b', 'c', 'd'])('spread from %s if no other survivor has seen them [slow]', (witness) => {
     const [a] = cluster.joinAll('a', 'b', 'c', 'd')
     const others = ['b', 'c', 'd'].filter((name) => name !== witness)
     cluster.network.partition(['a', witness], others)
@@ -270,7 +270,7 @@ describe('the entries of a shared map', () => {
     expect(c.get('x')).toBe(1)
   })
 
-  it('all survive a partition of hours in which one side lets many entries expire', () => {
+  it('all survive a partition of hours in which one side lets many entries expire [slow]', () => {
     const [a, b, worker] = cluster.joinAll('a', 'b', 'worker')
     cluster.network.partition(['worker'])
     cluster.advanceBy(20_000)
@@ -302,7 +302,7 @@ describe('the entries of a shared map', () => {
     expect(cluster.reported('map-unconfirmed')).toMatchObject([{ node: 'a' }])
   })
 
-  it('may have 1 MiB each, also if more of them share a bucket than one message takes', async () => {
+  it('may have 1 MiB each, also if more of them share a bucket than one message takes [slow]', async () => {
     const [a, b] = cluster.joinAll('a', 'b')
     const keys = Array.from({ length: 20_000 }, (_, i) => `key-${i}`)
       .filter((key) => bucketOf(key) === 7)
@@ -312,7 +312,7 @@ describe('the entries of a shared map', () => {
     expect([b, cluster.join('c')].map((map) => map.entries().size)).toEqual([9, 9])
   })
 
-  it('reach a holder by a comparison after a burst that is longer than the log of the writer', async () => {
+  it('reach a holder by a comparison after a burst that is longer than the log of the writer [slow]', async () => {
     const [a, b] = cluster.joinAll('a', 'b')
     for (let i = 0; i <= 20_000; i++) a.set(`key-${i % 100}-${i < 100}`, i)
     await cluster.settle(a.replicated())
@@ -341,7 +341,7 @@ describe('ready()', () => {
     expect([cluster.join('d', {}, options).get('x'), cluster.map('a').isReady]).toEqual([1, true])
   })
 
-  it('takes a few round trips among 12 holders whose writes keep the hashes apart', () => {
+  it('takes a few round trips among 12 holders whose writes keep the hashes apart [slow]', () => {
     cluster = new MapCluster({ link: { latencyMs: 50 } })
     const maps = Array.from({ length: 12 }, (_, i) => cluster.open(`pod-${i}`))
     interval(20, cluster.scheduler).subscribe((i) => maps[i % 12]!.set(`key-${i}`, i))
@@ -365,7 +365,7 @@ describe('ready()', () => {
   it.each([
     ['a pause', () => cluster.pause('b'), () => cluster.resume('b')],
     ['a partition', () => cluster.network.partition(['b']), () => cluster.network.heal()],
-  ])('waits again after %s', async (_, begin, end) => {
+  ])('waits again after %s [slow]', async (_, begin, end) => {
     const [a, b] = cluster.joinAll('a', 'b', 'c')
     begin()
     cluster.advanceBy(60_000)

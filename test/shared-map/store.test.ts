@@ -17,7 +17,7 @@ const ageingStore = (startMs: number) => {
 }
 
 describe('the store of a shared map', () => {
-  it('has hashes and a size that depend only on its entries and on the time, however the clock got there', () => {
+  it('has hashes and a size that depend only on its entries and on the time, however the clock got there [slow]', () => {
     const hours = fc.integer({ min: 0, max: 5 }).map((hour) => hour * hourMs)
     const entry = fc.record(
       {
@@ -41,7 +41,7 @@ describe('the store of a shared map', () => {
     fc.assert(property, { numRuns: 50 })
   })
 
-  it('keeps all deaths for an hour, then about 10,000 deletions and as many expiries, and each live entry', () => {
+  it('keeps all deaths for an hour, then about 10,000 deletions and as many expiries, and each live entry [slow]', () => {
     const { store, moveTo } = ageingStore(0)
     const put = (key: string, content: Partial<Entry>) => store.put({ key, stamp: 1, writerId: 1, ...content })
     put('live', { value: 1 })

@@ -23,7 +23,7 @@ test.each<[string, (ms: number) => boolean, number | undefined]>([
   expect(timeToConverge(cluster, () => isConvergedAt(cluster.scheduler.now()), 60_000)).toBe(expectedMs)
 })
 
-test('a storm fails if only another restart would make the cluster converge', () => {
+test('a storm fails if only another restart would make the cluster converge [slow]', () => {
   const clockOffsetMs = 101 * 365 * 86_400_000
   const { violations } = runStorm({ ...quiet, actions: [{ atMs: 2000, kind: 'restart', node: 'n1', clockOffsetMs }] })
   expect(violations.map(({ rule }) => rule)).toEqual(['converges'])
@@ -38,6 +38,6 @@ test('a storm notices a node that stops although no fault has ended it', () => {
   expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
 })
 
-test('a node keeps its name if a later process with that name answers a probe and then stops', () => {
+test('a node keeps its name if a later process with that name answers a probe and then stops [slow]', () => {
   expect(runStorm(drawStorm(3_000_219)).violations).toEqual([])
 })

@@ -56,7 +56,7 @@ describe('starting', () => {
     expect(() => cluster.runUntilSettled()).toThrow('do not know each other after 120 s')
   })
 
-  it('lets the application call start() on a node that already runs', async () => {
+  it('lets the application call start() on a node that already runs [slow]', async () => {
     const { cluster, nodes } = settled()
     await nodes[0].start()
     cluster.advanceBy(60_000)
@@ -161,7 +161,7 @@ describe('a simulated node', () => {
     expect(cluster.names).toEqual(['a', 'b', 'c'])
   })
 
-  it('pause and resume: it fails and recovers, and declares no peer failed', () => {
+  it('pause and resume: it fails and recovers, and declares no peer failed [slow]', () => {
     const { cluster, nodes } = settled()
     const [ofA, ofC] = [eventsOf(nodes[0]), eventsOf(nodes[2])]
     cluster.pause('c')
@@ -221,7 +221,7 @@ describe('runUntil', () => {
 })
 
 describe('the views', () => {
-  it('describe each difference between the nodes', () => {
+  it('describe each difference between the nodes [slow]', () => {
     const { cluster, nodes } = settled()
     nodes[0].set('k', 1)
     expect(differences(cluster)).toEqual(['b', 'c', 'd'].map((name) => `${name}: a:7000.k is absent, not 1`))
@@ -297,14 +297,14 @@ describe('the same seed', () => {
     return log.join('\n')
   }
 
-  it('repeats a simulation, and another seed changes it', () => {
+  it('repeats a simulation, and another seed changes it [slow]', () => {
     expect(run(4, false)).toBe(run(4, false))
     expect(run(4, true)).toBe(run(4, true))
     expect(run(4, false)).not.toBe(run(5, false))
   })
 })
 
-test('stopped processes are released', async () => {
+test('stopped processes are released [slow]', async () => {
   const { cluster } = settled()
   const gone = Array.from({ length: 10 }, (_, i) => {
     const name = `passer-by-${i}`

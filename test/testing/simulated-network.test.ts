@@ -393,7 +393,7 @@ describe('the counters', () => {
     })
   })
 
-  it('count the messages of a whole cluster to the byte', () => {
+  it('count the messages of a whole cluster to the byte [slow]', () => {
     const cluster = new SimulatedCluster({
       seed: 5,
       link: { loss: 0.1 },

@@ -133,7 +133,7 @@ test('operators of RxJS run on the virtual scheduler', () => {
   ])
 })
 
-test('cancelled work is released before its time', async () => {
+test('cancelled work is released before its time [slow]', async () => {
   const scheduler = new VirtualScheduler()
   const ran: string[] = []
   const monthMs = 30 * 24 * 60 * 60_000
@@ -163,7 +163,7 @@ test('an error propagates to the caller, and other work stays scheduled', () => 
   expect(log).toEqual(['later'])
 })
 
-test('100,000 timers run in the same order as on the scheduler of rxjs', () => {
+test('100,000 timers run in the same order as on the scheduler of rxjs [slow]', () => {
   // a thousand for rxjs, which sorts all that wait at each schedule
   const delays = (count: number): number[] => Array.from({ length: count }, (_, i) => (i * 7919) % 1009)
   const ours = (count: number): number[] => {

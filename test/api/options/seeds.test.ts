@@ -17,7 +17,7 @@ const start = async (...args: Parameters<VirtualCluster['make']>) => {
 }
 
 describe('a range of ports as a seed', () => {
-  test('nodes on one host find each other, and do not report the unused ports', async () => {
+  test('nodes on one host find each other, and do not report the unused ports [slow]', async () => {
     const all = []
     for (const port of ['9003', '9007', '9015'])
       all.push(await start(port, { host: 'pm2', port, seeds: 'pm2:9000-9015' }))

@@ -40,7 +40,7 @@ largest message, bytes # idle; # in the whole run
   )
 })
 
-test('simulate --json prints the same document for the same flags', async () => {
+test('simulate --json prints the same document for the same flags [slow]', async () => {
   const { out } = await run(`${quick} --json`)
   expect(JSON.parse(out)).toMatchObject({
     setup: { nodes: 4, seed: 3 },
@@ -50,7 +50,7 @@ test('simulate --json prints the same document for the same flags', async () => 
   expect((await run(`${quick} --json`)).out).toBe(out)
 })
 
-test('simulate passes its flags on to the simulation, the network and the nodes', async () => {
+test('simulate passes its flags on to the simulation, the network and the nodes [slow]', async () => {
   const { out } = await run(
     `${quick} --json --loss 0.05 --latency-ms=20 --split-s 1 -o tuning.fanout=2 -o tuning.suspectPhi=4`,
   )
@@ -94,7 +94,7 @@ test.each([
   expect(await run(line)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
 })
 
-test('simulate shows its phases on a terminal', async () => {
+test('simulate shows its phases on a terminal [slow]', async () => {
   const { err } = await run(`${quick} --repeats 2`, { isTTY: true })
   expect(err).toMatch(/^seed 3: start \.\.\.\nseed 3: idle [^]*seed 4: start/)
 })

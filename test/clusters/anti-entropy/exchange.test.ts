@@ -67,7 +67,7 @@ describe('exchanges without rumors', () => {
     expect([a.updatesOf('c'), c.updatesOf('a')]).toEqual([['set role@1'], ['set load@1']])
   })
 
-  it('replace a map by the empty one of a later generation', () => {
+  it('replace a map by the empty one of a later generation [slow]', () => {
     const { cluster, a, c } = chain()
     c.gossip.set('k', 1)
     cluster.until(() => a.updates.length > 0, 8000)
@@ -76,7 +76,7 @@ describe('exchanges without rumors', () => {
     expect([a.valuesOf('c'), a.eventsOf('c')]).toEqual([{}, ['joined', 'restarted']])
   })
 
-  it('carry a newer gc version, so that all nodes drop their tombstones', () => {
+  it('carry a newer gc version, so that all nodes drop their tombstones [slow]', () => {
     const { cluster, a, c } = chain()
     c.gossip.set('k', 1)
     c.gossip.delete('k')

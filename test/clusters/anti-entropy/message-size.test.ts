@@ -7,7 +7,7 @@ import { from, RecordedCluster } from '../recorded-cluster.js'
 const limits = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 
 describe('the size limit of messages (see chitchat 170)', () => {
-  it('holds for digests, rows and deltas together while all nodes write', () => {
+  it('holds for digests, rows and deltas together while all nodes write [slow]', () => {
     const cluster = new RecordedCluster(limits)
     const sent = cluster.recordMessages()
     const nodes = cluster.startMany(['a', 'b', 'c', 'd', 'e', 'f'])
@@ -61,7 +61,7 @@ test.each([
   ['two rows', 22, 1024],
   ['one row', 100, 1400],
   ['one row, of the longest names', 255, 2048],
-])('if a digest holds %s, rounds alone introduce all nodes', (_, length, maxMessageBytes) => {
+])('if a digest holds %s, rounds alone introduce all nodes [slow]', (_, length, maxMessageBytes) => {
   const options = { maxMessageBytes, maxEntryBytes: 128, rumorFanout: 0 }
   const cluster = new RecordedCluster(options, { seed: 3, link: { latencyMs: 2 } })
   for (const host of hosts) cluster.start(host, { seeds: ['a', 'b'], options: { name: host.repeat(length) } })

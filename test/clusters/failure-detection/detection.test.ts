@@ -37,7 +37,7 @@ describe('a peer that stops', () => {
     expect(failuresOf(a)).toMatchObject([{ peer: 'b', evidence: { unreachableFrom: ['a'] } }])
   })
 
-  it('is declared failed once by each of 12 nodes, and is then still contacted, but rarely', () => {
+  it('is declared failed once by each of 12 nodes, and is then still contacted, but rarely [slow]', () => {
     const cluster = new RecordedCluster()
     const nodes = cluster.join(...hosts(13))
     cluster.crash('n12')
@@ -187,7 +187,7 @@ test('a message that this node could not send is reported, and does not count as
   )
 })
 
-test('a node detects the crash of its only peer within 35 s, even if the network was very slow before', () => {
+test('a node detects the crash of its only peer within 35 s, even if the network was very slow before [slow]', () => {
   const { cluster, of, violations } = observed()
   cluster.startMany(['a', 'b'])
   cluster.advanceBy(3000) // no new connection could be made on so slow a network

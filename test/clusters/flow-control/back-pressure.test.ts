@@ -42,13 +42,13 @@ describe('maps that exceed the limits of the receiver', () => {
   it.each([
     ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 142_000],
     ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 29_000],
-  ])('are offered with a growing backoff, %s', (_, writers, limits, inEachExchange) => {
+  ])('are offered with a growing backoff, %s [slow]', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
     expect(traffic(cluster, 64)).toBeLessThan(inEachExchange / 6)
   })
 
-  it('do not block the writes of other peers', () => {
+  it('do not block the writes of other peers [slow]', () => {
     const cluster = filled(['a'], { maxKeysPerPeer: 10 }, byRounds)
     for (let i = 0; i < 20; i++) {
       cluster.gossip('b').set('k', i)
@@ -66,7 +66,7 @@ describe('maps that exceed the limits of the receiver', () => {
     expect(cluster.runUntil(() => others.every((name) => held(cluster, name, 'a') === 20), 20_000)).toBeDefined()
   })
 
-  it('are accepted within 3 s when their owner restarts with a smaller map', () => {
+  it('are accepted within 3 s when their owner restarts with a smaller map [slow]', () => {
     const cluster = filled(['a'], { maxStateBytes: 60_000 }, byRounds)
     cluster.crash('a')
     cluster.start('a')

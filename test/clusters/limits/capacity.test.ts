@@ -178,7 +178,7 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
     expect(a.statuses).toEqual({ empty: 'failed', large: 'alive', medium: 'alive' })
   })
 
-  it('are not evicted by a message that revives them', () => {
+  it('are not evicted by a message that revives them [slow]', () => {
     const cluster = new RecordedCluster({ maxStateBytes: 600 })
     const [a, ...others] = cluster.join('a', 'b', 'c')
     for (const { gossip } of others) gossip.set('k', value)

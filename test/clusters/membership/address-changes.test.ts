@@ -51,7 +51,7 @@ const expectAddressesKnown = (nodes: readonly RecordedNode[], movers: readonly s
 }
 
 test.each([1, 5, 8])(
-  'if %i of 8 nodes move at once, all learn the addresses without a membership event or an update',
+  'if %i of 8 nodes move at once, all learn the addresses without a membership event or an update [slow]',
   (count) => {
     const { cluster, nodes, move } = settled({}, count)
     move(hosts(count), 1300)
@@ -61,7 +61,7 @@ test.each([1, 5, 8])(
   },
 )
 
-test('a node that gets no rumor and never hears from the mover learns its address from the exchanges with others', () => {
+test('a node that gets no rumor and never hears from the mover learns its address from the exchanges with others [slow]', () => {
   const { cluster, nodes, move } = settled({ rumorFanout: 0 })
   cluster.network.cut('n1', 'n2')
   move(['n1'])
@@ -78,7 +78,7 @@ test('a delayed delta from before a move does not bring the former address back'
   expectAddressesKnown(nodes, ['n1'])
 })
 
-test('a node that moves during a long outage recovers, and is not reported as restarted', () => {
+test('a node that moves during a long outage recovers, and is not reported as restarted [slow]', () => {
   const { cluster, nodes, move } = settled()
   move(['n1'], 20_000)
   // The simulated host stays the same, so its closed connections still deliver messages with the old address for a while.

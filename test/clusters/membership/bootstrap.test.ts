@@ -109,7 +109,7 @@ describe('a pod whose seed lists other pods', () => {
   test.each<[string, GossipOptions['seeds']]>([
     ['DNS', 'pods:7000'],
     ['service discovery', of(['a:7000', 'b:7000', 'new:7000'])],
-  ])('bootstraps no cluster while the network blocks the pods that %s lists, and says why', (_, seeds) => {
+  ])('bootstraps no cluster while the network blocks the pods that %s lists, and says why [slow]', (_, seeds) => {
     const { cluster, pod } = besideRunningPods(seeds)
     const warnings = warningsOf(pod)
     expect(joinOf(cluster, pod, 120_000).afterMs).toBeUndefined()
@@ -118,7 +118,7 @@ describe('a pod whose seed lists other pods', () => {
     expect(joinOf(cluster, pod, 3000).members).toBe(3)
   })
 
-  test('warns of nothing while a DNS cache of 30 s hides the first pods', () => {
+  test('warns of nothing while a DNS cache of 30 s hides the first pods [slow]', () => {
     const cluster = newCluster()
     cluster.network.setDns('pods', [])
     const pod = cluster.start('a', behindDns)
@@ -172,7 +172,7 @@ describe('a pod whose seed lists other pods', () => {
   test.each([
     ['DNS', ['pods']],
     ['a fixed list', ['a', 'x', 'y', 'z']],
-  ])('bootstraps after 10 s although the other pods in %s crash in turn', (_, seeds) => {
+  ])('bootstraps after 10 s although the other pods in %s crash in turn [slow]', (_, seeds) => {
     const cluster = newCluster()
     const crashing = ['x', 'y', 'z']
     cluster.network.setDns('pods', ['a', ...crashing])
@@ -277,7 +277,7 @@ describe('nodes that a running cluster refuses', () => {
     ['a missing key', { encryptionKeys: keyOf(1) }, { bootstrap: { aloneAfterMs: 1000 } }],
     ['another cluster name', { cluster: 'shop' }, { cluster: 'shpo' }],
     ['the option admit', { admit: () => false }, {}],
-  ])('for %s bootstrap no cluster with each other, until that cluster is gone', (_, ofOld, ofNew) => {
+  ])('for %s bootstrap no cluster with each other, until that cluster is gone [slow]', (_, ofOld, ofNew) => {
     const { cluster, a, b } = refused(ofOld, ofNew)
     const warnings = warningsOf(a)
     cluster.advanceBy(50_000)

@@ -27,7 +27,7 @@ describe('the last writes of a node that leaves', () => {
     expect(afterLastWrites(count, settings).kinds).toEqual([...Array<string>(count).fill('set'), 'left'])
   })
 
-  it('arrive from the oldest on if there are too many, and the departure arrives, too', () => {
+  it('arrive from the oldest on if there are too many, and the departure arrives, too [slow]', () => {
     const { kinds, keys } = afterLastWrites(2000, smallMessages)
     expect(kinds.at(-1)).toBe('left')
     expect(keys.length).toBeGreaterThan(50)

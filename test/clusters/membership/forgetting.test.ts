@@ -32,14 +32,14 @@ describe('a failed peer', () => {
       expect([node.eventsOf('c'), node.valuesOf('c')]).toEqual([['joined', 'failed', 'forgotten'], undefined])
   })
 
-  it('is hidden from a new node', () => {
+  it('is hidden from a new node [slow]', () => {
     const { cluster } = withOneFailed()
     const newcomer = cluster.add('newcomer')
     cluster.advanceBy(5000)
     expect([newcomer.statuses, newcomer.eventsOf('c')]).toEqual([{ a: 'alive', b: 'alive', c: 'failed' }, []])
   })
 
-  it('keeps the greatest reported age, so repeated gossip does not delay the end (see chitchat 123)', () => {
+  it('keeps the greatest reported age, so repeated gossip does not delay the end (see chitchat 123) [slow]', () => {
     const { cluster, a } = withOneFailed()
     const { generation, heartbeat } = a.state.peers.get('c')!
     const report = (ageMs: number): void => {
@@ -65,7 +65,7 @@ describe('a failed peer', () => {
 })
 
 describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
-  it('is not revived by old messages, but joins again with a newer heartbeat', () => {
+  it('is not revived by old messages, but joins again with a newer heartbeat [slow]', () => {
     const { cluster, a, early } = withOneFailed()
     cluster.advanceBy(failedGraceMs + 10_000)
     for (const { to, message } of early) if (to === 'a') a.receive(message)
@@ -75,7 +75,7 @@ describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
     expect([a.valuesOf('c'), a.eventsOf('c')]).toEqual([{ k: 1 }, ['joined', 'failed', 'forgotten', 'joined']])
   })
 
-  it('is not added again by a node that was paused since before the failure', () => {
+  it('is not added again by a node that was paused since before the failure [slow]', () => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const [a] = cluster.join('a', 'b', 'c', 'lagging')
     cluster.pause('lagging')
@@ -105,7 +105,7 @@ const afterDeath = (count: number): { cluster: RecordedCluster; dead: string } =
   return { cluster, dead: `${last}:7000` }
 }
 
-test('a node that forgets failed peers sooner than others does not keep receiving their maps, and still learns of new nodes', () => {
+test('a node that forgets failed peers sooner than others does not keep receiving their maps, and still learns of new nodes [slow]', () => {
   const { cluster, dead } = afterDeath(6)
   expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')
   const bytes = cluster.messagesWithin(60_000).reduce((sum, { message }) => sum + messageBytes(message), 0)

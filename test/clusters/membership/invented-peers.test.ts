@@ -30,7 +30,7 @@ describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger inve
   })
 })
 
-test('a confirmed rumor of a new peer spreads to all nodes in less than a round', () => {
+test('a confirmed rumor of a new peer spreads to all nodes in less than a round [slow]', () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
   const nodes = cluster.startMany(Array.from({ length: 30 }, (_, i) => `n${i}`))
   cluster.runUntilSettled()

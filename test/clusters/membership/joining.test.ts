@@ -5,7 +5,7 @@ import { hosts } from '../support.js'
 const converge = (cluster: RecordedCluster, withinMs: number): number =>
   cluster.until(() => differences(cluster).length === 0, withinMs, 500)
 
-test('each round contacts both peers of three nodes if `fanout` is 2 (see memberlist 350)', () => {
+test('each round contacts both peers of three nodes if `fanout` is 2 (see memberlist 350) [slow]', () => {
   const cluster = new RecordedCluster({ fanout: 2 })
   const [a] = cluster.join('a', 'b', 'c')
   const contacted = new Set<string>()
@@ -35,7 +35,7 @@ describe('a node that has lost its peers (see memberlist 222, 311; serf 333)', (
     converge(cluster, 12_000)
   })
 
-  it('rejoins after a partition in which both halves declared each other failed', () => {
+  it('rejoins after a partition in which both halves declared each other failed [slow]', () => {
     const cluster = new RecordedCluster()
     const nodes = cluster.join(...hosts(6))
     cluster.network.partition(hosts(3))
@@ -46,7 +46,7 @@ describe('a node that has lost its peers (see memberlist 222, 311; serf 333)', (
     converge(cluster, 15_000)
   })
 
-  it('sees five failed peers alive within 15 s after they restart together', () => {
+  it('sees five failed peers alive within 15 s after they restart together [slow]', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', ...hosts(5))
     for (const name of hosts(5)) cluster.crash(name)

@@ -2,7 +2,7 @@ import { row } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 
 describe('a peer that has left (see scalecube 176)', () => {
-  it('is not revived by old messages, and returns only with a new generation', () => {
+  it('is not revived by old messages, and returns only with a new generation [slow]', () => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const sent = cluster.recordMessages()
     const [a, , c] = cluster.join('a', 'b', 'c')

@@ -14,7 +14,7 @@ const three = (settings: FlatOptions = {}) => {
   return { cluster, a, b, c }
 }
 
-test('a node keeps its generation when it receives its own state back, however late', () => {
+test('a node keeps its generation when it receives its own state back, however late [slow]', () => {
   const cluster = new RecordedCluster()
   const sent = cluster.recordMessages()
   const nodes = cluster.join('a', 'b', 'c')
@@ -61,7 +61,7 @@ describe('a process whose clock is behind that of its dead predecessor', () => {
     expect(again.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
   })
 
-  it('takes over the name although the last heartbeats of the predecessor arrive late', () => {
+  it('takes over the name although the last heartbeats of the predecessor arrive late [slow]', () => {
     const { cluster, a, b } = three({ suspectPhi: 99 }) // b is slow to declare failures
     cluster.network.partition(['a'])
     cluster.advanceBy(6000) // only b hears the last heartbeats
@@ -104,7 +104,7 @@ describe('a process that starts under the name of a live node', () => {
     expect(cluster.names).toEqual(['c'])
   })
 
-  it('takes the name if it cannot reach that node, which then stops', () => {
+  it('takes the name if it cannot reach that node, which then stops [slow]', () => {
     const { cluster, a } = three()
     cluster.network.cut('c', 'other-c')
     cluster.add('c', { host: 'other-c' })

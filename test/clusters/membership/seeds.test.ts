@@ -81,7 +81,7 @@ describe('a seed that leads to this node', () => {
     expect(a.reported('self-as-seed')).toMatchObject([{ message, address: 'service:7000' }])
   })
 
-  test('is retried at most every 2 s, and not reported, while the node knows a member', () => {
+  test('is retried at most every 2 s, and not reported, while the node knows a member [slow]', () => {
     const cluster = new RecordedCluster()
     cluster.network.setDns('service', ['b'])
     cluster.add('b')

@@ -30,7 +30,7 @@ test.each([
   ['after they were declared failed', 5000],
   ['after they were forgotten', 25_000],
 ])(
-  'two of three nodes whose clocks were two years ahead rejoin within 10 s if they restart with correct clocks %s',
+  'two of three nodes whose clocks were two years ahead rejoin within 10 s if they restart with correct clocks %s [slow]',
   (_, awayMs) => {
     const cluster = new RecordedCluster({ failedGraceMs: 20_000 })
     const a = cluster.add('a')
@@ -65,7 +65,7 @@ describe('a forged message about the node itself', () => {
     ['two years ahead', makeGeneration(simulationEpochMs + 2 * year, () => 0)],
     ['the highest that peers accept', makeGeneration(simulationEpochMs + 5000 + farFutureMs, () => 0.9999)],
     ['the largest safe integer', Number.MAX_SAFE_INTEGER],
-  ])('does not lock the node out if its generation is %s', (_, generation) => {
+  ])('does not lock the node out if its generation is %s [slow]', (_, generation) => {
     const cluster = new RecordedCluster()
     const [a, b] = cluster.join('a', 'b', 'c')
     const forged = b.delta({ generation, entries: [set(1, 'k')] })

@@ -66,7 +66,7 @@ test('a resync does not bring back an expired value', () => {
 
 const link = { loss: 0.2, jitterMs: 50 }
 
-test('a value that was deleted during a partition never returns', () => {
+test('a value that was deleted during a partition never returns [slow]', () => {
   for (let seed = 1; seed <= 2; seed++) {
     const { cluster, violations, settlesWithin } = observed(options, { link, seed })
     const nodes = cluster.startMany(['a', 'b', 'c', 'd'])

@@ -100,7 +100,7 @@ describe('an expiring value that is sent to a paused node', () => {
     expect(b.valuesOf('a')).toEqual({})
   })
 
-  it('arrives even if the node runs for only 300 ms between pauses', () => {
+  it('arrives even if the node runs for only 300 ms between pauses [slow]', () => {
     const cluster = new RecordedCluster()
     const [a, , c] = cluster.join('a', 'b', 'c')
     a.gossip.set('lasting', 1)

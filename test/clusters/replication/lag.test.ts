@@ -16,7 +16,7 @@ const withBlackHole = (size: number) => {
 }
 
 describe('a replica that stays behind', () => {
-  it.each([3, 6])('is reported with the name of its peer if large messages are lost among %i nodes', (size) => {
+  it.each([3, 6])('is reported with the name of its peer if large messages are lost among %i nodes [slow]', (size) => {
     const { cluster, nodes, reader } = withBlackHole(size)
     cluster.advanceBy(50_000)
     expect(nodes.flatMap(({ events }) => events).filter(({ kind }) => kind !== 'joined')).toEqual([])

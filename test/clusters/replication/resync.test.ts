@@ -2,7 +2,7 @@ import { delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
-test('a resync of many messages does not wait for rounds, and emits only the changes (see chitchat 127, 110)', () => {
+test('a resync of many messages does not wait for rounds, and emits only the changes (see chitchat 127, 110) [slow]', () => {
   const cluster = new RecordedCluster({ maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 500 })
   const [owner, behind] = cluster.join('owner', 'behind')
   for (const key of hosts(60, 'k')) owner.gossip.set(key, 'x'.repeat(150))

@@ -110,7 +110,7 @@ describe('a node that hears of writes that it lacks', () => {
     expect(pullsIn([...toB, ...further]).map(({ rows }) => rows[0]?.maxVersion)).toEqual([0, 3])
   })
 
-  test('turns to a node with fewer writes if the first one does not answer, and then leaves them to the rounds', () => {
+  test('turns to a node with fewer writes if the first one does not answer, and then leaves them to the rounds [slow]', () => {
     const { cluster, b, d, announce } = lacking()
     const toB = announce(b, 7)
     const toD: Message[][] = []

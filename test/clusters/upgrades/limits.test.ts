@@ -33,7 +33,7 @@ describe.each<[string, string, Json, boolean]>([
     expect(diagnostics).toMatchObject(isReported ? [{ kind: 'large-entry', peer: 'writer:7000', key }] : [])
   })
 
-  test.each(['a member', 'an observer'])('relays all entries to %s that cannot reach the writer', (role) => {
+  test.each(['a member', 'an observer'])('relays all entries to %s that cannot reach the writer [slow]', (role) => {
     const { cluster } = publish()
     cluster.network.cut('writer', 'reader')
     cluster.network.cut('reader', 'writer')
@@ -43,7 +43,7 @@ describe.each<[string, string, Json, boolean]>([
   })
 })
 
-test('nodes with very low and very high limits converge, and a message exceeds its limit by less than one entry', () => {
+test('nodes with very low and very high limits converge, and a message exceeds its limit by less than one entry [slow]', () => {
   const cluster = new SimulatedCluster({ options: { encryptionKeys }, link: { loss: 0.02 } })
   const start = (size: string, limits: Limits) =>
     cluster.startMany(

@@ -50,7 +50,7 @@ class Deployment {
   }
 }
 
-test('a rolling upgrade and its rollback keep all values flowing, and cause no failure or diagnostic', () => {
+test('a rolling upgrade and its rollback keep all values flowing, and cause no failure or diagnostic [slow]', () => {
   const deployment = new Deployment()
   for (const host of hosts) deployment.deploy(host)
   for (const release of [[1, 2] as const, undefined]) {

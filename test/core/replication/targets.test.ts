@@ -57,7 +57,7 @@ describe('the targets of rumors', () => {
     expect(first.size).toBe(12)
   })
 
-  it('include early and late peers with equal probability', () => {
+  it('include early and late peers with equal probability [slow]', () => {
     const chosen = new Map<string, number>()
     const runs = 1500
     for (let seed = 1; seed <= runs; seed++) {
@@ -71,7 +71,7 @@ describe('the targets of rumors', () => {
     for (const name of names(60)) expect(Math.abs((chosen.get(name) ?? 0) / runs - 12 / 60)).toBeLessThan(0.04)
   })
 
-  it('include their share of new peers while others leave', () => {
+  it('include their share of new peers while others leave [slow]', () => {
     const runs = 200
     let fromNew = 0
     for (let seed = 1; seed <= runs; seed++) {

@@ -59,7 +59,7 @@ describe('a gossip round', () => {
     expect(contacted({ live: 0, left: 3 }).rounds.flat()).toEqual([])
   })
 
-  it('contacts a peer that has just failed with probability failed / (live + 1), at most 1', () => {
+  it('contacts a peer that has just failed with probability failed / (live + 1), at most 1 [slow]', () => {
     expect(Math.abs(contacted({ live: 9, failed: 2 }, manyDraws).share('failed') - 0.2)).toBeLessThan(0.03)
     expect(contacted({ live: 1, failed: 5 }).share('failed')).toBe(1)
     expect(contacted({ live: 0, failed: 1 }).share('failed')).toBe(1)

@@ -120,7 +120,7 @@ test('a value of a megabyte arrives; one that is too large is refused at once', 
   expect(() => other.setLocalState('larger', 'x'.repeat(5_000_000))).toThrow(ValueError)
 })
 
-test('a key expires on every node, also at its owner', async () => {
+test('a key expires on every node, also at its owner [slow]', async () => {
   const [seed, other] = await pair()
   const expiresAt = Date.now() + 2000
   const expired = Promise.all([once(seed, 'expire'), once(other, 'expire')])

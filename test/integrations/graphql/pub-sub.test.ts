@@ -61,7 +61,7 @@ test.each([
   [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
   [{ failsOn: 'never' }, ['before', 'after']],
 ] as const)(
-  'with %j, an iterator that has missed an event in a long partition yields %j',
+  'with %j, an iterator that has missed an event in a long partition yields %j [slow]',
   async (options, expected) => {
     const { cluster, a, b } = startTwo(options)
     const seen = collect(b.asyncIterableIterator('x'))

@@ -76,7 +76,7 @@ describe('the history of the inspector', () => {
     expect(metric.read()).toContainEqual([{ result: 'TIMEOUT' }, 1])
   })
 
-  it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node', () => {
+  it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node [slow]', () => {
     const { cluster, ada, bob, history } = inspected()
     for (const node of [ada, bob]) {
       for (const type of ['room', 'cart']) createEntities(node, type, { initial: 0, reduce: (state) => ({ state }) })
@@ -148,7 +148,7 @@ describe('the history of the inspector', () => {
     expect(messages[2]!.events.set[0]!.id).toBe(messages[1]!.events.set[0]!.id)
   })
 
-  it('keeps a failure through a flood of diagnostics, and stays small', () => {
+  it('keeps a failure through a flood of diagnostics, and stays small [slow]', () => {
     const { cluster, history, reporter } = inspected()
     cluster.crash('bob')
     cluster.advanceBy(5000)
@@ -205,7 +205,7 @@ describe('the history of the inspector', () => {
     expect(JSON.stringify(snapshotOf(history).events)).not.toContain('secret')
   })
 
-  it('keeps the last ten runs of a job on another node, and its last failure', () => {
+  it('keeps the last ten runs of a job on another node, and its last failure [slow]', () => {
     const { cluster, bob, history } = inspected()
     let runs = 0
     createJobs(bob).schedule('report', '* * * * * *', () => {

@@ -45,7 +45,7 @@ const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> 
   return new Map(lines.map((line) => [line.replace(/ \S+$/, ''), Number(line.replace(/^.* /, ''))]))
 }
 
-it('closes the oldest of more than 64 silent connections, and still serves its users', async () => {
+it('closes the oldest of more than 64 silent connections, and still serves its users [slow]', async () => {
   const { gossip, inspector } = await inspected({ token })
   const events = (await fetch(`${inspector.url}events`, { headers: bearer }))
     .body!.pipeThrough(new TextDecoderStream())

@@ -39,7 +39,7 @@ beforeEach(async () => {
 })
 
 describe('a new instance', () => {
-  it('expires the tags since its build, also if their writer has crashed a week ago', async () => {
+  it('expires the tags since its build, also if their writer has crashed a week ago [slow]', async () => {
     const editor = await start('editor', builtAt)
     await revalidate(editor, ['price', 'long'.repeat(250)], { expire: 3600 })
     cluster.crash('editor')
@@ -109,7 +109,7 @@ describe('with more tags than fit', () => {
     expect(a.calls).toEqual([[['price']], [['price']]])
   })
 
-  it('an instance that has missed a removed tag expires everything, also if it has another one of the same time', async () => {
+  it('an instance that has missed a removed tag expires everything, also if it has another one of the same time [slow]', async () => {
     const b = await start('b', builtAt)
     await revalidate(a, products(4), undefined)
     cluster.network.partition(['b'])

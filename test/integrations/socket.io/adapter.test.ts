@@ -20,7 +20,7 @@ const receivers = async (event: string, emit: () => void): Promise<number[]> => 
 const [a, b, c] = [0, 1, 2] as const
 
 describe('namespaces', () => {
-  test('questions in a new namespace reach the servers that have it, and do not wait for the others', async () => {
+  test('questions in a new namespace reach the servers that have it, and do not wait for the others [slow]', async () => {
     ioOf(b)
       .of('/new')
       .on('ask', (answer: (value: number) => void) => answer(b))
@@ -86,7 +86,7 @@ test('a broadcast reaches the local sockets before the next line runs', async ()
 })
 
 describe('broadcasts with acknowledgements', () => {
-  test('emitWithAck with the flag local does not wait for the other servers', async () => {
+  test('emitWithAck with the flag local does not wait for the other servers [slow]', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     expect(await ioOf(a).local.timeout(5000).emitWithAck('ask')).toEqual([a])
   })
@@ -103,7 +103,7 @@ describe('broadcasts with acknowledgements', () => {
     expect(await ioOf(a).to('nowhere').timeout(5000).emitWithAck('ask')).toEqual([])
   })
 
-  test('a silent client causes a timeout error with the answers of the others', async () => {
+  test('a silent client causes a timeout error with the answers of the others [slow]', async () => {
     clients.slice(1).forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     const [error, answers] = await new Promise<[Error | null, number[]]>((resolve) =>
       ioOf(a)
@@ -113,7 +113,7 @@ describe('broadcasts with acknowledgements', () => {
     expect([error instanceof Error, answers.sort()]).toEqual([true, [0, 1]])
   })
 
-  test('emitWithAck reaches a single client on this or another server', async () => {
+  test('emitWithAck reaches a single client on this or another server [slow]', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     for (const i of [a, b]) {
       expect(await ioOf(a).to(sockets[i]!.id).timeout(5000).emitWithAck('ask')).toEqual([i])
@@ -136,7 +136,7 @@ describe('sockets of all servers', () => {
     ['those in a room', () => ioOf(a).in('some'), [a, c], [b]],
     ['one by its id', () => ioOf(a).in(sockets[b]!.id), [b], [a, c]],
     ['local ones', () => ioOf(a).local, [a], [b, c]],
-  ])('socketsJoin and socketsLeave apply to the selected sockets: %s', async (_, select, selected, others) => {
+  ])('socketsJoin and socketsLeave apply to the selected sockets: %s [slow]', async (_, select, selected, others) => {
     for (const i of [a, c]) await sockets[i]!.join('some')
     for (const socket of sockets) await socket.join('old')
     select().socketsJoin('new')
@@ -204,14 +204,14 @@ describe('servers', () => {
     expect(await ioOf(a).serverSideEmitWithAck('ask')).toEqual([b])
   })
 
-  test('fetchSockets does not wait for a server that has crashed', async () => {
+  test('fetchSockets does not wait for a server that has crashed [slow]', async () => {
     await nodes[c]!.gossip.stop()
     const found = await ioOf(a).timeout(60_000).fetchSockets()
     expect(found.map(({ id }) => id).sort()).toEqual([sockets[a]!.id, sockets[b]!.id].sort())
   })
 })
 
-test('a listener that throws at an event of another server causes a diagnostic', async () => {
+test('a listener that throws at an event of another server causes a diagnostic [slow]', async () => {
   ioOf(b).on('x', () => {
     throw new Error('a bug')
   })

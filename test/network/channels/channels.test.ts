@@ -248,7 +248,7 @@ test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   ['an expired certificate', () => authority.issue('b', -2), /expired/],
   ['the certificate of another node', () => authority.issue('c'), /certificate is for c/],
   ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /not accepted/],
-])('a renewal to %s closes the open channel, and none opens in either direction', async (_, issue, why) => {
+])('a renewal to %s closes the open channel, and none opens in either direction [slow]', async (_, issue, why) => {
   const tls = new BehaviorSubject(await authority.issue('b'))
   const [a, b] = [await start('a', {}, await certified('a')), await start('b', {}, nssocketTransport({ tls }))]
   const { outcome, events } = await dial(a, b)
@@ -301,22 +301,25 @@ describe('if two members cannot dial each other', () => {
   test.each([
     ['keys', false],
     ['certificates', true],
-  ])('with %s, a relay passes on large frames and the end, and has no frame in clear', async (_, hasCertificates) => {
-    const { b, redial } = await startCut(hasCertificates)
-    const { ask, channel, drains } = await redial()
-    const unwrap = jest.spyOn(Records.prototype, 'unwrap')
-    expect(await ask('secret'.padEnd(maxFrameBytes))).toHaveLength(maxFrameBytes)
-    // Each end reads the frame once. The channels to and from the relay would make it four more times.
-    expect(unwrap.mock.results.filter(({ value }) => (value as Buffer).includes('secret'))).toHaveLength(2)
-    unwrap.mockRestore()
-    while (channel.write(Buffer.alloc(100_000)));
-    await next(drains)
-    channel.end()
-    await next(b.closings)
-    expect(b.accepted).toEqual(['a'])
-  })
+  ])(
+    'with %s, a relay passes on large frames and the end, and has no frame in clear [slow]',
+    async (_, hasCertificates) => {
+      const { b, redial } = await startCut(hasCertificates)
+      const { ask, channel, drains } = await redial()
+      const unwrap = jest.spyOn(Records.prototype, 'unwrap')
+      expect(await ask('secret'.padEnd(maxFrameBytes))).toHaveLength(maxFrameBytes)
+      // Each end reads the frame once. The channels to and from the relay would make it four more times.
+      expect(unwrap.mock.results.filter(({ value }) => (value as Buffer).includes('secret'))).toHaveLength(2)
+      unwrap.mockRestore()
+      while (channel.write(Buffer.alloc(100_000)));
+      await next(drains)
+      channel.end()
+      await next(b.closings)
+      expect(b.accepted).toEqual(['a'])
+    },
+  )
 
-  test('a relay cannot answer in place of the peer with its own certificate', async () => {
+  test('a relay cannot answer in place of the peer with its own certificate [slow]', async () => {
     const { redial } = await startCut(true)
     const ofRelay = new Tls(await authority.issue('c'))
     await ofRelay.open(() => undefined)

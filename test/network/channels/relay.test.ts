@@ -79,7 +79,7 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
     ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
     ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
     ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
-  ])('a channel gets around %s, reports it, and takes the direct link back', (_, names, fault, way) => {
+  ])('a channel gets around %s, reports it, and takes the direct link back [slow]', (_, names, fault, way) => {
     const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
     fault(network)
     const { events } = reach(9000)
@@ -103,7 +103,7 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
     ['is paused', (cluster, relay) => cluster.pause(relay)],
     ['is cut off from the dialler', ({ network }, relay) => network.cut('a', relay)],
     ['is cut off from the peer', ({ network }, relay) => network.cut('b', relay)],
-  ])('the next channel takes another relay if the first one %s', (_, fault) => {
+  ])('the next channel takes another relay if the first one %s [slow]', (_, fault) => {
     const { cluster, network, reach, reported } = startCluster(['a', 'b', 'c', 'd'], { link: { latencyMs } })
     cut(network)
     reach(5000)
@@ -117,21 +117,24 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
   ['has crashed', (cluster) => cluster.crash('b'), 10],
   ['has vanished', (cluster) => cluster.network.partition(['b']), 2000],
   ['is paused', (cluster) => cluster.pause('b'), 5000],
-])('a peer that %s closes each channel as early as without relays, and costs one search', (_, fault, closedMs) => {
-  const others = ['c', 'd', 'e', 'f', 'g', 'h', 'i']
-  const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others])
-  const dials = ['a', ...others].map((name) =>
-    jest.spyOn(network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
-  )
-  fault(cluster)
-  const attempts = Array.from({ length: 20 }, dial)
-  cluster.advanceBy(closedMs)
-  for (const { events } of attempts) expect(events).toEqual([expect.stringMatching(/^closed/)])
-  cluster.advanceBy(20_000)
-  // A search asks four relays, and each of them dials once. The rest are tests of the direct link.
-  expect(dials.flatMap(({ mock }) => mock.calls).length - attempts.length).toBeLessThanOrEqual(12)
-  expect([reported('relayed'), a.namespace('relay').get('unreachable')]).toEqual([[], undefined])
-})
+])(
+  'a peer that %s closes each channel as early as without relays, and costs one search [slow]',
+  (_, fault, closedMs) => {
+    const others = ['c', 'd', 'e', 'f', 'g', 'h', 'i']
+    const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others])
+    const dials = ['a', ...others].map((name) =>
+      jest.spyOn(network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
+    )
+    fault(cluster)
+    const attempts = Array.from({ length: 20 }, dial)
+    cluster.advanceBy(closedMs)
+    for (const { events } of attempts) expect(events).toEqual([expect.stringMatching(/^closed/)])
+    cluster.advanceBy(20_000)
+    // A search asks four relays, and each of them dials once. The rest are tests of the direct link.
+    expect(dials.flatMap(({ mock }) => mock.calls).length - attempts.length).toBeLessThanOrEqual(12)
+    expect([reported('relayed'), a.namespace('relay').get('unreachable')]).toEqual([[], undefined])
+  },
+)
 
 test.each<[string, (applicant: { name: string; address: string }, at: string) => boolean]>([
   ['the peer refuses the address of the dialler', ({ address }, at) => at !== 'b' || address !== 'a'],
@@ -180,7 +183,7 @@ test('a relay makes the writer wait while the receiver does not read, and then d
   expect(received).toEqual(Array.from({ length: written }, (_, i) => i))
 })
 
-test('a relay limits its tunnels, and has room again when one closes', () => {
+test('a relay limits its tunnels, and has room again when one closes [slow]', () => {
   const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
   cut(network)
   const first = reach(5000)

@@ -13,7 +13,7 @@ test.each<[string, Admit, string[]?]>([
   ['refuses it in a cluster with a key', ({ name }) => name !== 'b', [generateKey()]],
   ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
-])('a node cannot join if "admit" %s, and both sides report why', async (...[, admit, encryptionKeys]) => {
+])('a node cannot join if "admit" %s, and both sides report why [slow]', async (...[, admit, encryptionKeys]) => {
   const a = await cluster.start('a', { admit, encryptionKeys })
   const b = cluster.make('b', { seeds: ['a:9000'], encryptionKeys })
   const diagnostics: Diagnostic[] = []

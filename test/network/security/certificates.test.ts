@@ -77,7 +77,7 @@ describe('is refused, and both sides say why:', () => {
       async () => ({ ...(await (await makeAuthority()).issue('b')), ca: a!.ca }),
       /not accepted/,
     ],
-  ])('%s', async (_, issue, why) => {
+  ])('%s [slow]', async (_, issue, why) => {
     const first = node('a', a)
     await first.start()
     const second = node('b', await issue(), first)
@@ -117,7 +117,7 @@ test('a node without certificates cannot join a node with certificates', async (
   expect(first.peers.size).toBe(0)
 })
 
-test('a seed with an expired certificate is refused, and both sides say why', async () => {
+test('a seed with an expired certificate is refused, and both sides say why [slow]', async () => {
   const seed = node('a', await authority.issue('a', -2))
   await seed.start()
   const newcomer = node('b', b, seed)
@@ -131,7 +131,7 @@ test('a seed with an expired certificate is refused, and both sides say why', as
 test.each([
   ['its own', 0, -2],
   ['that of its seed', -2, 0],
-])('a node bootstraps no cluster while a certificate is refused: %s', async (_, seedDays, ownDays) => {
+])('a node bootstraps no cluster while a certificate is refused: %s [slow]', async (_, seedDays, ownDays) => {
   const seed = node('a', await authority.issue('a', seedDays))
   await seed.start()
   const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })

@@ -21,7 +21,7 @@ describe('an attacker who replays recorded connections', () => {
     expect([scene.intrusions, scene.isUnharmed]).toEqual([[], true])
   })
 
-  test('never reaches a state machine, even after restarts with wrong clocks', () => {
+  test('never reaches a state machine, even after restarts with wrong clocks [slow]', () => {
     const clockOffsetMs = fc.constantFrom(-3_600_000, -5000, 0, 3_600_000)
     const restarts = fc.array(fc.tuple(fc.constantFrom(...names), clockOffsetMs), { minLength: 1, maxLength: 3 })
     fc.assert(
@@ -51,7 +51,7 @@ describe('an attacker who replays recorded connections', () => {
     expect([a.peers.size, sent]).toEqual([0, []])
   })
 
-  test('cannot hide that a peer has failed', () => {
+  test('cannot hide that a peer has failed [slow]', () => {
     const scene = new Scene([key])
     const recorded = scene.recorded.filter(({ from }) => from === 'b')
     scene.cluster.crash('b')
@@ -79,7 +79,7 @@ describe.each([
   ['succeeds without keys: the control', undefined, true],
   ['fails with a key', [key], false],
 ])('an attacker who leads the connections for a peer to a separate node of that cluster %s', (_, keys, isReached) => {
-  test.each(['runs', 'has crashed', 'has failed'])('while the peer %s', (state) => {
+  test.each(['runs', 'has crashed', 'has failed'])('while the peer %s [slow]', (state) => {
     const { cluster } = new Scene(keys)
     const separate = cluster.start('z', { seeds: [] })
     if (state === 'runs')
@@ -93,7 +93,7 @@ describe.each([
   })
 })
 
-test('the name of a seed that has failed may lead to a new node with another address', () => {
+test('the name of a seed that has failed may lead to a new node with another address [slow]', () => {
   const { cluster } = new Scene([key])
   cluster.crash('a')
   cluster.advanceBy(20_000)

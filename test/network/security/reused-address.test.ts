@@ -38,7 +38,7 @@ describe.each<[string, Options, Options, RegExp]>([
 ])('a cluster with %s', (_, ours, theirs, advice) => {
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 
-  test('takes the address of a crashed peer, and no node on either side reports an error', () => {
+  test('takes the address of a crashed peer, and no node on either side reports an error [slow]', () => {
     const { cluster, nodes } = orders(ours)
     cluster.crash('c')
     cluster.advanceBy(3000)
@@ -49,7 +49,7 @@ describe.each<[string, Options, Options, RegExp]>([
     expect(errors).toEqual([])
   })
 
-  test('is a seed by mistake, and the node that has joined its own cluster reports that with advice', () => {
+  test('is a seed by mistake, and the node that has joined its own cluster reports that with advice [slow]', () => {
     const { cluster } = orders(ours)
     cluster.start('z', billing)
     const misled = cluster.start('d', { seeds: ['a', 'z'] })
@@ -67,7 +67,7 @@ test('a node whose "admit" refuses the new owner of an address causes no error t
   expect(errors).toEqual([])
 })
 
-test('a node that missed a key rotation during a partition reports it, although all its peers have failed', () => {
+test('a node that missed a key rotation during a partition reports it, although all its peers have failed [slow]', () => {
   const keys = new BehaviorSubject([key])
   const cluster = new SimulatedCluster({ options: { encryptionKeys: keys } })
   const behind = cluster.start('a', { options: { encryptionKeys: [key] } })
@@ -82,7 +82,7 @@ test('a node that missed a key rotation during a partition reports it, although 
   expect(errors).toContainEqual(expect.stringContaining('cannot read the messages of this node'))
 })
 
-test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported', async () => {
+test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported [slow]', async () => {
   const [ours, theirs, port] = [await makeAuthority(), await makeAuthority(), await reservePorts()]
   const start = async (name: string, options: Options, authority = ours): Promise<Gossip> => {
     const transport = nssocketTransport({ tls: await authority.issue(name) })

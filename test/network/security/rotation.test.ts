@@ -31,7 +31,7 @@ describe('changing the keys of a running cluster', () => {
     ['rotating a key', [oldKey], [oldKey, newKey], [newKey, oldKey], [newKey]],
     ['disabling encryption', [oldKey], [oldKey, 'plain'], ['plain', oldKey], ['plain']],
   ])(
-    '%s refuses no message and reports no failure, in whatever order the nodes take each step',
+    '%s refuses no message and reports no failure, in whatever order the nodes take each step [slow]',
     (_, first, ...steps) => {
       const { cluster, keysOf, gossips, diagnostics, events } = start(first)
       let written = 0

@@ -236,7 +236,7 @@ describe('a connection is reported as stalled and closed', () => {
 describe('send queues', () => {
   const padding = 'x'.repeat(100_000)
 
-  test('a client that does not read its answers is dropped', async () => {
+  test('a client that does not read its answers is dropped [slow]', async () => {
     const node = await listening({ maxQueuedBytes: 200_000 })
     const raw = await rawClient(node.address)
     raw.socket.pause()

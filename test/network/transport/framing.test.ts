@@ -66,7 +66,7 @@ test('the tests load nssocket with the patches of the package', () => {
   expect(String(Reflect.get(nssocket.NsSocket.prototype, 'send'))).toContain('message = Buffer.from(')
 })
 
-test('the child processes of the tests load nssocket with the same patches', () => {
+test('the child processes of the tests load nssocket with the same patches [slow]', () => {
   const script = "import('nssocket').then(({ default: { NsSocket } }) => console.log(String(NsSocket.prototype.send)))"
   const printed = execFileSync(process.execPath, [...sourceFlags, '--eval', script], { encoding: 'utf8' })
   expect(printed).toContain('message = Buffer.from(')

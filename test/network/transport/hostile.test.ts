@@ -115,7 +115,7 @@ describe('a line that is not a message', () => {
     await hostile.closed
   })
 
-  test('can be answered at length although the sender reads late', async () => {
+  test('can be answered at length although the sender reads late [slow]', async () => {
     const codec = jsonCodec(30_000_000)
     const node = await listening({ lingerMs: 10_000, maxQueuedBytes: 100_000_000 }, codec)
     const answer = message(7, 'x'.repeat(20_000_000))
@@ -129,7 +129,7 @@ describe('a line that is not a message', () => {
     expect((await hostile.heard) === lineOf(answer)).toBe(true)
   })
 
-  test('makes the node discard all further bytes of the connection', async () => {
+  test('makes the node discard all further bytes of the connection [slow]', async () => {
     const node = await listening({ lingerMs: 60_000, stallTimeoutMs: 60_000 })
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     const chunk = Buffer.alloc(1_048_576, 'x')

@@ -39,7 +39,7 @@ test('a flood from one host does not displace the slow first message of another 
   await expectServed(node, slow)
 })
 
-test('300 members that arrive from one sidecar address all stay connected', async () => {
+test('300 members that arrive from one sidecar address all stay connected [slow]', async () => {
   const node = await listening()
   const members: RawSocket[] = []
   for (let i = 0; i < 300; i++) members.push(await member(node))

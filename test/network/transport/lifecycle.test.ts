@@ -70,7 +70,7 @@ describe('closing the TCP transport', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1, 'x'.repeat(200_000))))
   })
 
-  test('does not wait beyond flushMs for slow readers', async () => {
+  test('does not wait beyond flushMs for slow readers [slow]', async () => {
     const server = await rawServer()
     server.server.on('connection', (socket) => socket.pause())
     const node = await listening({ maxQueuedBytes: 100_000_000, lingerMs: 1_000_000 }, jsonCodec(50_000_000))

@@ -56,7 +56,7 @@ describe('jsonCodec', () => {
     fc.assert(fc.property(fc.json({ maxDepth: 6 }), expectHarmless), { numRuns: 500 })
   })
 
-  it('never throws on JSON in the place of any property', () => {
+  it('never throws on JSON in the place of any property [slow]', () => {
     const property = fc.constantFrom('v', 'c', 't', 's', 'x', 'to', 'full', 'g', 'rows', 'deltas', 'reason', 'expected')
     fc.assert(
       fc.property(message, property, fc.jsonValue(), (m, key, value) => {
@@ -66,7 +66,7 @@ describe('jsonCodec', () => {
     )
   })
 
-  it('never throws on a message with one part replaced, at any depth', () => {
+  it('never throws on a message with one part replaced, at any depth [slow]', () => {
     const hostile = fc.oneof(
       fc.constantFrom('1e999', '-0', '-1', '0.5', '9007199254740992', 'null', '[]', '{}', '""', '"__proto__"', 'true'),
       fc.json({ maxDepth: 2 }),

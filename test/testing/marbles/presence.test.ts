@@ -38,7 +38,7 @@ describe('presence', () => {
     })
   })
 
-  test('a long partition removes a peer after the grace period', () => {
+  test('a long partition removes a peer after the grace period [slow]', () => {
     withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('   (bc)-', {

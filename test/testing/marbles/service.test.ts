@@ -31,7 +31,7 @@ describe('inside withCluster', () => {
     })
   })
 
-  test('an endless interval drives writes and ends with the diagram, and timeout notices the silence', () => {
+  test('an endless interval drives writes and ends with the diagram, and timeout notices the silence [slow]', () => {
     withCluster<Values>(inSeconds, ({ cluster, timeline, expectStream }) => {
       publishLoad(cluster.gossip('a'))
       const load$ = calmLoad$(cluster.gossip('b')).pipe(timeout({ each: 4000, with: () => of('silent') }))

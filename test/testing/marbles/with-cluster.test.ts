@@ -27,7 +27,7 @@ describe('withCluster', () => {
     })
   })
 
-  test('a partition is a failure on both sides, and heals', () => {
+  test('a partition is a failure on both sides, and heals [slow]', () => {
     withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
       timeline('                          --p-----------------------h---------', {
         p: () => cluster.network.partition(['a'], ['b', 'c']),
@@ -83,7 +83,7 @@ describe('withCluster', () => {
     })
   })
 
-  test('the same diagram gives the same events', () => {
+  test('the same diagram gives the same events [slow]', () => {
     const lossy = { ...inSeconds, link: { loss: 0.4 }, seed: 11 }
     const draw = ({ cluster, timeline, expectStream }: ClusterStage): void => {
       timeline('-x', { x: () => cluster.crash('c') })
@@ -119,7 +119,7 @@ describe('invalid diagrams throw', () => {
     expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch(/"\^" and "!" are not supported/)
   })
 
-  test('nodes that cannot meet', () => {
+  test('nodes that cannot meet [slow]', () => {
     const message = failureOf({ nodes: ['a', 'b'], link: { loss: 1 } }, () => {})
     expect(message).toMatch(/do not know each other after 120 s/)
   })

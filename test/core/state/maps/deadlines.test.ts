@@ -55,7 +55,7 @@ describe('deadlines', () => {
     expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], 5])
   })
 
-  it('release most overwritten entries, even after 20,000 others have expired', async () => {
+  it('release most overwritten entries, even after 20,000 others have expired [slow]', async () => {
     const deadlines = new Deadlines()
     const map = deadlines.newMap('p')
     const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
@@ -73,7 +73,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1e9)).toEqual([30_000])
   })
 
-  it('match a plain list across cleanups', () => {
+  it('match a plain list across cleanups [slow]', () => {
     const writes = fc.array(fc.tuple(fc.nat(9), fc.nat(1000)), { minLength: 2000, maxLength: 3000 })
     fc.assert(
       fc.property(writes, fc.nat(1000), (all, nowMs) => {

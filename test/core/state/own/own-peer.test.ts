@@ -195,7 +195,7 @@ describe('the collection of tombstones by their owner', () => {
     expect(own.entries.size).toBe(3000)
   })
 
-  it('handles 150,000 tombstones without a stack overflow', () => {
+  it('handles 150,000 tombstones without a stack overflow [slow]', () => {
     const { own, write } = make()
     for (let i = 0; i < 150_000; i++) {
       write(`k${i}`, 1)

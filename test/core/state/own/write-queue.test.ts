@@ -44,7 +44,7 @@ describe('the queue of writes', () => {
     expect(taken.slice(0, 3)).not.toContain('lasting 0') // values that expire soon come first
   })
 
-  it('returns 200,000 writes for about the CPU time that adding them took', () => {
+  it('returns 200,000 writes for about the CPU time that adding them took [slow]', () => {
     const queue = new WriteQueue()
     const cpuUs = (step: (i: number) => unknown): number => {
       const before = process.cpuUsage()

@@ -49,7 +49,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     })
   })
 
-  it('updates come in version order, each once, and folding them gives the map', () => {
+  it('updates come in version order, each once, and folding them gives the map [slow]', () => {
     forAllStories(({ copies }) => {
       for (const { replica, changes } of copies.values()) {
         const versions = changes.filter(({ kind }) => kind !== 'expired').map(({ version }) => version)

@@ -1,0 +1,23 @@
+// `npm run test:slow`: the tests that `npm test` leaves out.
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import base from '../../jest.config.js'
+import { slowTag } from './slow-tag.js'
+
+const folder = join(import.meta.dirname, '..')
+const hasSlowTests = (file) =>
+  file.endsWith('.slow.test.ts') || readFileSync(join(folder, file), 'utf8').includes(slowTag)
+const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.test.ts') && hasSlowTests(file))
+
+// Jest starts its workers with the flags of this process. Inlining costs the compiler more than it saves in one file.
+process.execArgv.push('--no-turbo-inlining')
+
+/** @type {import('jest').Config} */
+export default {
+  ...base,
+  rootDir: '../..',
+  testMatch: files.map((file) => `<rootDir>/test/${file}`),
+  testEnvironment: '<rootDir>/test/suites/environment.js',
+  testEnvironmentOptions: { suite: 'slow' },
+  testTimeout: 180_000,
+}
