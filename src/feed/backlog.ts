@@ -1,4 +1,4 @@
-import { concat, filter, interval, map, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
+import { concat, concatMap, defer, filter, interval, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
 import type { Peer } from '../api/types.js'
 import { formatAddress } from '../core/lib/address.js'
 import type { MembershipEvent } from '../core/state/events.js'
@@ -51,16 +51,18 @@ export class Backlog {
     const head = Object.fromEntries(Object.entries(lists).filter(([, list]) => list.length > 0))
     const pages = pagesOf({ kind, ...head }, [...this.#maps.values()])
     this.#maps.clear()
+    const nextPage$ = defer(() => of(pages.next().value))
     return concat(of(0), interval(0, scheduler)).pipe(
       inContextOfSubscriber(),
-      map(() => pages.next().value),
-      filter((page) => page !== undefined),
+      concatMap(() => nextPage$),
+      filter((page) => page !== 'end of turn'),
       takeWhile(({ hasMore }) => hasMore === true, true),
     )
   }
 
   #takeMembers(): Pick<ClusterFeedMessage, 'members' | 'forgotten'> {
-    const [members, sent] = [this.members, this.#sentMembers]
+    const { members } = this
+    const sent = this.#sentMembers
     if (members === undefined) return {}
     this.members = undefined
     const forgotten = [...sent.keys()].filter((name) => !members.has(name))
@@ -84,40 +86,68 @@ const viewOf = (peer: Peer): MemberView => {
 /** A page ends with the value that reaches this size. */
 const pageBytes = 256 * 1024
 
+/** One message while it is filled. */
+class Page {
+  readonly #message: { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
+  readonly #changes = new Map<FeedMap, { readonly set: [key: string, value: unknown][]; readonly deleted: string[] }>()
+  #keyCount = 0
+  #bytes = 0
+
+  constructor(head: ClusterFeedMessage) {
+    this.#message = { ...head }
+  }
+
+  get message(): ClusterFeedMessage {
+    return this.#message
+  }
+
+  get isFull(): boolean {
+    return this.#keyCount === entriesPerTurn || this.#bytes >= pageBytes
+  }
+
+  addMap(map: FeedMap, isWhole: boolean): void {
+    const changes = { name: map.name, isWhole, set: [], deleted: [] }
+    this.#changes.set(map, changes)
+    this.#message[map.list] = [...(this.#message[map.list] ?? []), changes]
+  }
+
+  /** A key without a value counts as deleted. */
+  addKey(map: FeedMap, key: string, value: unknown): void {
+    if (!this.#changes.has(map)) this.addMap(map, false)
+    const entry: [string, unknown] = [key, serializable(value)]
+    if (value === undefined) this.#changes.get(map)?.deleted.push(key)
+    else this.#changes.get(map)?.set.push(entry)
+    this.#keyCount += 1
+    this.#bytes += Buffer.byteLength(JSON.stringify(entry))
+  }
+}
+
 /**
  * Reads the maps into messages of at most a thousand keys. The first has the head and names all maps, and each later one adds keys
- * to them. Hidden keys do not count, so the messages do not tell how many there are. Yields `undefined` where only the turn ends.
+ * to them. Hidden keys do not count, so the messages do not tell how many there are. Reading them can end a turn without a message.
  */
-function* pagesOf(head: ClusterFeedMessage, maps: ChangedMap[]): Generator<ClusterFeedMessage | undefined, undefined> {
-  let page = { message: { ...head }, keyCount: 0, bytes: 0 }
-  const addToPage = ({ list, name }: FeedMap, isWhole: boolean) => {
-    const changes = { name, isWhole, set: [] as [string, unknown][], deleted: [] as string[] }
-    page.message[list] = [...(page.message[list] ?? []), changes]
-    return changes
-  }
-  const onPage = new Map(maps.map((map) => [map, addToPage(map, map.isWhole)]))
+function* pagesOf(
+  head: ClusterFeedMessage,
+  maps: ChangedMap[],
+): Generator<ClusterFeedMessage | 'end of turn', 'end of turn'> {
+  let page = new Page(head)
+  for (const map of maps) page.addMap(map, map.isWhole)
   let readCount = 0
   for (const map of maps) {
     for (const key of map.changedKeys ?? map.keys()) {
-      if (readCount > 0 && readCount % entriesPerTurn === 0) yield
+      if (readCount > 0 && readCount % entriesPerTurn === 0) yield 'end of turn'
       readCount += 1
       const value = map.get(key)
       if (value === undefined && map.changedKeys === undefined) continue
-      if (page.keyCount === entriesPerTurn || page.bytes >= pageBytes) {
+      if (page.isFull) {
         yield { ...page.message, hasMore: true }
-        page = { message: { kind: 'changes' }, keyCount: 0, bytes: 0 }
-        onPage.clear()
+        page = new Page({ kind: 'changes' })
       }
-      const changes = onPage.get(map) ?? addToPage(map, false)
-      onPage.set(map, changes)
-      const pair: [string, unknown] = [key, serializable(value)]
-      if (value === undefined) changes.deleted.push(key)
-      else changes.set.push(pair)
-      page.keyCount += 1
-      page.bytes += Buffer.byteLength(JSON.stringify(pair))
+      page.addKey(map, key, value)
     }
   }
   yield page.message
+  return 'end of turn'
 }
 
 /** Converts the results of a schema that `JSON.stringify` would refuse or empty: a bigint to a string, a `Set` or `Map` to an array. */

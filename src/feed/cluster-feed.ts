@@ -69,6 +69,7 @@ export function clusterFeed<V extends object, M = unknown>(
   return feed$.pipe(takeUntil(end$)).pipe(inContextOfSubscriber())
 }
 
+/** The snapshot, and then the backlog after each emission of `changes$`. A message with several pages ends before the next begins. */
 const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, gossip: Gossip) => {
   const { scheduler } = gossip.namespace('feed')
   const changed$ = defer(() => backlog.take$('changes', scheduler)).pipe(filter((page) => Object.keys(page).length > 1))
@@ -99,10 +100,13 @@ const followMembers$ = <V extends object>(gossip: Source<V>, shown: readonly str
     // No update reports the end of the values of an earlier generation.
     if (event.kind === 'restarted' || event.kind === 'forgotten') backlog.addMap(valuesOf(event.peer))
   }
+  const addMembers = (members: Gossip['members']): void => {
+    backlog.members = members
+  }
   for (const name of gossip.members.keys()) backlog.addMap(valuesOf(name))
   return merge(
     gossip.membership$.pipe(tap(addEvent)),
-    gossip.members$.pipe(tap((members) => (backlog.members = members))),
+    gossip.members$.pipe(tap(addMembers)),
     gossip.changedKeys$(keys).pipe(tap(({ peer, key }) => backlog.addKey(valuesOf(peer), key))),
   )
 }

@@ -36,19 +36,21 @@ export interface PresenceFeedOptions<M> {
 const maxTopics = 100
 
 /** Emits the requested topics that `allow` permits, and adds the others to the backlog. Emits at once, unless `allow` returns a promise. */
-export const allowedTopics$ = <M>(options: PresenceFeedOptions<M>, backlog: Backlog): Observable<string[]> => {
+export const allowedTopics$ = <M>(options: PresenceFeedOptions<M>, backlog: Backlog): Observable<readonly string[]> => {
   const query = /\?(.*)/.exec(options.url ?? '')?.[1]
   const requested = [...new Set(new URLSearchParams(query).getAll(topicParameter))]
   const answers = requested.slice(0, maxTopics).map((topic): ObservableInput<unknown> => {
     const answer = options.allow(topic)
     return typeof answer === 'boolean' ? of(answer) : Promise.resolve(answer)
   })
+  const noteRefused = (allowed: readonly string[]): void => {
+    const allowedSet = new Set(allowed)
+    backlog.refusedTopics = requested.filter((topic) => !allowedSet.has(topic))
+  }
   return (answers.length === 0 ? of([]) : forkJoin(answers)).pipe(
-    map((results) => {
-      // Only `true` allows: JavaScript may return any object, such as the record of a ban.
-      backlog.refusedTopics = requested.filter((_, i) => results[i] !== true)
-      return requested.filter((_, i) => results[i] === true)
-    }),
+    // Only `true` allows: JavaScript may return any object, such as the record of a ban.
+    map((results) => requested.filter((_, i) => results[i] === true)),
+    tap(noteRefused),
   )
 }
 

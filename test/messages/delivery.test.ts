@@ -103,8 +103,8 @@ describe('losses', () => {
     cluster.advanceBy(30_000)
     expect(a.lost.map(({ reason }) => reason)).toEqual([...Array<string>(5).fill('unreachable'), 'gone'])
     expect(certain(b.received)).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // the expired queue, and the message after it
-    expect(metrics[0]!.read()).toContainEqual([{ direction: 'sent' }, 6])
-    expect(metrics[1]!.read()).toContainEqual([{ direction: 'received' }, 6])
+    expect(metrics[0]!.read()).toContainEqual({ attributes: { direction: 'sent' }, value: 6 })
+    expect(metrics[1]!.read()).toContainEqual({ attributes: { direction: 'received' }, value: 6 })
   })
 
   test('a sender that leaves while a peer is paused reports the broadcasts that it drops', async () => {

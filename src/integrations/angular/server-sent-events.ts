@@ -17,8 +17,10 @@ interface EventStreamOptions {
 }
 
 /** The longest wait before the next attempt: the first one, and the upper limit. Each failed attempt doubles it. */
-const [firstRetryMs, longestRetryMs] = [500, 10_000] as const
+const firstRetryMs = 500
+const longestRetryMs = 10_000
 
+/** The server has answered with status 401 or 403. */
 class DeniedError extends Error {}
 
 /** The rest of the package is checked without the types of the DOM. */

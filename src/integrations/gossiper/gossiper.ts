@@ -41,7 +41,8 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   #legacy: Legacy | undefined
   #gossip!: Gossip<AnyValues>
   #following: Subscription | undefined
-  #fault: Error | undefined
+  /** Why the options make no node. `start` reports it, because the old constructor does not throw for them. */
+  #invalidOptions: Error | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<unknown> = Promise.resolve()
 
@@ -76,7 +77,8 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
    */
   start(callback?: (error: Error | undefined, gossiper?: Gossiper) => void): void {
     const isFirst = this.#starting === undefined
-    const opened = (this.#starting ??= this.#open())
+    this.#starting ??= this.#open()
+    const opened = this.#starting
     callbackify(() => opened)((error: Error | null) => {
       if (error === null) {
         callback?.(undefined, this)
@@ -103,9 +105,10 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
    * @throws `TypeError` for cycles and bigints, `ValueError` for a value of more than 4 MiB.
    */
   setLocalState(key: string, value: unknown, expiresAt?: number): void {
-    const entry = [asKey(key), asJson(value), asExpiry(expiresAt)] as const
-    this.#publish(...entry)
-    this.#legacy?.node.set(...entry)
+    const json = asJson(value)
+    const expiry = asExpiry(expiresAt)
+    this.#publish(asKey(key), json, expiry)
+    this.#legacy?.node.set(asKey(key), json, expiry)
   }
 
   /** A value of this process; `undefined` if there is none. */
@@ -128,17 +131,17 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   /** The names of all peers, seeds first. */
   allPeers(): string[] {
-    return this.#peers.names()
+    return this.#peers.names('all')
   }
 
   /** The peers that are alive, as far as this process knows. Seeds that were never reached are among them. */
   livePeers(): string[] {
-    return this.#peers.names(true)
+    return this.#peers.names('alive')
   }
 
   /** The peers that failed or stopped. */
   deadPeers(): string[] {
-    return this.#peers.names(false)
+    return this.#peers.names('dead')
   }
 
   /** With `legacy`: the live peers that are reached by the old protocol only. When there are none left, `stopLegacy` is safe. */
@@ -163,7 +166,8 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   readonly #emit = (event: keyof GossiperEvents, ...args: unknown[]): void => {
     try {
-      void (this as EventEmitter).emit(event, ...args)
+      const emitter = this as EventEmitter
+      emitter.emit(event, ...args)
     } catch (cause) {
       this[EventEmitter.captureRejectionSymbol](cause, event)
     }
@@ -172,7 +176,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   async #open(): Promise<void> {
     const gossip = this.#gossip
     await this.#stopping
-    if (this.#fault !== undefined) throw this.#fault
+    if (this.#invalidOptions !== undefined) throw this.#invalidOptions
     this.#peers.restart()
     try {
       await gossip.start()
@@ -205,7 +209,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     try {
       return createGossip(gossipOptionsOf(this.#options), { transport: this.#legacy?.transport ?? gossiperTransport() })
     } catch (cause) {
-      this.#fault = cause as Error
+      this.#invalidOptions = cause as Error
       return createGossip({ cluster: 'not started' })
     }
   }
@@ -219,7 +223,10 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   #remember(key: string, value: Json, expiresAt: number | undefined): void {
     clearTimeout(this.#local.get(key)?.timer)
-    if (expiresAt === undefined) return void this.#local.set(key, {})
+    if (expiresAt === undefined) {
+      this.#local.set(key, {})
+      return
+    }
     const expire = (): void => {
       if (Date.now() < expiresAt) return this.#remember(key, value, expiresAt)
       this.#local.delete(key)

@@ -79,10 +79,11 @@ export class Peers {
     for (const name of this.#seeds) this.#add(name)
   }
 
-  /** The names of all peers, or of those that are alive or not: seeds in their order, then the others sorted. */
-  names(isAlive?: boolean): string[] {
-    const names = new Set([...this.#seeds, ...[...this.#peers.keys()].sort()])
-    return [...names].filter((name) => isAlive === undefined || isAlive === this.#peers.get(name)?.isAlive)
+  /** The seeds come first, in their order. The other names are sorted. */
+  names(which: 'all' | 'alive' | 'dead'): string[] {
+    const names = [...new Set([...this.#seeds, ...[...this.#peers.keys()].sort()])]
+    if (which === 'all') return names
+    return names.filter((name) => this.#peers.get(name)?.isAlive === (which === 'alive'))
   }
 
   isAlive(protocol: Protocol, name: string): boolean {
@@ -97,6 +98,7 @@ export class Peers {
     return this.#peers.get(name)?.entries.get(key)?.value
   }
 
+  /** A protocol has reached the peer. */
   up(protocol: Protocol, name: string): void {
     const held = this.#peers.get(name)
     const known = held ?? this.#add(name)
@@ -106,6 +108,7 @@ export class Peers {
     known.isAlive = true
   }
 
+  /** A protocol has lost the peer. */
   down(protocol: Protocol, name: string): void {
     const known = this.#peers.get(name)
     if (known === undefined) return

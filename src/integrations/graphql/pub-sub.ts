@@ -62,7 +62,8 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   /** Calls a function for each event. Unlike an iterator, it does not learn of missed events. Resolves with the id for `unsubscribe`. */
   subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => void): Promise<number> {
     const payloads$: Observable<unknown> = trigger === failure ? this.#failures$ : this.#payloads.of$(trigger)
-    const id = ++this.#lastId
+    this.#lastId += 1
+    const id = this.#lastId
     const subscription = payloads$.subscribe((payload) => onMessage(payload as E[K]))
     this.#subscriptions.set(id, subscription)
     return Promise.resolve(id)

@@ -21,6 +21,7 @@ export const checkAccess = (host: string, token: string | undefined): void => {
   }
 }
 
+/** Ends a request with an HTTP status, and one sentence for the client. */
 export class RequestError extends Error {
   constructor(
     readonly status: number,

@@ -1,5 +1,18 @@
 import * as t from 'io-ts'
-import { concat, defer, EMPTY, interval, map, merge, type Observable, of, Subject, type Subscription, tap } from 'rxjs'
+import {
+  concat,
+  concatMap,
+  defer,
+  EMPTY,
+  filter,
+  interval,
+  merge,
+  type Observable,
+  of,
+  Subject,
+  type Subscription,
+  tap,
+} from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../index.js'
@@ -15,6 +28,8 @@ import {
   emptySeries,
   highest,
   type HistoryMessage,
+  type LoggedEvent,
+  type LoggedJob,
   type NodeView,
   type Sample,
 } from './message.js'
@@ -47,12 +62,13 @@ export class History {
     this.#totals = totalsOf(gossip)
     for (const { lastFailure } of gossip.peers.values()) if (lastFailure) this.#events.addMembership(lastFailure)
     const earlierStatus = gossip.status
+    const newStatus$ = gossip.status$.pipe(filter((status) => status !== earlierStatus))
     this.#recording = merge(
-      gossip.status$.pipe(tap((status) => status !== earlierStatus && this.#events.addStatus(status, this.#now()))),
+      newStatus$.pipe(tap((status) => this.#events.addStatus(status, this.#now()))),
       gossip.membership$.pipe(tap((event) => this.#events.addMembership(event))),
       // A peer often fails between two readings of phi.
       gossip.failures$.pipe(tap(({ peer, phi }) => this.#addPhi([[peer, phi]]))),
-      gossip.phi$.pipe(tap((phi) => this.#addPhi((this.#phi = phi)))),
+      gossip.phi$.pipe(tap((phi) => this.#addPhiSample(phi))),
       gossip.diagnostics$.pipe(tap((diagnostic) => this.#addDiagnostic(diagnostic))),
       gossip.pressure$.pipe(tap(({ waitingKeys }) => this.#addWaitingKeys(waitingKeys))),
       shown.jobs?.statuses$.pipe(tap((status) => this.#jobs.add(status))) ?? EMPTY,
@@ -62,15 +78,25 @@ export class History {
 
   /** The whole history, and then the changes of each second. Cold. After `close`, a last message says whether the node has stopped. */
   readonly messages$: Observable<HistoryMessage> = defer(() => {
-    const [eventChanges, jobChanges] = [changesOf(() => this.#events.all), changesOf(() => this.#jobs.all)]
-    return concat(of({ series: this.#series }), this.#samples.pipe(map((sample) => ({ sample }))), of({})).pipe(
-      map((figures) => ({ node: this.#view(), ...figures, events: eventChanges(), jobs: jobChanges() })),
+    const events = new SentList<LoggedEvent>()
+    const jobs = new SentList<LoggedJob>()
+    const message$ = (figures: Pick<HistoryMessage, 'series' | 'sample'>): Observable<HistoryMessage> =>
+      of({ node: this.#view(), ...figures, events: events.update(this.#events.all), jobs: jobs.update(this.#jobs.all) })
+    return concat(
+      message$({ series: this.#series }),
+      this.#samples.pipe(concatMap((sample) => message$({ sample }))),
+      defer(() => message$({})),
     )
   })
 
   close(): void {
     this.#recording.unsubscribe()
     this.#samples.complete()
+  }
+
+  #addPhiSample(phi: PhiSample): void {
+    this.#phi = phi
+    this.#addPhi(phi)
   }
 
   #addPhi(phi: Iterable<ByPeer[number]>): void {
@@ -90,7 +116,9 @@ export class History {
   }
 
   #endPeriod(): void {
-    const [before, totals, { phi, ...counts }] = [this.#totals, totalsOf(this.gossip), this.#period]
+    const before = this.#totals
+    const totals = totalsOf(this.gossip)
+    const { phi, ...counts } = this.#period
     this.#totals = totals
     this.#period = newPeriod(this.#waitingKeys)
     const sample: Sample = {
@@ -157,15 +185,17 @@ const newPeriod = (waitingKeys: number) => ({ phi: [] as ByPeer, lost: 0, missed
 const rounded = (values: ByPeer, decimals: number): ByPeer =>
   values.map(([peer, value]) => [peer, Number(value.toFixed(decimals))])
 
-/** Returns a function that tells how a list has changed since its previous call. It compares the items by identity. */
-const changesOf = <T extends { readonly id: string }>(read: () => readonly T[]): (() => Changes<T>) => {
-  let known = new Map<string, T>()
-  return () => {
-    const [before, items] = [known, read()]
-    known = new Map(items.map((item) => [item.id, item]))
+/** The items of a list that one subscriber has got. */
+class SentList<T extends { readonly id: string }> {
+  #byId = new Map<string, T>()
+
+  /** Takes the present items, and returns how they differ from the previous ones. It compares them by identity. */
+  update(items: readonly T[]): Changes<T> {
+    const before = this.#byId
+    this.#byId = new Map(items.map((item) => [item.id, item]))
     return {
       set: items.filter((item) => before.get(item.id) !== item),
-      deleted: [...before.keys()].filter((id) => !known.has(id)),
+      deleted: [...before.keys()].filter((id) => !this.#byId.has(id)),
     }
   }
 }
@@ -177,7 +207,9 @@ const Bound = t.type({ host: t.string, port: t.number })
 export const announce = (gossip: Gossip, { host, port }: Address): (() => void) => {
   const keys = gossip.namespace('inspector')
   keys.set('address', { host, port })
-  return () => gossip.status.kind !== 'stopped' && keys.delete('address')
+  return () => {
+    if (gossip.status.kind !== 'stopped') keys.delete('address')
+  }
 }
 
 /** The inspectors that a dashboard offers when its own is gone. The youngest peers come first, because a deploy replaces the oldest. */

@@ -13,7 +13,7 @@ import { checkMaps } from '../../feed/maps.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 import { accessOf, checkAccess } from './access.js'
 import { announce, History } from './history.js'
-import { answer, type InspectedMap } from './routes.js'
+import { answer, type Inspected, type InspectedMap } from './routes.js'
 
 /** Where the inspector listens, who may use it, and what it shows. */
 export interface InspectorOptions {
@@ -56,6 +56,8 @@ export interface Inspector {
   [Symbol.asyncDispose](): Promise<void>
 }
 
+const defaultHost = '127.0.0.1'
+
 /** Responses that are under way when the inspector closes get this long. The answer to `POST /leave` is one of them. */
 const closeMs = 2000
 
@@ -80,22 +82,11 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  */
 export async function inspect(gossip: Gossip, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)
-  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
-  const { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs } = options
-  checkAccess(host, token)
-  checkMaps(maps)
-  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
-    throw new ConfigError('option "jobs" must be the result of createJobs')
-  }
+  checkInspectorOptions(options)
+  const { port = 0, host = defaultHost, token, registry = new Registry(), maps, jobs } = options
   const closing = new Subject<void>()
-  const limits = new InboundLimits(connectionLimits)
   const history = new History(gossip, { maps, jobs })
-  const server = createServer((request, response) => {
-    if (accessOf(request, token) !== 'none') limits.prove(request.socket)
-    // Otherwise the timeout could end the connection of a health check during a later request.
-    else response.setHeader('connection', 'close')
-    void answer({ gossip, registry, token, maps, history, closing$: closing }, request, response)
-  }).on('connection', (socket) => limits.add(socket))
+  const server = serverOf({ gossip, registry, token, maps, history, closing$: closing })
   const { metrics, counting } = nodeMetrics(gossip)
   const resources = new Subscription(() => history.close())
   resources.add(counting)
@@ -121,6 +112,27 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
     await close()
     throw cause
   }
+}
+
+const checkInspectorOptions = (options: InspectorOptions): void => {
+  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
+  const { host = defaultHost, token, maps, jobs } = options
+  checkAccess(host, token)
+  checkMaps(maps)
+  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
+    throw new ConfigError('option "jobs" must be the result of createJobs')
+  }
+}
+
+const serverOf = (inspected: Inspected): Server => {
+  const limits = new InboundLimits(connectionLimits)
+  const server = createServer((request, response) => {
+    if (accessOf(request, inspected.token) !== 'none') limits.prove(request.socket)
+    // Otherwise the timeout could end the connection of a health check during a later request.
+    else response.setHeader('connection', 'close')
+    void answer(inspected, request, response)
+  })
+  return server.on('connection', (socket) => limits.add(socket))
 }
 
 const listen = async (server: Server, bind: Address): Promise<Address> => {
@@ -152,9 +164,9 @@ const register = (metrics: readonly Metric[], registry: Registry): (() => void) 
     const { attributeNames: labelNames, read, description: help, kind } = metric
     const collect = (): void => {
       instrument.reset() // `inc` adds, and the values are totals
-      for (const [labels, value] of read()) {
-        if (instrument instanceof Gauge) instrument.set(labels, value)
-        else instrument.inc(labels, value)
+      for (const { attributes, value } of read()) {
+        if (instrument instanceof Gauge) instrument.set(attributes, value)
+        else instrument.inc(attributes, value)
       }
     }
     const options = { name: prometheusName(metric), help, labelNames, registers: [registry], collect }

@@ -12,6 +12,7 @@ const maxPerDiagnosticKind = 30
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
 
+/** The latest membership events, diagnostics and statuses of a node. A diagnostic that repeats has one entry. */
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
 
@@ -48,7 +49,8 @@ export class EventLog {
 
   #set(event: LoggedEvent, maxOfKind: number): void {
     const events = this.#byKind.get(event.kind) ?? new BoundedMap<string, LoggedEvent>(maxOfKind)
-    this.#byKind.set(event.kind, events.set(event.id, event))
+    events.set(event.id, event)
+    this.#byKind.set(event.kind, events)
   }
 }
 

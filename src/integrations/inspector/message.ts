@@ -165,7 +165,8 @@ export const addCounts = (counts: Counts, others: Counts, factor = 1): Counts =>
 export const highest = (values: ByPeer): ByPeer => {
   const peaks = new Map<string, number>()
   for (const [peer, value] of values.toSorted(([, a], [, b]) => b - a)) {
-    if (!peaks.has(peer) && peaks.set(peer, value).size === peersPerSample) break
+    if (!peaks.has(peer)) peaks.set(peer, value)
+    if (peaks.size === peersPerSample) break
   }
   return [...peaks]
 }

@@ -19,7 +19,8 @@ export interface InspectedMap extends MapFeedOptions {
   }
 }
 
-interface Inspected {
+/** What the routes of one inspector serve. */
+export interface Inspected {
   readonly gossip: Gossip
   readonly registry: Registry
   readonly token: string | undefined
@@ -74,15 +75,24 @@ const leave: Handler = async ({ gossip }, response) => {
   response.writeHead(204, { connection: 'close' }).end()
 }
 
-const routes: readonly (readonly [path: RegExp, methods: readonly string[], needs: Access, Handler])[] = [
-  [/^\/(|main\.js|style\.css)$/, ['GET'], 'read', page],
-  [/^\/health\/(live|ready)$/, ['GET'], 'none', health],
-  [/^\/metrics$/, ['GET'], 'read', metrics],
-  [/^\/events$/, ['GET'], 'read', events],
-  [/^\/history$/, ['GET'], 'read', ({ history }, response) => sendEvents(response, history.messages$)],
-  [/^\/values\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeValue],
-  [/^\/maps\/([^/]+)\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeToMap],
-  [/^\/leave$/, ['POST'], 'write', leave],
+const history: Handler = (inspected, response) => sendEvents(response, inspected.history.messages$)
+
+interface Route {
+  readonly path: RegExp
+  readonly methods: readonly string[]
+  readonly needs: Access
+  readonly handle: Handler
+}
+
+const routes: readonly Route[] = [
+  { path: /^\/(|main\.js|style\.css)$/, methods: ['GET'], needs: 'read', handle: page },
+  { path: /^\/health\/(live|ready)$/, methods: ['GET'], needs: 'none', handle: health },
+  { path: /^\/metrics$/, methods: ['GET'], needs: 'read', handle: metrics },
+  { path: /^\/events$/, methods: ['GET'], needs: 'read', handle: events },
+  { path: /^\/history$/, methods: ['GET'], needs: 'read', handle: history },
+  { path: /^\/values\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeValue },
+  { path: /^\/maps\/([^/]+)\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeToMap },
+  { path: /^\/leave$/, methods: ['POST'], needs: 'write', handle: leave },
 ]
 
 /** Answers a request. Errors of the client get one sentence as JSON: `{ "error": "..." }`. */
@@ -90,9 +100,9 @@ export async function answer(inspected: Inspected, request: IncomingMessage, res
   response.setHeader('cache-control', 'no-store')
   try {
     const { pathname } = urlOf(request)
-    const route = routes.find(([path]) => path.test(pathname))
+    const route = routes.find(({ path }) => path.test(pathname))
     if (route === undefined) throw new RequestError(404, `there is nothing at ${pathname}`)
-    const [path, methods, needs, handle] = route
+    const { path, methods, needs, handle } = route
     // Node leaves out the body of an answer to HEAD.
     const method = request.method === 'HEAD' ? 'GET' : String(request.method)
     if (!methods.includes(method)) throw new RequestError(405, `use ${methods.join(' or ')}`)
@@ -156,7 +166,9 @@ const maxQueuedBytes = 16 * 1024 * 1024
 export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
   // The connection ends with the stream: an idle one would delay the end of the server.
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
-  let [largestBytes, bytes] = [0, 0]
+  let largestBytes = 0
+  /** The size of the current message, with the earlier ones that it continues. */
+  let bytes = 0
   const send = (message: object): void => {
     const event = `data: ${JSON.stringify(message)}\n\n`
     response.write(event)
@@ -196,5 +208,6 @@ export const sendDashboard = async (response: ServerResponse, name: string): Pro
   response.end(file)
 }
 
-export const sendJson = (response: ServerResponse, status: number, body: object): void =>
-  void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+export const sendJson = (response: ServerResponse, status: number, body: object): void => {
+  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
+}

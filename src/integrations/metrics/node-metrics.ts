@@ -1,4 +1,4 @@
-import { merge, type Subscription, tap } from 'rxjs'
+import { Subscription } from 'rxjs'
 import { noPressure } from '../../core/state/own/write-throttle.js'
 import type { Diagnostic, Gossip } from '../../index.js'
 import { type Shards, shardsOf } from './shards.js'
@@ -14,7 +14,7 @@ export interface Metric {
   readonly unit?: 's' | 'By'
   /** Each metric has at most one attribute (in Prometheus: label). */
   readonly attributeNames: readonly string[]
-  readonly read: () => readonly (readonly [attributes: Record<string, string>, value: number])[]
+  readonly read: () => readonly { readonly attributes: Record<string, string>; readonly value: number }[]
 }
 
 /**
@@ -24,97 +24,171 @@ export interface Metric {
  * the start, because one that appears with its first event hides that event from `increase()`.
  */
 export const nodeMetrics = (gossip: Gossip): { metrics: readonly Metric[]; counting: Subscription } => {
-  const events = { joined: 0, failed: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }
-  const problems = { info: 0, warning: 0, error: 0 }
-  const lost = { sent: 0, received: 0 }
-  const countProblem = ({ severity, kind, count = 1 }: Diagnostic): void => {
-    problems[severity] += 1
-    if (kind === 'messages-lost') lost.sent += count
-    if (kind === 'messages-missed') lost.received += count
+  const tally = new Tally(gossip)
+  const metrics = [...metricsOf('gauge', gaugesOf(gossip, tally)), ...metricsOf('counter', countersOf(gossip, tally))]
+  return { metrics, counting: tally.counting }
+}
+
+/** The figures that a node only emits, and does not keep. */
+class Tally {
+  readonly events = { joined: 0, failed: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }
+  readonly problems = { info: 0, warning: 0, error: 0 }
+  readonly lost = { sent: 0, received: 0 }
+  pressure = noPressure
+  readonly counting = new Subscription()
+
+  constructor({ diagnostics$, membership$, pressure$ }: Gossip) {
+    this.counting.add(diagnostics$.subscribe((diagnostic) => this.#countProblem(diagnostic)))
+    this.counting.add(
+      membership$.subscribe(({ kind }) => {
+        this.events[kind] += 1
+      }),
+    )
+    this.counting.add(
+      pressure$.subscribe((pressure) => {
+        this.pressure = pressure
+      }),
+    )
   }
-  let pressure = noPressure
-  const counting = merge(
-    gossip.diagnostics$.pipe(tap(countProblem)),
-    gossip.membership$.pipe(tap(({ kind }) => (events[kind] += 1))),
-    gossip.pressure$.pipe(tap((current) => (pressure = current))),
-  ).subscribe()
 
-  const members = by('status', () => {
-    const counts = { alive: 0, failed: 0, left: 0 }
-    for (const { status } of gossip.members.values()) counts[status] += 1
-    return counts
-  })
-  const traffic = (unit: 'messages' | 'bytes') =>
-    by('direction', () => ({ sent: gossip.traffic.sent[unit], received: gossip.traffic.received[unit] }))
-  const exchanges = by('result', () => {
-    const { answered, timedOut, unreachable } = gossip.stats.exchanges
-    return { answered, timed_out: timedOut, unreachable }
-  })
-  const shards = (count: keyof Shards[string]) =>
-    by('type', () => {
-      const types = gossip.members.size === 0 ? {} : shardsOf(gossip, gossip.name) // a node may have no name before its start
-      return Object.fromEntries(Object.entries(types).map(([type, counts]) => [type, counts[count]]))
-    })
+  #countProblem({ severity, kind, count = 1 }: Diagnostic): void {
+    this.problems[severity] += 1
+    if (kind === 'messages-lost') this.lost.sent += count
+    if (kind === 'messages-missed') this.lost.received += count
+  }
+}
 
-  const gauges: Definitions = {
-    members: ['Members that this node knows, itself included, by status.', members],
-    ready: ['1 while this node is ready, otherwise 0.', one(() => Number(gossip.status.kind === 'ready'))],
-    draining: ['1 while this node drains, otherwise 0.', one(() => Number(gossip.status.kind === 'draining'))],
-    relayed_peers: [
-      'Live peers that this node cannot dial, so that its messages take another way.',
-      one(() => gossip.traffic.relayedPeers.length),
-    ],
-    staleness: ['Longest time without a newer heartbeat of a live peer.', seconds(() => gossip.stats.stalenessMs)],
-    'replication.lag': [
-      'Longest wait for writes of a live peer that this node has heard of.',
-      seconds(() => gossip.stats.replicationLagMs),
-    ],
-    'state.size': ['Size of the state of all peers.', { ...one(() => gossip.stats.stateBytes), unit: 'By' }],
-    keys: ['Keys with a value that this node knows, of all members and namespaces.', one(() => gossip.stats.keys)],
-    'write.limit': [
+const gaugesOf = (gossip: Gossip, tally: Tally): Definitions => ({
+  members: {
+    description: 'Members that this node knows, itself included, by status.',
+    ...by('status', () => countMembers(gossip)),
+  },
+  ready: {
+    description: '1 while this node is ready, otherwise 0.',
+    ...one(() => Number(gossip.status.kind === 'ready')),
+  },
+  draining: {
+    description: '1 while this node drains, otherwise 0.',
+    ...one(() => Number(gossip.status.kind === 'draining')),
+  },
+  relayed_peers: {
+    description: 'Live peers that this node cannot dial, so that its messages take another way.',
+    ...one(() => gossip.traffic.relayedPeers.length),
+  },
+  staleness: {
+    description: 'Longest time without a newer heartbeat of a live peer.',
+    ...seconds(() => gossip.stats.stalenessMs),
+  },
+  'replication.lag': {
+    description: 'Longest wait for writes of a live peer that this node has heard of.',
+    ...seconds(() => gossip.stats.replicationLagMs),
+  },
+  'state.size': { description: 'Size of the state of all peers.', unit: 'By', ...one(() => gossip.stats.stateBytes) },
+  keys: {
+    description: 'Keys with a value that this node knows, of all members and namespaces.',
+    ...one(() => gossip.stats.keys),
+  },
+  'write.limit': {
+    description:
       'Writes per second that the fastest peer takes during congestion; without congestion +Inf, or -1 in OpenTelemetry.',
-      one(() => pressure.limitPerSecond),
-    ],
-    'write.demand': ['Writes per second that the application asks for.', one(() => pressure.wantedPerSecond)],
-    'write.waiting_keys': ['Keys whose latest value waits because of congestion.', one(() => pressure.waitingKeys)],
-    'shards.owned': ['Shards of entities that this node owns, by type.', shards('owned')],
-    'shards.backed_up': ['Shards of entities whose backup this node holds, by type.', shards('backedUp')],
-    'shards.without_backup': ['Shards that this node owns and that have no backup, by type.', shards('withoutBackup')],
-  }
-  const counters: Definitions = {
-    'membership.events': ['What happened to other members, by kind.', by('kind', () => events)],
-    problems: ['Problems that this node reported on diagnostics$, by severity.', by('severity', () => problems)],
-    messages: ['Messages between this node and others, by direction.', traffic('messages')],
-    'message.size': ['Bytes of these messages, by direction.', { ...traffic('bytes'), unit: 'By' }],
-    lost_messages: ['Messages of the application that this node gave up or missed.', by('direction', () => lost)],
-    requests: [
-      'Requests and streams that the application made, by result.',
-      by('result', () => gossip.traffic.requests),
-    ],
-    exchanges: ['Exchanges and probes that this node started, by result.', exchanges],
-    round_trip: ['Sum of the round-trip times of the answered exchanges.', seconds(() => gossip.stats.roundTripSumMs)],
-    'event_loop.pause': [
-      'Time by which the heartbeats of this node were late.',
-      seconds(() => gossip.stats.pauseSumMs),
-    ],
-  }
-  return { metrics: [...metricsOf('gauge', gauges), ...metricsOf('counter', counters)], counting }
+    ...one(() => tally.pressure.limitPerSecond),
+  },
+  'write.demand': {
+    description: 'Writes per second that the application asks for.',
+    ...one(() => tally.pressure.wantedPerSecond),
+  },
+  'write.waiting_keys': {
+    description: 'Keys whose latest value waits because of congestion.',
+    ...one(() => tally.pressure.waitingKeys),
+  },
+  'shards.owned': {
+    description: 'Shards of entities that this node owns, by type.',
+    ...by('type', () => countShards(gossip, 'owned')),
+  },
+  'shards.backed_up': {
+    description: 'Shards of entities whose backup this node holds, by type.',
+    ...by('type', () => countShards(gossip, 'backedUp')),
+  },
+  'shards.without_backup': {
+    description: 'Shards that this node owns and that have no backup, by type.',
+    ...by('type', () => countShards(gossip, 'withoutBackup')),
+  },
+})
+
+const countersOf = (gossip: Gossip, tally: Tally): Definitions => ({
+  'membership.events': { description: 'What happened to other members, by kind.', ...by('kind', () => tally.events) },
+  problems: {
+    description: 'Problems that this node reported on diagnostics$, by severity.',
+    ...by('severity', () => tally.problems),
+  },
+  messages: {
+    description: 'Messages between this node and others, by direction.',
+    ...by('direction', () => countTraffic(gossip, 'messages')),
+  },
+  'message.size': {
+    description: 'Bytes of these messages, by direction.',
+    unit: 'By',
+    ...by('direction', () => countTraffic(gossip, 'bytes')),
+  },
+  lost_messages: {
+    description: 'Messages of the application that this node gave up or missed.',
+    ...by('direction', () => tally.lost),
+  },
+  requests: {
+    description: 'Requests and streams that the application made, by result.',
+    ...by('result', () => gossip.traffic.requests),
+  },
+  exchanges: {
+    description: 'Exchanges and probes that this node started, by result.',
+    ...by('result', () => countExchanges(gossip)),
+  },
+  round_trip: {
+    description: 'Sum of the round-trip times of the answered exchanges.',
+    ...seconds(() => gossip.stats.roundTripSumMs),
+  },
+  'event_loop.pause': {
+    description: 'Time by which the heartbeats of this node were late.',
+    ...seconds(() => gossip.stats.pauseSumMs),
+  },
+})
+
+/** A number for each value of an attribute. */
+type Counts = Readonly<Record<string, number>>
+
+const countMembers = ({ members }: Gossip): Counts => {
+  const counts = { alive: 0, failed: 0, left: 0 }
+  for (const { status } of members.values()) counts[status] += 1
+  return counts
+}
+
+const countTraffic = ({ traffic }: Gossip, unit: 'messages' | 'bytes'): Counts => ({
+  sent: traffic.sent[unit],
+  received: traffic.received[unit],
+})
+
+const countExchanges = ({ stats }: Gossip): Counts => {
+  const { answered, timedOut, unreachable } = stats.exchanges
+  return { answered, timed_out: timedOut, unreachable }
+}
+
+const countShards = (gossip: Gossip, count: keyof Shards[string]): Counts => {
+  const types = gossip.members.size === 0 ? {} : shardsOf(gossip, gossip.name) // a node may have no name before its start
+  return Object.fromEntries(Object.entries(types).map(([type, counts]) => [type, counts[count]]))
 }
 
 type Reading = Pick<Metric, 'unit' | 'attributeNames' | 'read'>
 
-type Definitions = Readonly<Record<string, readonly [description: string, Reading]>>
+/** By the name of the metric, without its prefix. */
+type Definitions = Readonly<Record<string, Omit<Metric, 'name' | 'kind'>>>
 
 const metricsOf = (kind: Metric['kind'], definitions: Definitions): Metric[] =>
-  Object.entries(definitions).map(([name, [description, reading]]) => {
-    return { name: `grapevine.${name}`, description, kind, ...reading }
-  })
+  Object.entries(definitions).map(([name, definition]) => ({ name: `grapevine.${name}`, kind, ...definition }))
 
-const one = (read: () => number): Reading => ({ attributeNames: [], read: () => [[{}, read()]] })
+const one = (read: () => number): Reading => ({ attributeNames: [], read: () => [{ attributes: {}, value: read() }] })
 
 const seconds = (readMs: () => number): Reading => ({ ...one(() => readMs() / 1000), unit: 's' })
 
-const by = (attribute: string, read: () => Readonly<Record<string, number>>): Reading => ({
+const by = (attribute: string, read: () => Counts): Reading => ({
   attributeNames: [attribute],
-  read: () => Object.entries(read()).map(([name, value]) => [{ [attribute]: name }, value]),
+  read: () => Object.entries(read()).map(([name, value]) => ({ attributes: { [attribute]: name }, value })),
 })

@@ -6,6 +6,7 @@ import { stackOf } from '../../lib/show.js'
 import { JobsService } from './services.js'
 import { type ClusterEvent, Startup } from './startup.js'
 
+/** What one decorator asks for: the events that it wants, or a scheduled job. */
 interface Trigger {
   readonly wants?: (event: ClusterEvent) => boolean
   readonly job?: { readonly name: string; readonly expression: string; readonly options: ScheduleOptions | undefined }

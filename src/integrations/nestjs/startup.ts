@@ -2,6 +2,7 @@ import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update, Work } from '../../index.js'
+import { Gate } from '../gate.js'
 
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent
 
@@ -30,8 +31,8 @@ export class Startup {
   readonly #earlier = new Map<string | MembershipEvent, ClusterEvent>()
   readonly #earlier$ = defer(() => [...this.#earlier.values()])
   #live$: Observable<ClusterEvent> | undefined
-  /** `undefined` once every `onModuleInit` has ended. */
-  #waiting: (() => void)[] | undefined = []
+  /** Opens once every `onModuleInit` has ended. Handlers connect then, so that no method is called before its provider is ready. */
+  readonly initialized = new Gate()
   /** Emits when the application has started. */
   readonly #ended = new AsyncSubject<void>()
   /** Ends when the application has closed. */
@@ -59,18 +60,7 @@ export class Startup {
     })
   }
 
-  /** Connects a handler once every `onModuleInit` has ended, so that no method is called before its provider is ready. */
-  whenInitialized(connect: () => void): void {
-    if (this.#waiting === undefined) connect()
-    else this.#waiting.push(connect)
-  }
-
-  initialized(): void {
-    const waiting = this.#waiting ?? []
-    this.#waiting = undefined
-    for (const connect of waiting) connect()
-  }
-
+  /** The last `onApplicationBootstrap` has ended. */
   end(): void {
     this.#earlier.clear()
     this.#ended.next()
@@ -78,7 +68,10 @@ export class Startup {
   }
 
   #record(event: ClusterEvent): void {
-    if (!('key' in event)) return void this.#earlier.set(event, event)
+    if (!('key' in event)) {
+      this.#earlier.set(event, event)
+      return
+    }
     const id = JSON.stringify([event.peer, event.key])
     const replaced = this.#earlier.get(id)
     this.#earlier.delete(id)

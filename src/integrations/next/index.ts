@@ -35,7 +35,8 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
   const { NEXT_PHASE, NODE_ENV } = process.env
   if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
-  const sharedTags = (shared[nodeKey] ??= startNode(options))
+  shared[nodeKey] ??= startNode(options)
+  const sharedTags = shared[nodeKey]
   await sharedTags.connect(handler, await readBuildTime())
   // The default handler rounds the time of a revalidation, and ignores it while that time is in the future.
   await setTimeout(2)

@@ -26,17 +26,22 @@ const replicationTimeoutMs = 1000
 /** How far the clock of the build machine may be ahead of the clocks of the instances. */
 const maxClockErrorMs = 10_000
 
-/** The latest revalidation of a tag by one instance. `at` is Unix ms. */
-const revalidationCodec = t.type({
-  tag: t.string,
-  at: t.number,
-  durations: t.union([t.partial({ expire: t.number }), t.null]),
-})
+/** The latest revalidation of a tag by one instance. `at` is Unix ms. Without `durations`, the entries of the tag expire at once. */
+const revalidationCodec = t.intersection([
+  t.type({ tag: t.string, at: t.number }),
+  t.partial({ durations: t.partial({ expire: t.number }) }),
+])
 type Revalidation = t.TypeOf<typeof revalidationCodec>
 
 /** The map may lack the revalidations up to this time. The checksum covers those that were removed last. */
 const horizonCodec = t.type({ at: t.number, checksum: t.number })
 type Horizon = t.TypeOf<typeof horizonCodec>
+
+/** What this instance asks of its cache handlers. */
+interface TagUpdate {
+  readonly tags: string[]
+  readonly durations?: Durations
+}
 
 const horizonKey = 'horizon'
 /** No instance computes this checksum, so all of them expire everything. */
@@ -52,11 +57,13 @@ export class SharedTags {
   readonly #map: SharedMap<Record<string, Revalidation | Horizon>>
   readonly #space: Namespace
   readonly #writerId = randomUUID()
-  readonly #received = new Subject<Parameters<TagHandler['updateTags']>>()
+  readonly #received = new Subject<TagUpdate>()
   /** The time of each key that this instance has applied, since the horizon. Deletions in the map do not change it. */
   readonly #applied = new Map<string, number>()
   #horizon: Horizon | undefined
   #lastWriteAt = 0
+  /** Whether a peer has failed, left or restarted since this instance started. */
+  #hasLostPeer = false
   readonly #started: Promise<unknown>
 
   constructor(
@@ -72,15 +79,10 @@ export class SharedTags {
       const keptAt = value?.at ?? this.#horizon?.at ?? 0
       if (previous !== undefined && previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
     })
-
-    let hasLostPeer = false
-    gossip.membership$.subscribe(({ kind }) => (hasLostPeer ||= kind !== 'joined'))
-    const ready = this.#map.ready().then(() => {
-      for (const [key, value] of this.#map.entries()) this.#receive(key, value)
-      // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
-      if (this.#horizon === undefined) this.#expireEverywhere()
-      else if (hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#nextTime()))
+    gossip.membership$.subscribe(({ kind }) => {
+      if (kind !== 'joined') this.#hasLostPeer = true
     })
+    const ready = this.#map.ready().then(() => this.#readMap())
     // In steps, so that the time does not count in which Next.js blocks the event loop to load the application.
     const timeout$ = interval(startTimeoutMs / 50, this.#space.scheduler).pipe(skip(49))
     const settled = ready.catch(() => undefined)
@@ -94,23 +96,22 @@ export class SharedTags {
    */
   async connect(handler: TagHandler, builtAt: number | undefined): Promise<void> {
     await this.#started
-    const update = async (...parameters: Parameters<TagHandler['updateTags']>): Promise<void> => {
+    const update = async ({ tags, durations }: TagUpdate): Promise<void> => {
       try {
-        await handler.updateTags(...parameters)
+        await (durations === undefined ? handler.updateTags(tags) : handler.updateTags(tags, durations))
       } catch (cause) {
-        this.warn(`cannot revalidate ${show(parameters[0])}`, cause)
+        this.warn(`cannot revalidate ${show(tags)}`, cause)
       }
     }
-    this.#received.subscribe((parameters) => void update(...parameters))
+    this.#received.subscribe((received) => void update(received))
     // The handler stamps these tags with the current time. Their real times would not do: Next.js compares them with the times of
     // files, which are later than the data in them, and which change when the files are copied.
-    await update(this.#revalidatedSince((builtAt ?? 0) - maxClockErrorMs))
+    await update({ tags: this.#revalidatedSince((builtAt ?? 0) - maxClockErrorMs) })
   }
 
   /** Resolves when the other instances have the revalidation, or after a warning. */
   async publish(tags: readonly string[], durations: Durations | undefined): Promise<void> {
-    const { expire = Infinity } = durations ?? {}
-    const content = { at: this.#nextTime(), durations: durations ? (expire === Infinity ? {} : { expire }) : null }
+    const content = { at: this.#takeTime(), ...(durations && { durations: asJson(durations) }) }
     try {
       for (const tag of tags) {
         const key = createHash('sha256').update(this.#writerId).update(tag).digest('base64url').slice(0, 22)
@@ -127,6 +128,14 @@ export class SharedTags {
       .catch((cause: unknown) => this.warn('some instances get a revalidation late', cause))
   }
 
+  /** The first entries of a map are no changes. */
+  #readMap(): void {
+    for (const [key, value] of this.#map.entries()) this.#receive(key, value)
+    // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
+    if (this.#horizon === undefined) this.#expireEverywhere()
+    else if (this.#hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#takeTime()))
+  }
+
   #revalidatedSince(sinceMs: number): string[] {
     if (!this.#map.isReady || (this.#horizon?.at ?? Infinity) >= sinceMs) return [everything]
     const values = [...this.#map.entries().values()]
@@ -138,9 +147,8 @@ export class SharedTags {
     const { tag, at, durations } = value
     if (this.#applied.get(key) === at) return
     this.#applied.set(key, at)
-    if (durations?.expire === undefined) return this.#received.next(durations ? [[tag], {}] : [[tag]])
     const ageMs = Math.max(0, this.#space.clock().wallMs - at)
-    this.#received.next([[tag], { expire: Math.max(0, durations.expire - ageMs / 1000) }])
+    this.#received.next({ tags: [tag], ...(durations && { durations: remainingAfter(durations, ageMs) }) })
   }
 
   /** An instance that has applied all removed revalidations keeps its cache. */
@@ -148,12 +156,12 @@ export class SharedTags {
     if (horizon.at <= (this.#horizon?.at ?? 0)) return
     this.#horizon = horizon
     const removed = this.#appliedUpTo(horizon.at)
-    for (const [key] of removed) this.#applied.delete(key)
-    if (checksumOf(removed) !== horizon.checksum) this.#received.next([[everything]])
+    for (const key of removed.keys()) this.#applied.delete(key)
+    if (checksumOf(removed) !== horizon.checksum) this.#received.next({ tags: [everything] })
   }
 
   #expireEverywhere(): void {
-    this.#orWarn(() => this.#forgetUpTo(this.#nextTime(), noChecksum))
+    this.#orWarn(() => this.#forgetUpTo(this.#takeTime(), noChecksum))
   }
 
   #forgetUpTo(at: number, checksum = checksumOf(this.#appliedUpTo(at))): void {
@@ -161,8 +169,8 @@ export class SharedTags {
     for (const [key, value] of this.#map.entries()) if (key !== horizonKey && value.at <= at) this.#map.delete(key)
   }
 
-  #appliedUpTo(upTo: number): [string, number][] {
-    return [...this.#applied].filter(([, at]) => at <= upTo)
+  #appliedUpTo(upTo: number): ReadonlyMap<string, number> {
+    return new Map([...this.#applied].filter(([, at]) => at <= upTo))
   }
 
   #medianTime(): number {
@@ -170,10 +178,11 @@ export class SharedTags {
     return Math.max(times[times.length >> 1] ?? 0, (this.#horizon?.at ?? 0) + 1)
   }
 
-  /** Later than the horizon and than the last write, also if the clock is behind. */
-  #nextTime(): number {
+  /** The time for a write: later than the horizon and than the last write, also if the clock is behind. */
+  #takeTime(): number {
     const after = Math.max(this.#lastWriteAt, this.#horizon?.at ?? 0)
-    return (this.#lastWriteAt = Math.max(Math.floor(this.#space.clock().wallMs), after + 1))
+    this.#lastWriteAt = Math.max(Math.floor(this.#space.clock().wallMs), after + 1)
+    return this.#lastWriteAt
   }
 
   #orWarn(write: () => void): void {
@@ -185,5 +194,11 @@ export class SharedTags {
   }
 }
 
-const checksumOf = (applied: readonly [string, number][]): number =>
-  applied.reduce((sum, [key, at]) => (sum + mixed(fnv(`${at}${key}`))) >>> 0, 0)
+/** JSON has no `Infinity`, and Next.js takes a missing `expire` for the same. */
+const asJson = ({ expire = Infinity }: Durations): { expire?: number } => (expire === Infinity ? {} : { expire })
+
+const remainingAfter = ({ expire }: Durations, ageMs: number): Durations =>
+  expire === undefined ? {} : { expire: Math.max(0, expire - ageMs / 1000) }
+
+const checksumOf = (applied: ReadonlyMap<string, number>): number =>
+  [...applied].reduce((sum, [key, at]) => (sum + mixed(fnv(`${at}${key}`))) >>> 0, 0)

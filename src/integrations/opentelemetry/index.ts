@@ -24,7 +24,7 @@ export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close
   let hasEnded = false
   const report: BatchObservableCallback = (result) => {
     for (const [instrument, { read }] of instruments) {
-      for (const [attributes, value] of read()) result.observe(instrument, finite(value), attributes)
+      for (const { attributes, value } of read()) result.observe(instrument, finite(value), attributes)
     }
     // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.ready`
     // is 0 by then. The SDK iterates over its callbacks now, so this one is removed later.

@@ -33,60 +33,89 @@ export function withTracing<M extends Pick<Messages, 'gaps$'>>(
   tracer: Tracer = trace.getTracer(system),
 ): M {
   const inner = messages as unknown as Messages // the types of topics are the caller's concern
-  const start = (kind: SpanKind, topic: string, peer: unknown, parent = context.active()): Traced => {
-    const [name, attributes] = describe(kind, topic)
-    if (typeof peer === 'string') attributes['grapevine.peer'] = peer
-    const span = tracer.startSpan(name, { kind, attributes }, parent)
-    return { span, context: trace.setSpan(parent, span) }
+  const spans = new Spans(tracer)
+  const outer: Messages = {
+    ...inner,
+    of$: (topic) => spans.consume$(topic, inner.of$(topic)),
+    send: (peer, topic, value, options) =>
+      spans.send({ peer, topic, options }, (traced) => inner.send(peer, topic, value, traced)),
+    sendPaced: (peer, topic, value, options) =>
+      spans.send({ peer, topic, options }, (traced) => inner.sendPaced(peer, topic, value, traced)),
+    broadcast: (topic, value, options) =>
+      spans.send({ topic, options }, (traced) => inner.broadcast(topic, value, traced)),
+    broadcastPaced: (topic, value, options) =>
+      spans.send({ topic, options }, (traced) => inner.broadcastPaced(topic, value, traced)),
+    request: (peer, topic, value, options) =>
+      spans.call$({ peer, topic, options }, (traced) => inner.request(peer, topic, value, traced)),
+    requestAny: (topic, value, options) =>
+      spans.call$({ topic, options }, (traced) => inner.requestAny(topic, value, traced)),
+    stream: (peer, topic, value, options) =>
+      spans.call$({ peer, topic, options }, (traced) => inner.stream(peer, topic, value, traced)),
+    streamAny: (topic, value, options) =>
+      spans.call$({ topic, options }, (traced) => inner.streamAny(topic, value, traced)),
+    answer: (topic, handler) => inner.answer(topic, spans.handler(topic, handler)),
+    answerStream: (topic, handler) => inner.answerStream(topic, spans.handler(topic, handler)),
   }
-  const send = <R>(method: Method<R>, peer: unknown, ...[topic, value, options]: Sent): R => {
-    const traced = start(SpanKind.PRODUCER, topic, peer)
-    return run(traced, () => method(topic, value, withContext(options, traced)))
+  return outer as unknown as M
+}
+
+/** A message or a call that is about to leave. */
+interface Outgoing {
+  /** A span names its peer only if that is a single one. */
+  readonly peer?: unknown
+  readonly topic: string
+  readonly options: SendOptions | undefined
+}
+
+/** Puts a span around each of the four kinds of work: sending, calling, handling a call, and receiving a message. */
+class Spans {
+  constructor(private readonly tracer: Tracer) {}
+
+  /** @param send Gets the options with the headers of the span. */
+  send<R>({ peer, topic, options }: Outgoing, send: (options: SendOptions) => R): R {
+    const traced = this.#start(SpanKind.PRODUCER, topic, peer)
+    return run(traced, () => send(withContext(options, traced)))
   }
-  const call$ = <R>(method: Method<Observable<R>>, peer: unknown, ...[topic, value, options]: Sent) =>
-    defer(() => {
-      const traced = start(SpanKind.CLIENT, topic, peer)
-      return defer(() => method(topic, value, withContext(options, traced))).pipe(ending(traced.span))
+
+  /** Each subscription is a call, and has a span of its own. */
+  call$<R>({ peer, topic, options }: Outgoing, call$: (options: SendOptions) => Observable<R>): Observable<R> {
+    return defer(() => {
+      const traced = this.#start(SpanKind.CLIENT, topic, peer)
+      return defer(() => call$(withContext(options, traced))).pipe(ending(traced.span))
     })
-  const handle =
-    <Q, R>(topic: string, handler: (value: Q, caller: Caller) => R) =>
-    (value: Q, caller: Caller): R => {
-      const traced = start(SpanKind.SERVER, topic, caller.peer, parentOf(caller))
+  }
+
+  handler<Q, R>(topic: string, handler: (value: Q, caller: Caller) => R): typeof handler {
+    return (value, caller) => {
+      const traced = this.#start(SpanKind.SERVER, topic, caller.peer, parentOf(caller))
       // The result of a call that has ended early never gets a subscriber.
       caller.signal.addEventListener('abort', () => end(traced.span))
       return run(traced, () => handler(value, caller))
     }
-  const consume$ = <T>(topic: string): Observable<ReceivedMessage<T>> => {
-    const messages$ = inner.of$<T>(topic)
+  }
+
+  consume$<T>(topic: string, messages$: Observable<ReceivedMessage<T>>): Observable<ReceivedMessage<T>> {
     return new Observable((subscriber) =>
       messages$.subscribe({
-        next: (message) =>
-          run(start(SpanKind.CONSUMER, topic, message.peer, parentOf(message)), () => subscriber.next(message)),
+        next: (message) => {
+          const traced = this.#start(SpanKind.CONSUMER, topic, message.peer, parentOf(message))
+          run(traced, () => subscriber.next(message))
+        },
         error: (error: unknown) => subscriber.error(error),
         complete: () => subscriber.complete(),
       }),
     )
   }
-  const outer: Messages = {
-    ...inner,
-    of$: consume$,
-    send: (peer, ...rest) => send((...traced) => inner.send(peer, ...traced), peer, ...rest),
-    sendPaced: (peer, ...rest) => send((...traced) => inner.sendPaced(peer, ...traced), peer, ...rest),
-    broadcast: (...all) => send((...traced) => inner.broadcast(...traced), undefined, ...all),
-    broadcastPaced: (...all) => send((...traced) => inner.broadcastPaced(...traced), undefined, ...all),
-    request: (peer, ...rest) => call$((...traced) => inner.request(peer, ...traced), peer, ...rest),
-    requestAny: (...all) => call$((...traced) => inner.requestAny(...traced), undefined, ...all),
-    stream: (peer, ...rest) => call$((...traced) => inner.stream(peer, ...traced), peer, ...rest),
-    streamAny: (...all) => call$((...traced) => inner.streamAny(...traced), undefined, ...all),
-    answer: (topic, handler) => inner.answer(topic, handle(topic, handler)),
-    answerStream: (topic, handler) => inner.answerStream(topic, handle(topic, handler)),
+
+  #start(kind: SpanKind, topic: string, peer: unknown, parent = context.active()): Traced {
+    const { name, attributes } = describe(kind, topic)
+    if (typeof peer === 'string') attributes['grapevine.peer'] = peer
+    const span = this.tracer.startSpan(name, { kind, attributes }, parent)
+    return { span, context: trace.setSpan(parent, span) }
   }
-  return outer as unknown as M
 }
 
-type Sent = [topic: string, value?: unknown, options?: SendOptions | undefined]
-type Method<R> = (...sent: Sent) => R
-
+/** A span, and the context in which it is the active one. */
 interface Traced {
   readonly span: Span
   readonly context: Context
@@ -95,13 +124,17 @@ interface Traced {
 /** Names and attributes follow the semantic conventions for RPC and for messaging. */
 const operations: Partial<Record<SpanKind, string>> = { [SpanKind.PRODUCER]: 'send', [SpanKind.CONSUMER]: 'process' }
 
-const describe = (kind: SpanKind, topic: string): [name: string, attributes: Attributes] => {
+const describe = (kind: SpanKind, topic: string): { name: string; attributes: Attributes } => {
   const operation = operations[kind]
-  if (operation === undefined) return [topic, { 'rpc.system': system, 'rpc.method': topic }]
-  return [
-    `${operation} ${topic}`,
-    { 'messaging.system': system, 'messaging.operation.name': operation, 'messaging.destination.name': topic },
-  ]
+  if (operation === undefined) return { name: topic, attributes: { 'rpc.system': system, 'rpc.method': topic } }
+  return {
+    name: `${operation} ${topic}`,
+    attributes: {
+      'messaging.system': system,
+      'messaging.operation.name': operation,
+      'messaging.destination.name': topic,
+    },
+  }
 }
 
 const withContext = (options: SendOptions | undefined, traced: Traced): SendOptions => {

@@ -1,20 +1,41 @@
 import { Adapter, type BroadcastFlags, type BroadcastOptions, type Room } from 'socket.io-adapter'
-import { type Ack, type Command, type Count, type LocalSockets, Namespaces, type Selection } from './namespaces.js'
+import { Acknowledgements } from './acknowledgements.js'
+import {
+  type Ack,
+  type Command,
+  type Count,
+  type LocalSockets,
+  Namespaces,
+  type Question,
+  type Selection,
+} from './namespaces.js'
 import { Operations } from './operations.js'
 import { Recovery } from './recovery.js'
 import { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Session, Sessions } from './sessions.js'
 import { type Data, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
+import { Transfers } from './transfers.js'
 
-/** What all namespaces of one Socket.IO server share. */
-export const createParts = (servers: Servers, routeByRoom: boolean) => {
+/** What all namespaces of one Socket.IO server share. Each part uses only those before it. */
+export interface Parts {
+  readonly servers: Servers
+  readonly routes: Routes
+  readonly sessions: Sessions
+  readonly namespaces: Namespaces
+  readonly recovery: Recovery
+  readonly operations: Operations
+  readonly acknowledgements: Acknowledgements
+}
+
+export const createParts = (servers: Servers, routeByRoom: boolean): Parts => {
   const routes = new Routes(servers, routeByRoom)
   const sessions = new Sessions(servers, routes)
   const namespaces = new Namespaces()
-  const recovery = new Recovery(servers, routes, namespaces, sessions)
+  const recovery = new Recovery(servers, namespaces, sessions, new Transfers(servers, routes, sessions))
   const operations = new Operations(servers, routes, namespaces, sessions)
-  return { servers, routes, sessions, namespaces, recovery, operations }
+  const acknowledgements = new Acknowledgements(servers, routes, namespaces)
+  return { servers, routes, sessions, namespaces, recovery, operations, acknowledgements }
 }
 
 /** `PacketType.EVENT` of the Socket.IO protocol. */
@@ -30,11 +51,12 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   readonly #longRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
+  /** The sessions of the connected clients, by the ids of their sockets. */
   readonly #sessions = new Map<string, Session>()
 
   constructor(
     namespace: IoNamespace,
-    private readonly parts: ReturnType<typeof createParts>,
+    private readonly parts: Parts,
   ) {
     super(namespace)
     this.#name = shorten(namespace.name)
@@ -54,8 +76,13 @@ export class GossipAdapter extends Adapter implements LocalSockets {
       parts.routes.release(this.#name, shorten(room))
     })
     // `io.adapter()` replaces an adapter without closing it.
-    nsp.use((socket, next) => (nsp.adapter === this ? void this.#admit(socket, next) : next()))
-    nsp.prependListener('connect', (socket) => nsp.adapter === this && this.#connect(socket))
+    nsp.use((socket, next) => {
+      if (nsp.adapter === this) void this.#admit(socket, next)
+      else next()
+    })
+    nsp.prependListener('connect', (socket) => {
+      if (nsp.adapter === this) this.#connect(socket)
+    })
   }
 
   override close(): void {
@@ -97,7 +124,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   override broadcastWithAck(packet: Packet, options: BroadcastOptions, count: Count, ack: Ack): void {
-    this.parts.operations.emitWithAck(this.#selectionOf(options), packet.data, options.flags ?? {}, count, ack)
+    const event = { selection: this.#selectionOf(options), data: packet.data, flags: options.flags ?? {} }
+    this.parts.acknowledgements.emit(event, count, ack)
   }
 
   override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
@@ -105,15 +133,15 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): void {
-    this.#command(options, ['join', rooms])
+    this.#command(options, { kind: 'join', rooms })
   }
 
   override delSockets(options: BroadcastOptions, rooms: Room[]): void {
-    this.#command(options, ['leave', rooms])
+    this.#command(options, { kind: 'leave', rooms })
   }
 
   override disconnectSockets(options: BroadcastOptions, close: boolean): void {
-    this.#command(options, ['disconnect', close])
+    this.#command(options, { kind: 'disconnect', closesConnection: close })
   }
 
   override serverSideEmit(data: unknown[]): void {
@@ -130,18 +158,21 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
 
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): [number, () => void] {
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): Question {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
-    super.broadcastWithAck(packet, this.#optionsOf(selection, flags), (count) => (clients = count), ack)
-    return [clients, () => this.nsp.sockets.forEach(({ acks }) => acks.delete(packet.id as number))]
+    const noteCount: Count = (count) => {
+      clients = count
+    }
+    super.broadcastWithAck(packet, this.#optionsOf(selection, flags), noteCount, ack)
+    return { clients, cancel: () => this.nsp.sockets.forEach(({ acks }) => acks.delete(packet.id as number)) }
   }
 
   execute(selection: Selection, command: Command): void {
     const options = this.#optionsOf(selection)
-    if (command[0] === 'disconnect') super.disconnectSockets(options, command[1])
-    else if (command[0] === 'join') super.addSockets(options, command[1])
-    else super.delSockets(options, command[1])
+    if (command.kind === 'disconnect') super.disconnectSockets(options, command.closesConnection)
+    else if (command.kind === 'join') super.addSockets(options, command.rooms)
+    else super.delSockets(options, command.rooms)
   }
 
   find(selection: Selection): Promise<IoSocket[]> {
@@ -169,12 +200,14 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Lets a client wait until the other servers send the packets for it here. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
     const { servers, routes } = this.parts
-    await Promise.all([servers.started, routes.isEnabled && socket.join(socket.id)])
+    const routed = routes.isEnabled ? socket.join(socket.id) : undefined
+    await Promise.all([servers.started, routed])
     // The client keeps its session id, and tries again at another server.
     if (servers.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
     next()
   }
 
+  /** Runs before the application's listeners: gives the socket its session, and sends the events that its client has missed. */
   #connect(socket: IoSocket): void {
     const { namespaces, sessions } = this.parts
     namespaces.add(this.#name, this) // the namespace may have been cleaned up while the client was connecting
@@ -188,8 +221,9 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     session.lifetimeMs = this.#lifetimeMs
     this.#sessions.set(socket.id, session)
     try {
-      for (const { id, data } of session.events)
-        if (data !== null) socket.packet({ type: eventType, data: [...data, id] })
+      for (const { id, data } of session.events) {
+        if (data !== 'volatile') socket.packet({ type: eventType, data: [...data, id] })
+      }
     } catch {
       this.#refuse(socket) // the `emit` of that event has thrown the same error
     }
@@ -198,7 +232,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Until its first event, the client presents the offset of its former session. */
   #createSession({ pid, id, handshake }: IoSocket): Session {
     const { offset } = handshake.auth
-    const session = this.parts.sessions.add(pid, id, this.#name, [])
+    const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name, rooms: [] })
     if (typeof offset === 'string' && offset.length <= maxIdLength) session.offset = offset
     return session
   }

@@ -9,17 +9,28 @@ export interface Selection {
 }
 
 /** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
-export type Command = readonly ['join' | 'leave', rooms: Room[]] | readonly ['disconnect', closesConnection: boolean]
+export type Command =
+  | { readonly kind: 'join' | 'leave'; readonly rooms: Room[] }
+  | { readonly kind: 'disconnect'; readonly closesConnection: boolean }
 
 /** The callbacks of an event that asks for acknowledgements: for its receivers on one server, and for each answer. */
 export type Count = (clients: number) => void
 export type Ack = (answer: unknown) => void
 
+/** An event that asks the local clients for acknowledgements. */
+export interface Question {
+  /** How many clients have got it. */
+  readonly clients: number
+  /** Ends the wait for their answers. */
+  readonly cancel: () => void
+}
+
+/** The sockets of one namespace that are connected to this server. */
 export interface LocalSockets {
   readonly nsp: IoNamespace
+  /** With an `offset`, the clients can recover from this event on. */
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void
-  /** Returns the number of receivers, and a function that ends the wait for their answers. */
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): [number, () => void]
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): Question
   execute(selection: Selection, command: Command): void
   find(selection: Selection): Promise<IoSocket[]>
 }

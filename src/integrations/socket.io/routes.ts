@@ -1,4 +1,17 @@
-import { concatWith, EMPTY, exhaustMap, filter, NEVER, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
+import {
+  concatWith,
+  EMPTY,
+  exhaustMap,
+  filter,
+  NEVER,
+  retry,
+  startWith,
+  Subject,
+  type Subscription,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
@@ -7,7 +20,10 @@ import type { Selection } from './namespaces.js'
 import type { Servers } from './servers.js'
 
 /** Rooms that a server has gained and lost, as hashes. */
-type Change = readonly [added: readonly number[], removed: readonly number[]]
+interface Change {
+  readonly added: readonly number[]
+  readonly removed: readonly number[]
+}
 
 const retryMs = 1000
 /** Shorter than it takes to report a silent server as failed, after which a `join` no longer waits for it. */
@@ -23,21 +39,25 @@ const renewalMs = 1000
 export class Routes {
   /** Resolves when all live servers know the rooms that this one holds now. `undefined` without the option. */
   announced: Promise<unknown> | undefined
+  /** The hashes of the rooms of each server whose stream runs. */
   readonly #tables = new Map<PeerName, Set<number>>()
   /** How many holders each hash has on this server. */
   readonly #holders = new Map<number, number>()
   readonly #unannounced = new Set<number>()
   readonly #changes = new Subject<Change>()
+  /** How many calls of `suspend` still wait for their sync. */
   #suspensions = 0
-  /** Until when the tables are known to be current. `undefined` until a server has sent its rooms. */
-  #leaseEndMs: number | undefined
+  /** Until when the tables are known to be current. */
+  #leaseEndMs = 0
+  /** Renews the lease, from the moment that a server has sent its rooms. */
+  #renewals: Subscription | undefined
 
   constructor(
     private readonly servers: Servers,
     readonly isEnabled: boolean,
   ) {
     const roomsOf$ = servers.defineStream<undefined, Change>('rooms', () =>
-      isEnabled ? this.#changes.pipe(startWith<Change>([[...this.#holders.keys()], []])) : EMPTY,
+      isEnabled ? this.#changes.pipe(startWith<Change>({ added: [...this.#holders.keys()], removed: [] })) : EMPTY,
     )
     const { scheduler } = servers.keys
     const { peers$ } = servers.messages
@@ -52,18 +72,24 @@ export class Routes {
     live$.pipe(exhaustMapBy((peer) => peer, follow$)).subscribe()
   }
 
-  /** The live servers that may have selected sockets. `undefined` stands for all servers, including those that have failed. */
-  select({ namespace, rooms }: Selection): readonly PeerName[] | undefined {
-    if (this.#tables.size === 0 || rooms.length === 0) return undefined
+  /** The live servers that may have selected sockets. `'all'` also includes those that have failed. */
+  select({ namespace, rooms }: Selection): readonly PeerName[] | 'all' {
+    if (this.#tables.size === 0 || rooms.length === 0) return 'all'
     const { nowMs, isLeaving, roster } = this.servers
+    const areTablesCurrent = nowMs < this.#leaseEndMs && this.#suspensions === 0
     // `messages` counts the broadcasts that a server misses, also after this one has left.
-    if (nowMs >= (this.#leaseEndMs ?? 0) || this.#suspensions > 0 || isLeaving || roster.absences.length > 0)
-      return undefined
+    if (!areTablesCurrent || isLeaving || roster.absences.length > 0) return 'all'
     const hashes = rooms.map((room) => hashOf(namespace, room))
     return this.servers.live.filter((peer) => {
       const table = this.#tables.get(peer)
       return table === undefined || hashes.some((hash) => table.has(hash))
     })
+  }
+
+  /** Like `select`, for a request: it does not wait for a server that has failed. */
+  selectLive(selection: Selection): readonly PeerName[] {
+    const selected = this.select(selection)
+    return selected === 'all' ? this.servers.live : selected
   }
 
   /** Asks for the packets of a room by its shortened names, until as many calls of `release` have followed. */
@@ -79,7 +105,9 @@ export class Routes {
   suspend(): void {
     if (!this.isEnabled && this.#tables.size === 0) return
     this.#suspensions += 1
-    void this.servers.sync().then(() => (this.#suspensions -= 1))
+    void this.servers.sync().then(() => {
+      this.#suspensions -= 1
+    })
   }
 
   /** Sends the changes of the rooms now. Otherwise those of one callback leave together after it. */
@@ -87,7 +115,8 @@ export class Routes {
     const hashes = [...this.#unannounced]
     this.#unannounced.clear()
     const isHeld = (hash: number): boolean => this.#holders.has(hash)
-    if (hashes.length > 0) this.#changes.next([hashes.filter(isHeld), hashes.filter((hash) => !isHeld(hash))])
+    if (hashes.length > 0)
+      this.#changes.next({ added: hashes.filter(isHeld), removed: hashes.filter((hash) => !isHeld(hash)) })
   }
 
   #count(hash: number, difference: number): void {
@@ -100,20 +129,24 @@ export class Routes {
     if (before === 0) this.announced = this.servers.sync()
   }
 
-  #apply(peer: PeerName, [added, removed]: Change): void {
+  #apply(peer: PeerName, { added, removed }: Change): void {
     const table = this.#tables.get(peer) ?? new Set()
     for (const hash of added) table.add(hash)
     for (const hash of removed) table.delete(hash)
     this.#tables.set(peer, table)
-    if (this.#leaseEndMs !== undefined) return
-    this.#leaseEndMs = 0
+    this.#renewals ??= this.#keepRenewing()
+  }
+
+  /** A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables. */
+  #keepRenewing(): Subscription {
     const { servers } = this
-    // A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables.
     const renewLease = async (): Promise<void> => {
       const { nowMs } = servers
       if (await servers.sync()) this.#leaseEndMs = nowMs + leaseMs
     }
-    timer(0, renewalMs, servers.keys.scheduler).pipe(exhaustMap(renewLease), takeUntil(servers.closed$)).subscribe()
+    return timer(0, renewalMs, servers.keys.scheduler)
+      .pipe(exhaustMap(renewLease), takeUntil(servers.closed$))
+      .subscribe()
   }
 }
 

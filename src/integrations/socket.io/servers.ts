@@ -3,13 +3,25 @@ import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { messageOf } from '../../lib/show.js'
 import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
-import { type Absence, Positions, Roster, senderOf } from './senders.js'
+import { Gate } from '../gate.js'
+import { Positions, senderOf } from './positions.js'
+import { type Absence, Roster } from './roster.js'
 import { asJson } from './socket-io.js'
 
-/** What two servers tell each other in a sync. The digest stands for the live servers. */
-type Report = readonly [lastId: string, isLeaving: boolean, digest: number]
-/** It lists the live servers only if the caller knows others. */
-type SyncResponse = readonly [Report, live: readonly PeerName[], absences: readonly Absence[]]
+/** What two servers tell each other in a sync. */
+interface Report {
+  /** The id of the last event that the server has sent. */
+  readonly lastId: string
+  readonly isLeaving: boolean
+  /** Stands for the servers that it takes for live, itself included. */
+  readonly digest: number
+}
+
+interface SyncResponse extends Report {
+  /** The live servers. Empty if the digests are equal. */
+  readonly live: readonly PeerName[]
+  readonly absences: readonly Absence[]
+}
 
 /** Calls a handler on another server. */
 export type Call<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
@@ -27,9 +39,9 @@ export class Servers {
   readonly roster = new Roster(() => this.nowMs)
   readonly ready: Promise<void>
   readonly closed$: Observable<unknown>
-  /** The work that waits for the start, in its order. `undefined` after the start. */
-  #waiting: (() => void)[] | undefined = []
-  readonly started = new Promise<void>((resolve) => this.whenStarted(resolve))
+  /** Opens when this server and the others know each other. Its operations wait here, and keep their order. */
+  readonly start = new Gate()
+  readonly started = new Promise<void>((resolve) => this.start.whenOpen(resolve))
   readonly #sync$: Call<Report, SyncResponse>
   #nextSync: Promise<boolean> | undefined
   #isConnected = false
@@ -40,12 +52,14 @@ export class Servers {
   ) {
     this.keys = gossip.namespace('socket.io')
     this.closed$ = messages.peers$.pipe(ignoreElements(), endWith(undefined))
-    this.closed$.subscribe(() => (this.#isConnected = false))
+    this.closed$.subscribe(() => {
+      this.#isConnected = false
+    })
     messages.peers$.subscribe((live) => this.#follow(live))
     this.#sync$ = this.defineRequest('sync', (theirs: Report, { peer }): SyncResponse => {
       this.#note(peer, theirs)
       const own = this.#report
-      return [own, own[2] === theirs[2] ? [] : this.live, this.roster.absences]
+      return { ...own, live: own.digest === theirs.digest ? [] : this.live, absences: this.roster.absences }
     })
     this.ready = messages.ready().then(async () => {
       this.#isConnected = true
@@ -53,17 +67,11 @@ export class Servers {
       await this.sync()
     })
     const settled = this.ready.catch(() => undefined)
-    race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.#endStart())
+    race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.start.open())
   }
 
   get nowMs(): number {
     return this.keys.scheduler.now()
-  }
-
-  /** Unlike `started`, this runs the work at once if it can. So the operations of this server keep their order. */
-  whenStarted(work: () => void): void {
-    if (this.#waiting === undefined) work()
-    else this.#waiting.push(work)
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
@@ -84,17 +92,18 @@ export class Servers {
    */
   sync(): Promise<boolean> {
     // Clients connect and recover in crowds, so the calls of one moment share a round trip.
-    return (this.#nextSync ??= new Promise((resolve) => {
+    this.#nextSync ??= new Promise((resolve) => {
       this.keys.scheduler.schedule(() => {
         this.#nextSync = undefined
         resolve(Promise.resolve().then(() => this.#syncNow())) // after what earlier microtasks send
       })
-    }))
+    })
+    return this.#nextSync
   }
 
   /** Tells the other servers that they have all events of this one so far, so that its end does not count as an absence. */
   sayGoodbye(): void {
-    this.#endStart()
+    this.start.open()
     this.isLeaving = true
     void this.sync()
   }
@@ -116,18 +125,13 @@ export class Servers {
 
   get #report(): Report {
     const digest = [this.gossip.name, ...this.live].reduce((sum, peer) => sum ^ mixed(fnv(peer)), 0)
-    return [this.positions.idOf(this.#waiting ? 0 : undefined), this.isLeaving, digest] // events wait for the start
+    const lastId = this.start.isOpen ? this.positions.idOf() : this.positions.idOf(0) // events wait for the start
+    return { lastId, isLeaving: this.isLeaving, digest }
   }
 
-  #note(peer: PeerName, [lastId, isLeaving]: Report): void {
+  #note(peer: PeerName, { lastId, isLeaving }: Report): void {
     this.positions.advance(lastId)
     this.roster.synced(peer, senderOf(lastId), isLeaving)
-  }
-
-  #endStart(): void {
-    const waiting = this.#waiting ?? []
-    this.#waiting = undefined
-    for (const work of waiting) work()
   }
 
   async #syncNow(): Promise<boolean> {
@@ -142,10 +146,10 @@ export class Servers {
       asked.add(peer)
       try {
         let others: readonly PeerName[] = []
-        await this.#sync$(peer, own).forEach(([theirs, live, absences]) => {
-          this.#note(peer, theirs)
-          for (const absence of absences) this.roster.add(absence)
-          others = live
+        await this.#sync$(peer, own).forEach((response) => {
+          this.#note(peer, response)
+          for (const absence of response.absences) this.roster.add(absence)
+          others = response.live
         })
         return await this.#syncWith(others, asked)
       } catch (error) {
@@ -160,10 +164,10 @@ export class Servers {
 
   #follow(live: ReadonlySet<PeerName>): void {
     // A server that leaves during the start has no events for this one.
-    const matters = (peer: PeerName): boolean => !this.#waiting || this.gossip.peers.get(peer)?.status !== 'left'
+    const matters = (peer: PeerName): boolean => this.start.isOpen || this.gossip.peers.get(peer)?.status !== 'left'
     for (const peer of this.live) if (!live.has(peer) && matters(peer)) this.roster.gone(peer)
     this.live = [...live]
-    if (this.roster.absences.some(([, peer]) => live.has(peer))) void this.sync() // its answer ends the absence
+    if (this.roster.absences.some(({ peer }) => live.has(peer))) void this.sync() // its answer ends the absence
   }
 }
 

@@ -1,4 +1,4 @@
-import { catchError, EMPTY, filter, from, map, merge, type Observable, Subject, takeUntil } from 'rxjs'
+import { catchError, EMPTY, filter, from, map, merge, type Observable, Subject, takeUntil, tap } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { paced } from '../../core/lib/operators.js'
@@ -13,14 +13,16 @@ import { type Data, interrupt, type IoSocket, shorten } from './socket-io.js'
 export interface StoredEvent {
   /** The client gets it as the last argument, and presents it as its offset when it returns. */
   readonly id: string
-  /** `null` for a volatile event. */
-  readonly data: Data | null
+  /** A volatile event is not repeated, so only its id is kept. */
+  readonly data: Data | 'volatile'
   readonly storedMs: number
 }
 
 /** What a server keeps about one client in one namespace. It outlives connections, and it is on one server at a time. */
 export interface Session {
+  /** The private id, which only the client knows. */
   readonly pid: string
+  /** The public id, which its sockets get. */
   readonly sid: string
   /** Shortened. */
   readonly namespace: string
@@ -60,8 +62,8 @@ export class Sessions {
     private readonly routes: Routes,
   ) {
     // If a loss is only possible, connected clients stay. Otherwise each crash would disconnect the clients of all other servers.
-    losses$(servers, routes.isEnabled).subscribe((isCertain) => {
-      for (const session of this.all) if (isCertain || session.socket === undefined) this.remove(session)
+    losses$(servers, routes.isEnabled).subscribe((loss) => {
+      for (const session of this.all) if (loss === 'certain' || session.socket === undefined) this.remove(session)
     })
     const pace = { delayMs: sweepIntervalMs, pauseMs: () => sweepIntervalMs, hasWork: () => this.#byPid.size > 0 }
     const sweeps$ = this.#added.pipe(paced(pace, servers.keys.scheduler), takeUntil(servers.closed$))
@@ -77,7 +79,12 @@ export class Sessions {
   }
 
   /** Adds a session without events, which does not expire yet. */
-  add(pid: string, sid: string, namespace: string, rooms: Iterable<Room>): Session {
+  add({
+    pid,
+    sid,
+    namespace,
+    rooms,
+  }: Pick<Session, 'pid' | 'sid' | 'namespace'> & { rooms: readonly Room[] }): Session {
     const session: Session = {
       pid,
       sid,
@@ -125,6 +132,7 @@ export class Sessions {
     this.#removeFromIndex(session, shorten(room))
   }
 
+  /** The sessions that get an event for this selection, whether their clients are connected or not. */
   select({ namespace, rooms, except }: Selection): Session[] {
     const index = this.#index.get(namespace)
     if (index === undefined) return []
@@ -136,7 +144,7 @@ export class Sessions {
   }
 
   /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
-  store(selection: Selection, id: string, data: Data | null, isLocal: boolean): void {
+  store(selection: Selection, id: string, data: StoredEvent['data'], isLocal: boolean): void {
     if (this.#byPid.size === 0) return
     const event = { id, data, storedMs: this.servers.nowMs }
     for (const { events, arrival } of this.select(selection)) if (!isLocal || arrival === undefined) events.push(event)
@@ -160,7 +168,10 @@ export class Sessions {
 
   #addToIndex(session: Session, room: Room | typeof everyRoom): void {
     const index = this.#index.get(session.namespace) ?? new Map<typeof room, Set<Session>>()
-    this.#index.set(session.namespace, index.set(room, (index.get(room) ?? new Set<Session>()).add(session)))
+    const inRoom = index.get(room) ?? new Set<Session>()
+    inRoom.add(session)
+    index.set(room, inRoom)
+    this.#index.set(session.namespace, index)
     if (room !== everyRoom) this.routes.hold(session.namespace, room)
   }
 
@@ -178,25 +189,32 @@ const dropEvents = (session: Session, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
 }
 
+/** `certain`: this server has missed events. `possible`: another server may only have crashed. */
+type Loss = 'certain' | 'possible'
+
 /**
- * Emits `true` when this server has missed events, and `false` when a server may only have crashed.
- *
  * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
  * which was failed for long, or those that are on their way when it leaves.
  */
-const losses$ = ({ messages, gossip, keys, roster, closed$ }: Servers, isRouted: boolean): Observable<boolean> => {
+const losses$ = ({ messages, gossip, keys, roster, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
+  /** The generation in which a peer was failed for so long that `messages` reported a gap. */
   const longFailed = new BoundedMap<PeerName, number>(1000)
-  const isCertain = ({ peer, count }: Gap): boolean => {
-    if (peer === undefined || count !== undefined) return true
-    const { status, generation = 0 } = gossip.peers.get(peer) ?? {}
-    if (status === 'failed') longFailed.set(peer, generation)
-    return isRouted && status === 'alive' && longFailed.get(peer) === generation
+  const noteLongFailure = ({ peer, count }: Gap): void => {
+    const member = peer === undefined ? undefined : gossip.peers.get(peer)
+    if (member?.status === 'failed' && count === undefined) longFailed.set(member.name, member.generation)
   }
+  const lossOf = ({ peer, count }: Gap): Loss => {
+    if (peer === undefined || count !== undefined) return 'certain'
+    const member = gossip.peers.get(peer)
+    const hasReturned = member?.status === 'alive' && longFailed.get(peer) === member.generation
+    return isRouted && hasReturned ? 'certain' : 'possible'
+  }
+  const gaps$ = messages.gaps$.pipe(tap(noteLongFailure), map(lossOf))
   const withoutGoodbye$ = keys.membership$.pipe(
-    filter(({ kind, peer }) => isRouted && kind === 'left' && roster.absences.some(([, absent]) => absent === peer)),
+    filter(({ kind, peer }) => isRouted && kind === 'left' && roster.isAbsent(peer)),
   )
   // A client may have connected before the node has joined, and `messages` reports no gap for that time.
   const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
-  const others$ = merge(withoutGoodbye$, joined$).pipe(map(() => true))
-  return merge(messages.gaps$.pipe(map(isCertain)), others$).pipe(takeUntil(closed$))
+  const others$ = merge(withoutGoodbye$, joined$).pipe(map((): Loss => 'certain'))
+  return merge(gaps$, others$).pipe(takeUntil(closed$))
 }

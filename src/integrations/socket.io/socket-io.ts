@@ -44,6 +44,9 @@ export interface IoSocket {
   _onclose(reason: 'transport close'): void
 }
 
+/** How long an operation waits for its answers, as in the other adapters of Socket.IO. */
+export const defaultTimeoutMs = 5000
+
 /** Ends a connection as a network failure would, so that the client connects again by itself. */
 export const interrupt = (socket: IoSocket): void => {
   socket._onclose('transport close') // at once, whatever the state of the transport

@@ -73,7 +73,7 @@ describe('the history of the inspector', () => {
     cluster.advanceBy(15_000)
     expect(snapshotOf(history).series!['24h'][0]!.requests).toEqual({ OK: 2, TIMEOUT: 1, NO_HANDLER: 1 })
     const metric = nodeMetrics(ada).metrics.find(({ name }) => name === 'grapevine.requests')!
-    expect(metric.read()).toContainEqual([{ result: 'TIMEOUT' }, 1])
+    expect(metric.read()).toContainEqual({ attributes: { result: 'TIMEOUT' }, value: 1 })
   })
 
   it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node [slow]', () => {
@@ -88,13 +88,13 @@ describe('the history of the inspector', () => {
     expect(owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
     const [ofAda, ofBob] = shards.map(([, { room }]) => room!)
     expect(ofAda).toEqual({ owned: ofBob!.backedUp, backedUp: ofBob!.owned, withoutBackup: 0 })
-    expect(read('owned')).toContainEqual([{ type: 'room' }, ofAda!.owned])
+    expect(read('owned')).toContainEqual({ attributes: { type: 'room' }, value: ofAda!.owned })
     expect(read('backed_up')).toHaveLength(2)
 
     void bob.leave()
     cluster.advanceBy(10_000)
     expect(snapshotOf(history).node.shards).toHaveLength(1)
-    expect(read('without_backup')).toContainEqual([{ type: 'room' }, ofAda!.owned + ofBob!.owned])
+    expect(read('without_backup')).toContainEqual({ attributes: { type: 'room' }, value: ofAda!.owned + ofBob!.owned })
   })
 
   it('lists that a peer has left, but not that it was forgotten', () => {

@@ -123,7 +123,7 @@ export class MonitoredCluster {
     const isUp = gossip.status.kind !== 'stopped' && !this.cluster.time(instance).paused
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
     for (const metric of isUp ? metrics : []) {
-      for (const [attributes, value] of metric.read()) {
+      for (const { attributes, value } of metric.read()) {
         const more = Object.entries(attributes)
           .map(([name, text]) => `,${name}="${text}"`)
           .join('')

@@ -6,7 +6,7 @@ import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
 import type { Connection, Handler } from '../../../network/transport/tcp/connection.js'
 import { boundPorts, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
-import { decode, encode, linePrefix } from './messages.js'
+import { decode, encode, linePrefix, types } from './messages.js'
 import type { LegacyNode } from './node.js'
 
 /** Old nodes gossip, and raise their heartbeats, once a second. */
@@ -75,9 +75,10 @@ export class Legacy {
   /** Contacts a live peer, as old nodes do, and one that is gone with a probability that grows with their share. */
   #tick(): void {
     this.node.tick(Date.now())
-    const names = (isAlive: boolean): string[] =>
-      this.node.names(isAlive).filter((name) => !this.node.peers.isAlive('gossip', name))
-    const [live, gone] = [names(true), names(false)]
+    const names = (which: 'alive' | 'dead'): string[] =>
+      this.node.names(which).filter((name) => !this.node.peers.isAlive('gossip', name))
+    const live = names('alive')
+    const gone = names('dead')
     const chosen = [pickOne(systemRandom, live)]
     if (systemRandom() < gone.length / (live.length + 1)) chosen.push(pickOne(systemRandom, gone))
     for (const name of chosen) if (name !== undefined) void this.#exchangeWith(name)
@@ -120,7 +121,7 @@ export class Legacy {
       connection.prove()
       const answer = this.node.reply(message, Date.now())
       if (answer !== undefined) connection.write(encode(answer))
-      if (message.type !== 0) connection.end('muted')
+      if (message.type !== types.request) connection.end('muted')
     }
     return { maxFrameBytes: maxLineBytes, idleTimeoutMs, received }
   }

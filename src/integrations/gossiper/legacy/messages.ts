@@ -6,11 +6,33 @@ import { isWithinDepth } from '../../../core/lib/json.js'
 import { wireLimits } from '../../../network/wire/bytes.js'
 import { guard, integer } from '../../../network/wire/combinators.js'
 
-/**
- * One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too.
- * `expiresAt` is Unix ms.
- */
+/** One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too. */
+export interface Entry {
+  readonly key: string
+  readonly value: Json
+  readonly version: number
+  /** Unix ms; `undefined` for never. */
+  readonly expiresAt: number | undefined
+}
+
+/** An entry as the old package writes it. */
 export type Update = [peer: string, key: string, value: Json, version: number, expiresAt: number | null]
+
+export const updateOf = (peer: string, { key, value, version, expiresAt }: Entry): Update => [
+  peer,
+  key,
+  value,
+  version,
+  expiresAt ?? null,
+]
+
+export const readUpdate = ([peer, key, value, version, expiresAt]: Update): { peer: string; entry: Entry } => ({
+  peer,
+  entry: { key, value, version, expiresAt: expiresAt ?? undefined },
+})
+
+/** The `type` of each of the three messages of an exchange. */
+export const types = { request: 0, answer: 1, completion: 2 } as const
 
 /** The key under which a peer counts its heartbeats. */
 export const heartbeatKey = '__heartbeat__'
@@ -29,11 +51,14 @@ const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t
 const updates = t.readonlyArray(update)
 
 /** Begins an exchange, with the highest version that the sender holds of each peer that it knows. */
-const request = t.type({ type: t.literal(0), digest: t.record(t.string, t.type({ maxVersionSeen: version })) })
+const request = t.type({
+  type: t.literal(types.request),
+  digest: t.record(t.string, t.type({ maxVersionSeen: version })),
+})
 /** The versions from which the responder wants updates, and the updates that the initiator lacks. */
-const answer = t.type({ type: t.literal(1), request_digest: t.record(t.string, version), updates })
+const answer = t.type({ type: t.literal(types.answer), request_digest: t.record(t.string, version), updates })
 /** Ends the exchange, with the updates that the responder requested. */
-const completion = t.type({ type: t.literal(2), updates })
+const completion = t.type({ type: t.literal(types.completion), updates })
 const line = t.tuple([t.literal('msg'), t.union([request, answer, completion])])
 
 export type Request = t.TypeOf<typeof request>

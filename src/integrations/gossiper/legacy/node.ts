@@ -1,7 +1,17 @@
 import type { Json } from '../../../index.js'
 import { isDialable, parseAddress } from '../../../core/lib/address.js'
 import type { Peers } from '../peers.js'
-import { type Answer, heartbeatKey, type Message, type Request, type Update } from './messages.js'
+import {
+  type Answer,
+  type Entry,
+  heartbeatKey,
+  type Message,
+  readUpdate,
+  type Request,
+  types,
+  type Update,
+  updateOf,
+} from './messages.js'
 
 /**
  * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
@@ -48,16 +58,17 @@ export class LegacyNode {
   }
 
   /** The other nodes that are thought to be alive, or those that are not. */
-  names(isAlive: boolean): string[] {
-    return [...this.#others].flatMap(([name, { silentFor = 0 }]) => (silentFor < silentTicks === isAlive ? [name] : []))
+  names(which: 'alive' | 'dead'): string[] {
+    const isAlive = ({ silentFor = 0 }: LegacyPeer): boolean => silentFor < silentTicks
+    return [...this.#others.values()].filter((peer) => isAlive(peer) === (which === 'alive')).map(({ name }) => name)
   }
 
   /** The live nodes whose processes speak the new protocol as well. */
   newSpeakers(): string[] {
-    return this.names(true).filter((name) => this.#others.get(name)?.speaksNew === true)
+    return this.names('alive').filter((name) => this.#others.get(name)?.speaksNew === true)
   }
 
-  set(key: string, value: Json, expiresAt: number | null = null): void {
+  set(key: string, value: Json, expiresAt?: number): void {
     if (key === heartbeatKey) return
     this.#inherited.delete(key)
     this.#own.write(key, value, expiresAt)
@@ -79,7 +90,7 @@ export class LegacyNode {
   request(): Request {
     const maps = [this.#own, ...this.#others.values()]
     const digest = maps.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
-    return { type: 0, digest: Object.fromEntries(digest) }
+    return { type: types.request, digest: Object.fromEntries(digest) }
   }
 
   /**
@@ -87,16 +98,21 @@ export class LegacyNode {
    * speaks the new protocol ends the old one with this node as soon as it knows it.
    */
   inheritanceRequest(): Request {
-    return { type: 0, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
+    return { type: types.request, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
   }
 
   /** Applies a message, and returns the reply if there is one. */
   reply(message: Message, nowMs: number): Message | undefined {
-    if (message.type === 0) return this.#answer(message)
-    for (const update of message.updates) if (!isExpired(update, nowMs)) this.#learn(update)
-    if (message.type === 2) return undefined
+    if (message.type === types.request) return this.#answer(message)
+    for (const { peer, entry } of message.updates.map(readUpdate)) {
+      if (!isExpired(entry, nowMs)) this.#learn(peer, entry)
+    }
+    if (message.type === types.completion) return undefined
     const requests = Object.entries(message.request_digest)
-    return { type: 2, updates: requests.flatMap(([name, version]) => this.#peerNamed(name)?.after(version) ?? []) }
+    return {
+      type: types.completion,
+      updates: requests.flatMap(([name, version]) => this.#peerNamed(name)?.after(version) ?? []),
+    }
   }
 
   #answer({ digest }: Request): Answer {
@@ -112,26 +128,26 @@ export class LegacyNode {
       } else if (maxVersionSeen > map.maxVersion) requests.push([name, map.maxVersion])
       updates.push(map.after(maxVersionSeen))
     }
-    return { type: 1, request_digest: Object.fromEntries(requests), updates: updates.flat() }
+    return { type: types.answer, request_digest: Object.fromEntries(requests), updates: updates.flat() }
   }
 
-  #learn(update: Update): void {
-    const [name, key, value, version, expiresAt] = update
-    if (name === this.#own.name) return this.#inheritFrom(update)
+  #learn(name: string, entry: Entry): void {
+    if (name === this.#own.name) return this.#inheritFrom(entry)
+    const { key, value, version, expiresAt } = entry
     const other = this.#others.get(name)
     if (other === undefined || version <= other.maxVersion) return
     other.write(key, value, expiresAt, version)
-    if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
+    if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt)
     other.silentFor = 0
     other.speaksNew = typeof value === 'number' && value >= minNewVersion
     this.peers.up('legacy', name)
   }
 
   /** Inherits the latest value of the old process, unless this one has set the key itself. */
-  #inheritFrom([, key, value, version, expiresAt]: Update): void {
+  #inheritFrom({ key, value, version, expiresAt }: Entry): void {
     if (key === heartbeatKey || version >= minNewVersion) return
     if (this.#own.entries.has(key) && (this.#inherited.get(key) ?? Infinity) >= version) return
-    this.inherit(key, value, expiresAt ?? undefined)
+    this.inherit(key, value, expiresAt)
     this.#own.write(key, value, expiresAt)
     this.#inherited.set(key, version)
   }
@@ -153,15 +169,16 @@ export class LegacyNode {
 
   #beat(): void {
     this.#heartbeat += 1
-    this.#own.write(heartbeatKey, this.#heartbeat, null)
+    this.#own.write(heartbeatKey, this.#heartbeat, undefined)
   }
 }
 
-const isExpired = ([, , , , expiresAt]: Update, nowMs: number): boolean => expiresAt !== null && expiresAt <= nowMs
+const isExpired = ({ expiresAt }: Entry, nowMs: number): boolean => expiresAt !== undefined && expiresAt <= nowMs
 
+/** The map of one node of the old protocol: this one, or a peer. */
 class LegacyPeer {
-  /** The latest update of each key, in the order of their versions. */
-  readonly entries = new Map<string, Update>()
+  /** The latest entry of each key, in the order of their versions. */
+  readonly entries = new Map<string, Entry>()
   /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
   silentFor: number | undefined
   /** Whether its process speaks the new protocol as well. */
@@ -173,25 +190,28 @@ class LegacyPeer {
   ) {}
 
   /** Writes a key. Its owner does so with the next version. */
-  write(key: string, value: Json, expiresAt: number | null, version = this.maxVersion + 1): void {
+  write(key: string, value: Json, expiresAt: number | undefined, version = this.maxVersion + 1): void {
     this.maxVersion = version
     this.entries.delete(key)
-    this.entries.set(key, [this.name, key, value, version, expiresAt])
+    this.entries.set(key, { key, value, version, expiresAt })
   }
 
   /** Writes all keys again, with versions above the given one. */
   raiseAbove(version: number): void {
     this.maxVersion = version
-    for (const [, key, value, , expiresAt] of [...this.entries.values()]) this.write(key, value, expiresAt)
+    for (const { key, value, expiresAt } of [...this.entries.values()]) this.write(key, value, expiresAt)
   }
 
   /** The entries above a version, in ascending order. Old nodes ignore an entry that follows a higher version. */
   after(version: number): Update[] {
-    return [...this.entries.values()].filter(([, , , ofEntry]) => ofEntry > version)
+    return [...this.entries.values()]
+      .filter((entry) => entry.version > version)
+      .map((entry) => updateOf(this.name, entry))
   }
 
+  /** Removes the expired entries, and returns their keys. */
   expire(nowMs: number): string[] {
-    const expired = [...this.entries].flatMap(([key, update]) => (isExpired(update, nowMs) ? [key] : []))
+    const expired = [...this.entries.values()].filter((entry) => isExpired(entry, nowMs)).map(({ key }) => key)
     for (const key of expired) this.entries.delete(key)
     return expired
   }

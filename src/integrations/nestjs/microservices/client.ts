@@ -40,7 +40,8 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
 
   /** Resolves when the node has joined its cluster. Rejects with a `LifecycleError` after 10 s. `send` and `emit` call it. */
   connect(): Promise<void> {
-    return (this.#connected ??= this.#connect())
+    this.#connected ??= this.#connect()
+    return this.#connected
   }
 
   /** Ends the open calls with an error. A later `send` or `emit` connects again. */
@@ -77,7 +78,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   /** Like Nest's own clients, this does not wait for the handlers. */
   protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
     const { messages } = this.#link
-    const [subject, json] = this.#encode(packet)
+    const { subject, json } = this.#encode(packet)
     const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
     const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
     const matching = this.#link.matching(subject)
@@ -107,9 +108,9 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
     }
   }
 
-  #encode({ pattern, data }: ReadPacket<unknown>): [subject: string, json: string] {
+  #encode({ pattern, data }: ReadPacket<unknown>): { subject: string; json: string } {
     const subject = this.normalizePattern(pattern as Pattern)
-    return [subject, JSON.stringify({ pattern: subject, data } satisfies Packet)]
+    return { subject, json: JSON.stringify({ pattern: subject, data } satisfies Packet) }
   }
 
   /**
@@ -117,8 +118,9 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
    * twice, because a process publishes its route before it answers.
    */
   #call$(packet: ReadPacket<unknown>): Observable<string> {
-    const [subject, json] = this.#encode(packet)
-    const [link, headers] = [this.#link, packet.metadata]
+    const { subject, json } = this.#encode(packet)
+    const link = this.#link
+    const headers = packet.metadata
     const findTopic = (): string | undefined => link.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
     const replies$ = (topic: string): Observable<string> => link.messages.streamAny(topic, json, { headers })
     const topic = findTopic()

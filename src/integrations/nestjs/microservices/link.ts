@@ -5,7 +5,7 @@
  * event is a broadcast, and a request for each queue. Values are JSON texts: Nest converts dates and class instances, which messages
  * would refuse. A packet's metadata are the headers.
  */
-import { identity, merge, Subject } from 'rxjs'
+import { identity, Subject } from 'rxjs'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Gossip, Json, Namespace } from '../../../index.js'
 import { createMessages, type Messages } from '../../../messages/index.js'
@@ -36,7 +36,8 @@ export interface Route {
 
 /** `*` stands for one of the tokens between dots, and `>` for all remaining ones. */
 const matches = (pattern: string, subject: string): boolean => {
-  const [wanted, given] = [pattern.split('.'), subject.split('.')]
+  const wanted = pattern.split('.')
+  const given = subject.split('.')
   const hasTail = wanted.at(-1) === '>'
   if (hasTail ? given.length < wanted.length : given.length !== wanted.length) return false
   return wanted.slice(0, hasTail ? -1 : undefined).every((token, i) => token === '*' || token === given[i])
@@ -74,12 +75,15 @@ export class Link {
     options: GossipFeatureOptions,
   ) {
     const { schema: _, wrap = identity, ...limits } = options.messages ?? {}
-    const keys = (this.keys = gossip.namespace('nestjs-routes'))
+    const keys = gossip.namespace('nestjs-routes')
+    this.keys = keys
     this.messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
     for (const peer of gossip.peers.keys()) for (const [pattern] of keys.scan(peer)) this.#changed(pattern)
-    merge(keys.updates$, gossip.membership$).subscribe((event) => this.#changed('key' in event ? event.key : undefined))
+    keys.updates$.subscribe(({ key }) => this.#changed(key))
+    gossip.membership$.subscribe(() => this.#invalidate())
   }
 
+  /** Tells all processes of a handler, until the returned function is called. */
   publish({ pattern, ...rest }: Route): () => void {
     this.keys.set(pattern, rest)
     this.#changed(pattern)
@@ -111,8 +115,12 @@ export class Link {
     return [...distinct.values()]
   }
 
-  #changed(pattern: string | undefined): void {
-    if (pattern !== undefined && hasWildcard(pattern)) this.#wildcards.add(pattern)
+  #changed(pattern: string): void {
+    if (hasWildcard(pattern)) this.#wildcards.add(pattern)
+    this.#invalidate()
+  }
+
+  #invalidate(): void {
     this.#bySubject.clear()
     this.#changes.next()
   }

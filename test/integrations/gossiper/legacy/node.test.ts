@@ -90,7 +90,7 @@ test('an old and a new node agree on all writes after two exchanges, whichever n
       for (const { atOld, key, value, exchange: who } of writes) {
         const json = JSON.parse(JSON.stringify(value)) as never
         if (atOld) old.setLocalState(key, json)
-        else our.node.set(key, json, null)
+        else our.node.set(key, json)
         last[atOld ? 'old' : 'new'].set(key, json)
         if (who !== 'none') run(who === 'by old')
       }
@@ -112,7 +112,7 @@ test('a new process inherits the values of the old process at its address, excep
   exchange(travelled(former.requestMessage()), theirs(old), theirs(former))
 
   const our = node()
-  our.node.set('again', 'new', null)
+  our.node.set('again', 'new')
   exchange(travelled(old.requestMessage()), ours(our), theirs(old))
   expect(our.inherited).toEqual([['once', 'by the old process', undefined]])
   exchange(our.node.request(), theirs(old), ours(our))
@@ -131,7 +131,7 @@ test('the first writes of a new process reach others that hold a higher version 
   exchange(former.node.request(), theirs(old), ours(former))
 
   const our = node() // whose clock is an hour behind
-  our.node.set('key', 'first', null)
+  our.node.set('key', 'first')
   exchange(travelled(old.requestMessage()), ours(our), theirs(old))
   exchange(our.node.request(), theirs(old), ours(our))
   expect(old.peerValue(newName, 'key')).toBe('first')
@@ -165,7 +165,7 @@ test('a heartbeat tells whether its process also speaks the new protocol', () =>
   ] as const) {
     exchange(request, ours(our), speaker)
   }
-  expect(our.node.names(true)).toEqual(['127.0.0.1:7302', oldName])
+  expect(our.node.names('alive')).toEqual(['127.0.0.1:7302', oldName])
   expect(our.node.newSpeakers()).toEqual(['127.0.0.1:7302'])
 })
 

@@ -1,0 +1,108 @@
+import { map, Observable, takeUntil, timer } from 'rxjs'
+import type { BroadcastFlags } from 'socket.io-adapter'
+import type { Ack, Count, Namespaces, Selection } from './namespaces.js'
+import type { Routes } from './routes.js'
+import { type Call, isGone, type Servers } from './servers.js'
+import { asJson, type Data, defaultTimeoutMs } from './socket-io.js'
+
+/** An event that asks its receivers for acknowledgements. */
+interface AskingEvent {
+  readonly selection: Selection
+  readonly data: Data
+  readonly flags: BroadcastFlags
+}
+
+/** A server reports the number of its receivers first, and then each of their answers. */
+type Report = { readonly kind: 'count'; readonly clients: number } | { readonly kind: 'ack'; readonly answer: unknown }
+
+/** Sends an event to the clients of all servers, and collects their answers. Recovery does not repeat such an event. */
+export class Acknowledgements {
+  readonly #askClients$: Call<AskingEvent, Report>
+
+  constructor(
+    private readonly servers: Servers,
+    private readonly routes: Routes,
+    private readonly namespaces: Namespaces,
+  ) {
+    this.#askClients$ = servers.defineStream('ask-clients', (event) =>
+      this.#askLocalClients$(event).pipe(map((report) => asJson(report) as Report)),
+    )
+  }
+
+  emit(event: AskingEvent, count: Count, ack: Ack): void {
+    const { servers, routes } = this
+    // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
+    servers.live.forEach(() => count(0))
+    const sum = new Sum((clients) => servers.guard(() => count(clients)))
+    // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
+    const end$ = timer(Math.max(event.flags.timeout ?? 0, defaultTimeoutMs), servers.keys.scheduler)
+    const follow = (reports$: Observable<Report>): void => this.#follow(reports$.pipe(takeUntil(end$)), sum, ack)
+    if (event.flags.local !== true) {
+      sum.expect(1) // stands for the other servers until they are known
+      servers.start.whenOpen(() => {
+        const peers = routes.selectLive(event.selection)
+        sum.expect(peers.length)
+        for (const peer of peers) follow(this.#askClients$(peer, event))
+        sum.add(0)
+      })
+    }
+    follow(this.#askLocalClients$(event))
+  }
+
+  /** Passes on the reports of one server. */
+  #follow(reports$: Observable<Report>, sum: Sum, ack: Ack): void {
+    let hasCount = false
+    reports$.subscribe({
+      next: (report) => {
+        hasCount = true
+        if (report.kind === 'count') sum.add(report.clients)
+        else this.servers.guard(() => ack(report.answer))
+      },
+      error: (cause: unknown) => {
+        // After any other failure the count or an answer stays missing, so Socket.IO gives the application a timeout.
+        if (isGone(cause) && !hasCount) sum.add(0)
+        else this.servers.reportLoss(cause)
+      },
+    })
+  }
+
+  #askLocalClients$({ selection, data, flags }: AskingEvent): Observable<Report> {
+    return new Observable((subscriber) => {
+      let missingAnswers = 0
+      const report = (next: Report): void => {
+        subscriber.next(next)
+        if (missingAnswers === 0) subscriber.complete()
+      }
+      const ack = (answer: unknown): void => {
+        missingAnswers -= 1
+        report({ kind: 'ack', answer })
+      }
+      for (const local of this.namespaces.get(selection.namespace)) {
+        const { clients, cancel } = local.ask(selection, data, flags, ack)
+        missingAnswers += clients
+        subscriber.add(() => {
+          if (missingAnswers > 0) cancel()
+        })
+      }
+      report({ kind: 'count', clients: missingAnswers })
+    })
+  }
+}
+
+/** Adds up the receivers of an event, and calls back when each server has given its count. At first it expects only this server. */
+class Sum {
+  #missingCounts = 1
+  #clients = 0
+
+  constructor(private readonly done: Count) {}
+
+  expect(counts: number): void {
+    this.#missingCounts += counts
+  }
+
+  add(clients: number): void {
+    this.#clients += clients
+    this.#missingCounts -= 1
+    if (this.#missingCounts === 0) this.done(this.#clients)
+  }
+}
