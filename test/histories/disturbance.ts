@@ -1,5 +1,5 @@
 import type { History, Process } from './history.js'
-import type { Plan } from './plan.js'
+import { isClockFault, type Plan } from './plan.js'
 
 /** The library promises to find another way within this time after a link is cut, but only on links of up to 80 ms. */
 const relayWithinMs = 10_000
@@ -14,7 +14,8 @@ interface Disturbance {
 }
 
 /** The time for a message between two healthy processes that first have to learn of each other, and to connect. */
-export const transitMs = ({ plan }: History): number => 1000 + 10 * plan.latencyMs
+export const transitMs = ({ plan, longestCpuWaitMs }: History): number =>
+  1000 + 10 * (plan.latencyMs + longestCpuWaitMs)
 
 export const isCut = ({ fault }: Plan): boolean => ['cut', 'one-way cut', 'blocked port'].includes(fault.kind)
 
@@ -23,7 +24,7 @@ export const isSlowCut = (plan: Plan): boolean => isCut(plan) && plan.latencyMs 
 
 /** When communication first suffered. A wrong clock excuses no loss. */
 export const calmUntilMs = ({ fault }: History): number =>
-  fault === undefined || fault.kind === 'clock step' ? Infinity : fault.fromMs
+  fault === undefined || isClockFault(fault.kind) ? Infinity : fault.fromMs
 
 /** When the fault has kept two processes from communicating; `undefined` if it never has. */
 const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): Disturbance | undefined => {
@@ -37,6 +38,7 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
     case 'crash':
     case 'vanish':
     case 'restart':
+    case 'lost machine':
       return hasVictim ? { fromMs, untilMs: Infinity } : undefined
     case 'pause':
       return hasVictim ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
@@ -50,8 +52,12 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
       return hosts === 2 ? { fromMs, untilMs: relayedMs } : undefined
     case 'blocked port':
       return hosts > 0 ? { fromMs, untilMs: relayedMs } : undefined
+    case 'slow CPU':
+    case 'peak':
+      return untilMs > fromMs ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'none':
     case 'clock step':
+    case 'wrong clock':
       return undefined
   }
 }

@@ -1,4 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
+import { type FaultKind, faultKinds } from './plan.js'
 import { workloads } from './workloads/index.js'
 
 const positive = (text: string): number => {
@@ -10,9 +11,17 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
   program
     .description('Takes applications through a rolling deploy and one more fault, and checks what each process saw.')
     .addOption(new Option('--workload <names...>', 'default: all').choices(workloads.map(({ name }) => name)))
+    .addOption(new Option('--fault <kinds...>', 'only the seeds with these faults; default: all').choices(faultKinds))
     .option('--seeds <number>', 'how many histories of each workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
     .option('--together', 'run the workloads in the same processes, not one after the other')
     .option('--verbose', 'print each history, with all that its processes did')
     .parse(argv, { from: 'user' })
-    .opts<{ workload?: string[]; seeds: number; from: number; together?: boolean; verbose?: boolean }>()
+    .opts<{
+      workload?: string[]
+      fault?: FaultKind[]
+      seeds: number
+      from: number
+      together?: boolean
+      verbose?: boolean
+    }>()

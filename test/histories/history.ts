@@ -18,6 +18,8 @@ export interface Process {
   readonly host: string
   /** Its name for its peers. A later process may have the same one. */
   readonly name: string
+  /** `undefined` unless the plan has machines. */
+  readonly machine: string | undefined
   readonly gossip: Gossip
   /** The scheduler for the timers of its application. */
   readonly time: NodeTime
@@ -37,10 +39,11 @@ export interface Process {
 /** The fault as it has happened. */
 export interface Fault {
   readonly kind: FaultKind
-  /** The affected process, the two ends of a link, or the smaller side of a partition. */
+  /** The affected process, the two ends of a link, the smaller side of a partition, or all on a lost machine or a slow core. */
   readonly victims: readonly Process[]
   readonly fromMs: number
-  readonly untilMs: number
+  /** For a slow core, the last time at which it was overloaded. */
+  untilMs: number
 }
 
 export interface Violation {
@@ -57,6 +60,8 @@ export class History {
   readonly processes: Process[] = []
   /** `undefined` until it begins, and in a calm deploy. */
   fault: Fault | undefined
+  /** The longest time for which work has waited for a slow core. */
+  longestCpuWaitMs = 0
   /** When the applications stopped acting. */
   quietMs = Infinity
   readonly violations: Violation[] = []

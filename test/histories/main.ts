@@ -1,5 +1,7 @@
 // npm run histories: see docs/internals/how-the-library-is-tested.md.
+// It runs as a bundle, because tsx sets the name of each closure that it creates, which nearly doubles the time of a history.
 import { parseFlags } from './flags.js'
+import { drawPlan } from './plan.js'
 import { brokenRules, describeHistory, describePlan } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
@@ -12,12 +14,20 @@ const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`)
 }
 
+const chosenSeeds = (): number[] => {
+  const chosen: number[] = []
+  for (let seed = from; chosen.length < seeds; seed++) {
+    if (flags.fault?.includes(drawPlan(seed).fault.kind) ?? true) chosen.push(seed)
+  }
+  return chosen
+}
+
 /** Prints the first failing history in full, and one line for each further one. */
 const runCampaign = async (workload: Workload): Promise<void> => {
   const counts = new Map<string, number>()
   let failed = 0
-  for (let seed = from; seed < from + seeds; seed++) {
-    showProgress(`${workload.name}: seed ${seed}, ${seed - from} of ${seeds} done, ${failed} failed`)
+  for (const [done, seed] of chosenSeeds().entries()) {
+    showProgress(`${workload.name}: seed ${seed}, ${done} of ${seeds} done, ${failed} failed`)
     const history = await runHistory(workload, seed)
     showProgress('')
     const rules = brokenRules(history)

@@ -22,6 +22,14 @@ const durationsMs = {
   partition: [5000, 40_000],
   /** The wall clock of a process is a day ahead or behind. */
   'clock step': [5000, 40_000],
+  /** The wall clock of one process, old or new, is minutes or hours ahead or behind from its start to its end. */
+  'wrong clock': [0, 0],
+  /** One of three machines is switched off with all its processes, and stays off. */
+  'lost machine': [0, 0],
+  /** All processes share a core from now on, of which they need a quarter to a half without a deploy. */
+  'slow CPU': [0, 0],
+  /** The same with a core of which they need about a fifth, and users cause nine times the load for this time. */
+  peak: [5000, 15_000],
 } as const
 
 export type FaultKind = keyof typeof durationsMs
@@ -36,6 +44,8 @@ export interface Plan {
   /** The time that a packet takes in one direction. */
   readonly latencyMs: number
   readonly isEncrypted: boolean
+  /** Whether the processes are spread over three machines, which are their zones. Otherwise each host is a zone. */
+  readonly hasMachines: boolean
   /** Whether each process holds its node with `delayReady` until the application is ready. */
   readonly delaysReady: boolean
   /**
@@ -58,8 +68,7 @@ export const drawPlan = (seed: number): Plan => {
   const kind = faultKinds[seed % faultKinds.length]!
   const [shortestMs, longestMs] = durationsMs[kind]
   const deploy = dice.chance(0.75) ? 'surge' : 'in place'
-  // Three processes remain while one is replaced, so a cut link leaves a way through the third.
-  const size = deploy === 'surge' ? dice.between(3, 4) : 4
+  const size = drawSize(dice, kind, deploy)
   return {
     seed,
     size,
@@ -73,5 +82,19 @@ export const drawPlan = (seed: number): Plan => {
       durationMs: dice.between(shortestMs, longestMs),
     },
     delaysReady: dice.chance(0.5),
+    hasMachines: kind === 'lost machine' || dice.chance(0.3),
   }
 }
+
+const drawSize = (dice: Dice, kind: FaultKind, deploy: Plan['deploy']): number => {
+  // Some machine has two processes, and each machine keeps one while another is replaced.
+  if (kind === 'lost machine') return deploy === 'surge' ? dice.between(4, 6) : 6
+  // Three processes remain while one is replaced, so a cut link leaves a way through the third.
+  return deploy === 'surge' ? dice.between(3, 4) : 4
+}
+
+/** Whether the wall clock of a process is wrong. That excuses no loss and no delay. */
+export const isClockFault = (kind: FaultKind): boolean => kind === 'clock step' || kind === 'wrong clock'
+
+/** Whether the processes share a slow core. */
+export const isCpuFault = (kind: FaultKind): boolean => kind === 'slow CPU' || kind === 'peak'

@@ -1,14 +1,46 @@
 import { simulatedPort } from 'grapevine-rx/testing'
-import { AsyncSubject, defer, filter, firstValueFrom, map, merge, repeat, takeUntil, takeWhile, timer } from 'rxjs'
+import {
+  AsyncSubject,
+  defer,
+  filter,
+  firstValueFrom,
+  map,
+  merge,
+  NEVER,
+  type Observable,
+  observeOn,
+  repeat,
+  type SchedulerLike,
+  BehaviorSubject,
+  switchMap,
+  takeUntil,
+  takeWhile,
+  timer,
+} from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Application, Run } from './workload.js'
 
 /** The DNS name that lists all running processes. It is the seed of each. */
 const service = 'pods'
 
+const machines = ['m1', 'm2', 'm3']
+
+/** Where and how a process starts. */
+export interface Start {
+  /** Default: a new one. */
+  readonly host?: string | undefined
+  /** By default, and if this one is switched off: the machine with the fewest processes. */
+  readonly machine?: string | undefined
+}
+
 /** Starts and ends the processes of a history, as Kubernetes does. */
 export class Platform {
   readonly #controls = new Map<Process, { readonly end: () => void; readonly isUp: Promise<unknown> }>()
+  readonly #switchedOff = new Set<string>()
+  /** How many times the normal load the users add to it. */
+  readonly #extraLoad = new BehaviorSubject(0)
+  /** The process whose clock is wrong from its start, by its place in the order of starts. */
+  #wrongClock: { readonly index: number; readonly offsetMs: number } | undefined
 
   constructor(
     private readonly history: History,
@@ -17,17 +49,20 @@ export class Platform {
     private readonly leaveTimeoutMs?: number,
   ) {}
 
-  /** Starts a process, by default on a new host. */
-  start(host = `n${this.history.processes.length}`): Process {
+  start(wish: Start = {}): Process {
     const { history } = this
     const { cluster, processes } = history
+    const host = wish.host ?? `n${processes.length}`
+    const machine = this.#chooseMachine(wish.machine)
+    const clockOffsetMs = this.#wrongClock?.index === processes.length ? this.#wrongClock.offsetMs : 0
     cluster.network.setDns(service, [...history.running.map((other) => other.host), host])
-    const gossip = cluster.prepare(host, { seeds: [service] })
+    const gossip = cluster.prepare(host, { seeds: [service], clockOffsetMs, ...(machine && { machine }) })
     const ended$ = new AsyncSubject<void>()
     const process: Process = {
       id: host + "'".repeat(processes.filter((earlier) => earlier.host === host).length),
       host,
       name: `${host}:${simulatedPort}`,
+      machine,
       gossip,
       time: cluster.time(host),
       ended$,
@@ -40,7 +75,11 @@ export class Platform {
       membership: [],
     }
     processes.push(process)
-    history.note(`${process.id} starts`)
+    history.note(`${process.id} starts${machine === undefined ? '' : ` on ${machine}`}`)
+    if (clockOffsetMs !== 0) {
+      history.fault = { kind: 'wrong clock', victims: [process], fromMs: history.nowMs, untilMs: Infinity }
+      history.note(`FAULT: the clock of ${process.id} is off by ${clockOffsetMs / 60_000} minutes`)
+    }
     const end = (): void => {
       if (process.endMs !== Infinity) return
       process.endMs = history.nowMs
@@ -79,9 +118,37 @@ export class Platform {
   }
 
   kill(process: Process): void {
+    this.#noteKill(process)
+    this.history.cluster.crash(process.host)
+  }
+
+  switchOff(machine: string): void {
+    this.#switchedOff.add(machine)
+    for (const process of this.history.running) if (process.machine === machine) this.#noteKill(process)
+    this.history.cluster.switchOff(machine)
+  }
+
+  /** Gives a wrong clock to the process that will have this place in the order of starts, counted from 0. */
+  planWrongClock(index: number, offsetMs: number): void {
+    this.#wrongClock = { index, offsetMs }
+  }
+
+  /** Lets the users cause this many times the normal load. */
+  setLoad(factor: number): void {
+    this.#extraLoad.next(factor - 1)
+  }
+
+  #noteKill(process: Process): void {
     process.wasKilled = true
     this.#controls.get(process)!.end()
-    this.history.cluster.crash(process.host)
+  }
+
+  #chooseMachine(wish: string | undefined): string | undefined {
+    const { plan, running } = this.history
+    if (!plan.hasMachines) return undefined
+    if (wish !== undefined && !this.#switchedOff.has(wish)) return wish
+    const countOn = (machine: string): number => running.filter((process) => process.machine === machine).length
+    return machines.filter((machine) => !this.#switchedOff.has(machine)).sort((a, b) => countOn(a) - countOn(b))[0]
   }
 
   #record({ id, gossip, ended$, diagnostics, membership }: Process): void {
@@ -111,13 +178,21 @@ export class Platform {
     }
     process.readyMs = history.nowMs
     history.note(`${process.id} is ready`)
-    defer(() => timer(history.dice.between(0, 2 * actEveryMs), process.time))
+    // The users of a peak do not wait for the process, so their timers run outside it.
+    const peak$ = this.#extraLoad.pipe(
+      switchMap((load) => (load === 0 ? NEVER : this.#randomTicks(actEveryMs / load, history.cluster.scheduler))),
+      observeOn(process.time),
+    )
+    merge(this.#randomTicks(actEveryMs, process.time), peak$)
       .pipe(
-        repeat(),
         map(() => history.nowMs),
         takeWhile((nowMs) => nowMs < Math.min(history.quietMs, process.leaveMs + lastWorkMs)),
         takeUntil(process.ended$),
       )
       .subscribe(act)
+  }
+
+  #randomTicks(meanMs: number, scheduler: SchedulerLike): Observable<unknown> {
+    return defer(() => timer(this.history.dice.between(0, Math.round(2 * meanMs)), scheduler)).pipe(repeat())
   }
 }

@@ -12,6 +12,7 @@ export const brokenRules = ({ violations }: History): string[] => [...new Set(vi
 export const describePlan = ({ name }: Workload, plan: Plan): string =>
   [
     `${name}, seed ${plan.seed}: ${plan.size} processes`,
+    ...(plan.hasMachines ? ['on three machines'] : []),
     `deploy ${plan.deploy}`,
     `links of ${plan.latencyMs} ms`,
     ...(plan.isEncrypted ? ['encrypted'] : []),

@@ -1,26 +1,39 @@
 import { firstValueFrom } from 'rxjs'
 import type { History, Process } from './history.js'
+import { isCpuFault } from './plan.js'
 import type { Platform } from './platform.js'
+import { SlowCore } from './slow-core.js'
 
+const minuteMs = 60_000
 const dayMs = 86_400_000
 
+const peakFactor = 9
+
 /** How long the applications act before the deploy, and after both the deploy and the fault. */
-const [beforeMs, afterMs] = [3000, 4000]
+const beforeMs = 3000
+const afterMs = 4000
 
 /** Starts a cluster, and replaces each of its processes in turn while the fault of the plan happens. */
 export const runScenario = async (history: History, platform: Platform): Promise<void> => {
   const { plan, dice } = history
+  if (plan.fault.kind === 'wrong clock') {
+    const offsetMs = dice.one([1, -1]) * dice.one([dice.between(2, 30), 60 * dice.between(1, 12)]) * minuteMs
+    platform.planWrongClock(dice.between(0, 2 * plan.size - 1), offsetMs)
+  }
   const old = Array.from({ length: plan.size }, () => platform.start())
   await Promise.all(old.map((process) => platform.untilUp(process)))
   await history.sleep(beforeMs)
+  const core = new SlowCore(history)
+  if (isCpuFault(plan.fault.kind)) await core.measureNormalLoad()
   let faultIsOver: Promise<void> | undefined
   for (const [step, process] of dice.some(old, old.length).entries()) {
-    if (step === plan.fault.step) faultIsOver = runFault(history, platform)
+    if (step === plan.fault.step) faultIsOver = runFault(history, platform, core)
     await replace(history, platform, process)
     await history.sleep(dice.between(0, 3000))
   }
   await faultIsOver
   await Promise.all(history.running.map((process) => platform.untilUp(process)))
+  if (isCpuFault(plan.fault.kind)) await core.expectRecovery()
   await history.sleep(afterMs)
 }
 
@@ -29,25 +42,35 @@ const replace = async (history: History, platform: Platform, old: Process): Prom
     platform.terminate(old)
     await firstValueFrom(old.ended$)
     await history.sleep(history.dice.between(600, 1500))
-    return platform.untilUp(platform.start(old.wasKilled ? undefined : old.host))
+    return platform.untilUp(platform.start({ host: old.wasKilled ? undefined : old.host, machine: old.machine }))
   }
-  const next = platform.start()
+  const next = platform.start({ machine: old.machine })
   await platform.untilUp(next)
   if (next.wasKilled) return replace(history, platform, old)
   await history.sleep(history.dice.between(0, 1000))
   platform.terminate(old)
 }
 
-const runFault = async (history: History, platform: Platform): Promise<void> => {
+/** The processes that a fault hits. */
+const drawVictims = ({ plan, dice, running }: History): readonly Process[] => {
+  const { kind } = plan.fault
+  const [one, other] = dice.some(running, 2) as [Process, Process]
+  if (kind === 'lost machine') return running.filter(({ machine }) => machine === one.machine)
+  if (isCpuFault(kind)) return running
+  const isPair = kind === 'cut' || kind === 'one-way cut' || (kind === 'partition' && dice.chance(0.5))
+  return isPair ? [one, other] : [one]
+}
+
+const runFault = async (history: History, platform: Platform, core: SlowCore): Promise<void> => {
   const { kind, delayMs, durationMs } = history.plan.fault
-  if (kind === 'none') return
+  if (kind === 'none' || kind === 'wrong clock') return
   await history.sleep(delayMs)
   const { cluster, dice, nowMs } = history
   const { network } = cluster
-  const [one, other] = dice.some(history.running, 2) as [Process, Process]
-  const isPair = kind === 'cut' || kind === 'one-way cut' || (kind === 'partition' && dice.chance(0.5))
-  const victims = isPair ? [one, other] : [one]
-  history.fault = { kind, victims, fromMs: nowMs, untilMs: nowMs + durationMs }
+  const victims = drawVictims(history)
+  const [one, other] = victims as [Process, Process]
+  const fault = { kind, victims, fromMs: nowMs, untilMs: isCpuFault(kind) ? nowMs : nowMs + durationMs }
+  history.fault = fault
   history.note(`FAULT: ${kind} of ${victims.map(({ id }) => id).join(' and ')}`)
   const lasting = async (undo: () => unknown): Promise<void> => {
     await history.sleep(durationMs)
@@ -64,7 +87,7 @@ const runFault = async (history: History, platform: Platform): Promise<void> => 
       return
     case 'restart':
       platform.kill(one)
-      return lasting(() => platform.start(one.host))
+      return lasting(() => platform.start({ host: one.host, machine: one.machine }))
     case 'pause':
       one.time.pause()
       return lasting(() => one.time.resume())
@@ -86,5 +109,15 @@ const runFault = async (history: History, platform: Platform): Promise<void> => 
       one.time.step(stepMs)
       return lasting(() => one.time.step(-stepMs))
     }
+    case 'lost machine':
+      platform.switchOff(one.machine!)
+      return
+    case 'slow CPU':
+      core.slowDown(fault, dice.between(25, 50))
+      return
+    case 'peak':
+      core.slowDown(fault, dice.between(15, 25))
+      platform.setLoad(peakFactor)
+      return lasting(() => platform.setLoad(1))
   }
 }
