@@ -28,7 +28,7 @@ const durationsMs = {
   'lost machine': [0, 0],
   /** All processes share a core from now on, of which they need a quarter to a half without a deploy. */
   'slow CPU': [0, 0],
-  /** The same with a core of which they need about a fifth, and users cause nine times the load for this time. */
+  /** The same, and users cause nine times the load for this time. */
   peak: [5000, 15_000],
 } as const
 

@@ -113,10 +113,10 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
       platform.switchOff(one.machine!)
       return
     case 'slow CPU':
-      core.slowDown(fault, dice.between(25, 50))
+      core.slowDown(fault)
       return
     case 'peak':
-      core.slowDown(fault, dice.between(15, 25))
+      core.slowDown(fault)
       platform.setLoad(peakFactor)
       return lasting(() => platform.setLoad(1))
   }

@@ -35,10 +35,11 @@ export class SlowCore {
     core.costMs = 0
   }
 
-  /** Lets the normal load take this share of the core, and extends the fault for as long as the core is overloaded. */
-  slowDown(fault: Fault, percent: number): void {
+  /** Lets the normal load take a quarter to a half of the core, and extends the fault for as long as the core is overloaded. */
+  slowDown(fault: Fault): void {
     const { history } = this
     const { core, scheduler } = history.cluster
+    const percent = history.dice.between(25, 50)
     core.costMs = percent / 100 / this.#inputsPerMs
     history.note(`each message and timer takes ${core.costMs.toFixed(1)} ms, so the normal load takes ${percent} %`)
     this.#watching = interval(100, scheduler).subscribe(() => {
