@@ -29,9 +29,12 @@ const inNewResource = <T>(action: () => T): T => new AsyncResource(resourceType)
 export const inEmptyContext = <T>(action: () => T): T =>
   emptyContext.runInAsyncScope(inNewResource<T>, undefined, action)
 
+/** The context of this call, in which `runInAsyncScope` runs later work. */
+export const captureContext = (): AsyncResource => new AsyncResource(resourceType)
+
 /** An observer that always runs in the context of this call. */
 export const boundToContext = <T>(observer: Observer<T>): Observer<T> => {
-  const context = new AsyncResource(resourceType)
+  const context = captureContext()
   return {
     next: (value) => context.runInAsyncScope(() => observer.next(value)),
     error: (error: unknown) => context.runInAsyncScope(() => observer.error(error)),

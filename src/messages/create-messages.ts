@@ -1,16 +1,16 @@
-import { defer, type Observable, tap } from 'rxjs'
+import type { Observable } from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
 import { unreserved } from '../api/namespace.js'
-import { type AnyValues, type Gossip, type RequestResult, ValueError } from '../index.js'
+import { type AnyValues, type Gossip, ValueError } from '../index.js'
 import { checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
-import type { RequestError } from './calls/request-error.js'
-import { anyNode, type Requests } from './calls/requests.js'
+import { anyNode } from './calls/call.js'
+import type { Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/outbox.js'
-import { createMessageNode } from './node.js'
+import { MessageNode } from './node.js'
 import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
 
@@ -69,19 +69,19 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
   const topics = new Topics(schema)
-  const node = createMessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes })
-  const { context, inbox, outbox, requests, answers } = node
+  return messagesOf(new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes }))
+}
+
+/** The methods that the application calls. They check their arguments, and pass them to the parts of the node. */
+const messagesOf = (node: MessageNode): Messages => {
+  const { context, inbox, outbox } = node
+  const { requests, answers } = node.calls
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
     return node.closed$.forEach(() => undefined)
   }
-
-  // Other entry points expect their requests to fail during a deploy, and repeat them.
-  const isOfApplication = namespace === undefined || namespace === 'nestjs'
-  const call$: Requests['call$'] = (kind, target, topic, value, options) => {
-    const replies$ = requests.call$<never>(kind, target, own(topic), value, options)
-    return isOfApplication ? counted$(replies$, instance.trafficCounter.requests) : replies$
-  }
+  const call$: Requests['call$'] = (kind, target, topic, value, options) =>
+    requests.call$(kind, target, own(topic), value, options)
 
   // The casts: only the caller knows what it expects to receive.
   return {
@@ -103,20 +103,11 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     answerStream: (topic, handler) => answers.add('stream', own(topic), handler as Handler),
     close,
     [Symbol.asyncDispose]: close,
-  } satisfies Messages
+  }
 }
 
 /** Returns a topic of the application, and throws for a reserved one. */
 const own = (topic: string): string => unreserved(topic, 'topic')
-
-/** Counts the result of each subscription. A caller that has its response often unsubscribes before the completion. */
-const counted$ = <R>(call$: Observable<R>, counts: Record<RequestResult, number>): Observable<R> =>
-  defer(() => {
-    let result: RequestResult | undefined
-    const succeed = (): void => void (result = 'OK')
-    const error = ({ code }: RequestError): void => void (result = code)
-    return call$.pipe(tap({ next: succeed, complete: succeed, error, finalize: () => result && (counts[result] += 1) }))
-  })
 
 /** A mistyped option would otherwise do nothing. All methods take `headers`, and some one more option. */
 const checked = <O extends object>(options: O | undefined, other?: keyof O & string): Partial<O> => {

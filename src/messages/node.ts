@@ -1,17 +1,26 @@
-import { BehaviorSubject, concat, defer, filter, race, Subject, Subscription, take, takeUntil, timer } from 'rxjs'
-import { openChannels } from '../api/channels.js'
+import {
+  BehaviorSubject,
+  concat,
+  defer,
+  EMPTY,
+  filter,
+  race,
+  Subject,
+  Subscription,
+  take,
+  takeUntil,
+  timer,
+} from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
-import { type AnyValues, LifecycleError, type PeerName } from '../index.js'
+import { type AnyValues, LifecycleError } from '../index.js'
 import { exactScheduler, processScheduler } from '../lib/schedulers.js'
 import { messageOf } from '../lib/show.js'
-import type { Channels } from '../network/channels/channel.js'
-import { Answers } from './calls/answers.js'
-import { Requests } from './calls/requests.js'
-import type { MessagesContext } from './context.js'
+import { Calls } from './calls/calls.js'
+import type { MessagesContext, MessagesSettings, Phase } from './context.js'
 import { absenceGaps$ } from './delivery/absences.js'
+import { Connector } from './delivery/connector.js'
 import { Directory } from './delivery/directory.js'
-import { maxFrameBytes } from './delivery/envelope.js'
 import { Inbox } from './delivery/inbox.js'
 import { Losses } from './delivery/losses.js'
 import { Outbox } from './delivery/outbox.js'
@@ -24,137 +33,132 @@ const closeTimeoutMs = 500
  */
 const silentPeerMs = 5000
 
-type Settings = Pick<MessagesContext, 'service' | 'topics' | 'maxPayloadBytes' | 'maxUnconfirmedBytes'>
+/**
+ * Builds the parts of one node's messages, and starts and ends them with the gossip node.
+ *
+ * Each part uses only those that were built before it: the inbox gives envelopes to the calls, the calls send through the outbox, and the
+ * outbox dials through the connector. See docs/internals/how-a-request-travels.md.
+ */
+export class MessageNode {
+  readonly context: MessagesContext
+  readonly #connector: Connector
+  readonly outbox: Outbox
+  readonly calls: Calls
+  readonly inbox: Inbox
+  /** All that ends at `close`. */
+  readonly #subscriptions = new Subscription()
+  readonly #ready = new Subject<never>()
+  readonly #closed = new Subject<never>()
 
-/** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
-export const createMessageNode = (gossip: GossipInstance<AnyValues>, settings: Settings) => {
-  const { service } = settings
-  const keys = gossip.namespace(service)
+  /** Completes when the node is ready, or errors if it closes before. */
+  readonly ready$ = this.#ready.asObservable()
+  /** Completes when `close` has released everything. */
+  readonly closed$ = this.#closed.asObservable()
+
+  constructor(gossip: GossipInstance<AnyValues>, settings: MessagesSettings) {
+    this.context = contextOf(gossip, settings)
+    this.#connector = new Connector(this.context)
+    this.outbox = new Outbox(this.context, this.#connector)
+    this.calls = new Calls(this.context, this.outbox)
+    this.inbox = new Inbox(this.context, this.calls)
+    this.#delayLeave()
+    this.#followGossip()
+  }
+
+  /** Delivers what is queued, and then releases everything. */
+  close(reason: Error = new LifecycleError('the messages were closed before they were ready')): void {
+    if (this.#subscriptions.closed) return
+    this.#subscriptions.unsubscribe()
+    this.#ready.error(reason)
+    this.context.phase.next('closed')
+    this.calls.answers.close()
+    this.inbox.confirmAll()
+    race(this.outbox.whenConfirmed$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#release())
+  }
+
+  /** A node that leaves waits for its requests in both directions, and for the confirmation of what it has sent. */
+  #delayLeave(): void {
+    const { gossip, scheduler } = this.context
+    const { requests, answers, runningRequests } = this.calls
+    // No peer can have routed a request to a node that has never had a handler.
+    const announced$ = defer(() =>
+      answers.hasOffered ? requests.announceDrain$().pipe(takeUntil(timer(silentPeerMs, scheduler))) : EMPTY,
+    )
+    const confirmed$ = defer(() => this.outbox.whenConfirmed$())
+    this.#subscriptions.add(gossip.delayLeave('requests', concat(announced$, runningRequests.idle$)))
+    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
+  }
+
+  #followGossip(): void {
+    const { gossip, directory } = this.context
+    const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
+    const joined$ = gossip.status$.pipe(
+      filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && this.#connector.hasListened),
+    )
+    this.#subscriptions.add(
+      gossip.status$.subscribe({
+        next: () => directory.publish(this.outbox.broadcasts),
+        complete: () => this.close(gossip.status.reason),
+      }),
+    )
+    this.#subscriptions.add(started$.pipe(take(1)).subscribe(() => this.#listen()))
+    this.#subscriptions.add(joined$.pipe(take(1)).subscribe(() => this.#open()))
+  }
+
+  #listen(): void {
+    try {
+      this.#connector.listen((channel) => this.inbox.accept(channel)).catch((cause: unknown) => this.#fail(cause))
+      this.context.directory.start()
+    } catch (cause) {
+      this.#fail(cause)
+    }
+  }
+
+  #fail(cause: unknown): void {
+    const message = `this node cannot exchange messages: ${messageOf(cause)}`
+    this.context.keys.report({ kind: 'messages-unavailable', message })
+    this.close(cause as Error)
+  }
+
+  #open(): void {
+    if (this.#subscriptions.closed) return
+    const greeted$ = race(this.inbox.greeted$(), timer(silentPeerMs, this.context.scheduler))
+    this.#subscriptions.add(greeted$.pipe(take(1)).subscribe(() => this.#becomeReady()))
+    this.context.phase.next('open')
+  }
+
+  #becomeReady(): void {
+    const { gossip, losses } = this.context
+    this.inbox.isReady = true
+    this.#ready.complete()
+    // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
+    const gaps$ = absenceGaps$(this.context, this.inbox, (5 / 6) * goneGossipMs(gossip.config.settings))
+    this.#subscriptions.add(gaps$.subscribe((gap) => losses.missed(gap)))
+  }
+
+  #release(): void {
+    this.outbox.close()
+    this.inbox.close()
+    // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+    this.#connector.close()
+    this.context.directory.close(this.outbox.broadcasts)
+    this.context.losses.close()
+    this.inbox.subscribers.complete()
+    this.#closed.complete()
+  }
+}
+
+const contextOf = (gossip: GossipInstance<AnyValues>, settings: MessagesSettings): MessagesContext => {
+  const keys = gossip.namespace(settings.service)
   // The timeouts of an application are exact. In a simulation, they follow the node.
   const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
-  const directory = new Directory(gossip, service, keys, scheduler)
-  const losses = new Losses(keys, scheduler)
-  const phase = new BehaviorSubject<'waiting' | 'open' | 'closed'>('waiting')
-  /** Completes when the node is ready, or errors if it closes before. */
-  const ready = new Subject<never>()
-  const closed = new Subject<never>()
-  const silence$ = timer(silentPeerMs, scheduler)
-  const steps = new Subscription()
-  let channels: Channels | undefined
-
-  const endCalls = (peer: PeerName, detail: string, lastId?: number): void => {
-    requests.failAll(peer, detail, lastId)
-    answers.cancelAll(peer)
-  }
-  const context: MessagesContext = {
+  return {
     ...settings,
     gossip,
     keys,
     scheduler,
-    directory,
-    losses,
-    phase,
-    runningRequests: new BehaviorSubject(0),
-    connect: (peer, at, events) =>
-      peer === gossip.name || channels === undefined
-        ? inbox.connectLocally(events)
-        : channels.connect(peer, at, events),
-    events: {
-      received: (peer, content) => {
-        switch (content[0]) {
-          case 'request':
-          case 'stream':
-            return answers.start(peer, content)
-          case 'check':
-            return answers.check(peer, content[1])
-          case 'cancel':
-            return answers.cancel(peer, content[1])
-          case 'reset':
-            return endCalls(peer, 'the peer could not reach this node', content[1])
-          default:
-            return requests.take(peer, content)
-        }
-      },
-      disconnected: (peer) => {
-        requests.reroute(peer)
-        gossip.suspect(peer)
-      },
-      interrupted: (peer, detail) => {
-        outbox.send(peer, ['reset', answers.lastIds.get(peer) ?? 0])
-        endCalls(peer, detail)
-      },
-      ended: (peer, detail) => {
-        endCalls(peer, detail)
-        answers.lastIds.delete(peer)
-      },
-    },
+    directory: new Directory(gossip, settings.service, keys, scheduler),
+    losses: new Losses(keys, scheduler),
+    phase: new BehaviorSubject<Phase>('waiting'),
   }
-  const inbox = new Inbox(context)
-  const outbox = new Outbox(context)
-  const requests = new Requests(context, outbox)
-  const answers = new Answers(context, outbox)
-
-  const listen = (): void => {
-    const fail = (cause: unknown): void => {
-      keys.report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
-      close(cause as Error)
-    }
-    try {
-      channels = openChannels(gossip, { service, maxFrameBytes, accept: (channel) => inbox.accept(channel) })
-      channels.listening.catch(fail)
-      directory.start()
-    } catch (cause) {
-      fail(cause)
-    }
-  }
-
-  const join = (): void => {
-    if (steps.closed) return
-    const becomeReady = (): void => {
-      inbox.isReady = true
-      ready.complete()
-      // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
-      const gaps$ = absenceGaps$(context, inbox, (5 / 6) * goneGossipMs(gossip.config.settings))
-      steps.add(gaps$.subscribe((gap) => losses.missed(gap)))
-    }
-    steps.add(race(inbox.greeted$(), silence$).pipe(take(1)).subscribe(becomeReady))
-    phase.next('open')
-  }
-
-  /** Delivers what is queued, and then releases everything. */
-  const close = (reason: Error = new LifecycleError('the messages were closed before they were ready')): void => {
-    if (steps.closed) return
-    steps.unsubscribe()
-    ready.error(reason)
-    phase.next('closed')
-    answers.close()
-    inbox.confirmAll()
-    race(outbox.whenConfirmed$(), timer(closeTimeoutMs, scheduler)).subscribe(() => {
-      outbox.close()
-      inbox.close()
-      // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
-      channels?.close()
-      directory.close(outbox.broadcasts)
-      losses.close()
-      inbox.subscribers.complete()
-      closed.complete()
-    })
-  }
-
-  // No peer can have routed a request to a node that has never had a handler.
-  const announced$ = defer(() => (answers.hasOffered ? requests.announceDrain$().pipe(takeUntil(silence$)) : []))
-  const idle$ = context.runningRequests.pipe(filter((count) => count === 0))
-  const confirmed$ = defer(() => outbox.whenConfirmed$())
-  const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
-  const joined$ = gossip.status$.pipe(
-    filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && channels !== undefined),
-  )
-  const publish = (): void => directory.publish(outbox.broadcasts)
-  steps.add(gossip.delayLeave('requests', concat(announced$, idle$.pipe(take(1)))))
-  steps.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
-  steps.add(gossip.status$.subscribe({ next: publish, complete: () => close(gossip.status.reason) }))
-  steps.add(started$.pipe(take(1)).subscribe(listen))
-  steps.add(joined$.pipe(take(1)).subscribe(join))
-  const [ready$, closed$] = [ready.asObservable(), closed.asObservable()]
-  return { context, inbox, outbox, requests, answers, close, ready$, closed$ }
 }

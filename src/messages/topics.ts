@@ -2,7 +2,7 @@ import type { Observable, Subscription } from 'rxjs'
 import { anyValue, isCodec, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
-import { type Payload, payloadOf } from './delivery/envelope.js'
+import { type Payload, payloadOf } from './delivery/frame.js'
 import type * as Plain from './types.js'
 
 type Entry = Schema[string]
@@ -72,6 +72,7 @@ type Role = keyof Call
 
 const anyCall = { request: anyValue, response: anyValue }
 
+/** The schema of one node's messages. Without a schema, any topic may have any JSON. */
 export class Topics {
   readonly #codecs: ReadonlyMap<string, Call<ValueCodec, ValueCodec>> | undefined
 
@@ -85,7 +86,7 @@ export class Topics {
 
   /** What travels for a value of this node. Throws an `UnknownKeyError` or a `ValueError`. */
   encode(topic: string, role: Role, value: unknown, headers?: Plain.MessageHeaders): Payload {
-    const codec = this.codecsOf(topic)[role]
+    const codec = this.#codecsOf(topic)[role]
     try {
       return payloadOf(codec.encode(value), headers)
     } catch (cause) {
@@ -95,10 +96,15 @@ export class Topics {
 
   /** A value from a peer. Throws an error that says why it fails validation. */
   decode(topic: string, role: Role, value: unknown): unknown {
-    return this.codecsOf(topic)[role].decode(value as Json)
+    return this.#codecsOf(topic)[role].decode(value as Json)
   }
 
-  codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
+  /** Throws an `UnknownKeyError` or a `ValueError` unless the topic may be used. */
+  check(topic: string): void {
+    this.#codecsOf(topic)
+  }
+
+  #codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
     if (this.#codecs === undefined || topic === drainTopic) return anyCall
     const codecs = this.#codecs.get(topic)

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { encode, envelopesIn, frameOf, payloadOf } from '../../src/messages/delivery/envelope.js'
+import { encode, envelopesIn, frameOf, payloadOf } from '../../src/messages/delivery/frame.js'
 
 test('a frame carries any text and binary values unchanged', () => {
   const leaf = fc.oneof(
@@ -12,16 +12,18 @@ test('a frame carries any text and binary values unchanged', () => {
   fc.assert(
     fc.property(values, (sent) => {
       const payloads = sent.map((value) => payloadOf(value))
-      const frame = frameOf(payloads.map(({ body, binaries }) => encode(['message', 'topic', body], binaries)))
-      expect(envelopesIn(frame)).toEqual(sent.map((value) => ['message', 'topic', { value }]))
+      const frame = frameOf(
+        payloads.map(({ body, binaries }) => encode({ kind: 'message', topic: 'topic', body }, binaries)),
+      )
+      expect(envelopesIn(frame)).toEqual(sent.map((value) => ({ kind: 'message', topic: 'topic', body: { value } })))
     }),
   )
 })
 
 test('a frame has the documented bytes', () => {
   const frame = frameOf([
-    encode(['request', 7, 'price', { headers: { tenant: 'x' } }, 500]),
-    encode(['next', 3, { value: 'm' }], { marker: 'm', parts: [Buffer.from('ab')] }),
+    encode({ kind: 'request', id: 7, topic: 'price', body: { headers: { tenant: 'x' } }, timeoutMs: 500 }),
+    encode({ kind: 'next', id: 3, body: { value: 'm' } }, { marker: 'm', parts: [Buffer.from('ab')] }),
   ])
   expect(String(frame)).toBe(
     '[["request",7,"price",{"headers":{"tenant":"x"}},500],{"json":["next",3,{"value":"m"}],"marker":"m","sizes":[2]}]\0ab',
@@ -32,9 +34,9 @@ test('the size of a frame is linear in the size of a deep value with long keys a
   const parts = Array.from({ length: 1000 }, () => Buffer.of(1))
   const value = Array.from({ length: 500 }).reduce((inner) => ({ ['key'.repeat(100)]: inner }), parts)
   const { body, binaries } = payloadOf(value)
-  const frame = frameOf([encode(['message', 'x', body], binaries)])
+  const frame = frameOf([encode({ kind: 'message', topic: 'x', body }, binaries)])
   expect(frame.length).toBeLessThan(500 * 310 + 1000 * 50)
-  expect(envelopesIn(frame)).toEqual([['message', 'x', { value }]])
+  expect(envelopesIn(frame)).toEqual([{ kind: 'message', topic: 'x', body: { value } }])
 })
 
 test.each([

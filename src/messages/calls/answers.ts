@@ -1,17 +1,20 @@
 import { filter, firstValueFrom, isObservable, map, merge, Observable, Subject, Subscription, take } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
-import { isThenable, maxTimerMs } from '../../lib/arguments.js'
+import { isThenable } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
+import type { RunningCount } from '../../lib/running-count.js'
 import { messageOf, reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
-import { type Opening, payloadOf } from '../delivery/envelope.js'
+import type { CallKind, Failure, Opening } from '../delivery/envelope.js'
+import { payloadOf } from '../delivery/frame.js'
 import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
 import { drainTopic } from '../topics.js'
-import type { Caller, MessageHeaders } from '../types.js'
+import type { Caller } from '../types.js'
+import { CallsByPeer } from './calls-by-peer.js'
+import { Deadlines } from './deadlines.js'
 import { type RemoteError, remoteErrorOf, type RequestError } from './request-error.js'
-
-type Kind = Opening[0]
+import { Run } from './run.js'
 
 export type Handler = (value: unknown, caller: Caller) => unknown
 
@@ -19,38 +22,15 @@ export type Handler = (value: unknown, caller: Caller) => unknown
 const maxErrorLength = 600
 const closedDetail = 'the peer has closed its messages'
 
-class Run implements Caller {
-  hasStarted = false
-  isOver = false
-  timer: Subscription | undefined
-  /** Unsubscribes from the handler's Observable, or ends its iterator. */
-  release: (() => unknown) | undefined
-  #controller: AbortController | undefined
-
-  constructor(
-    readonly peer: PeerName,
-    readonly id: number,
-    readonly topic: string,
-    readonly kind: Kind,
-    readonly headers: MessageHeaders = {},
-  ) {}
-
-  /** Created on demand, because a signal is expensive and most handlers use none. */
-  get signal(): AbortSignal {
-    return (this.#controller ??= new AbortController()).signal
-  }
-
-  abort(): void {
-    inEmptyContext(() => (this.#controller ??= new AbortController()).abort())
-  }
-}
-
+/** The side that answers: it holds the handlers, runs one for each opening, and sends its values or its error to the caller. */
 export class Answers {
-  readonly #handlers = new Map<string, { readonly kind: Kind; readonly handler: Handler }>()
+  readonly #handlers = new Map<string, { readonly kind: CallKind; readonly handler: Handler }>()
   readonly #added = new Subject<void>()
   readonly #registrations = new Subscription()
-  /** By peer, then by id. A handler that answers at once never gets here. */
-  readonly #runs = new Map<PeerName, Map<number, Run>>()
+  /** A handler that answers at once never gets here. */
+  readonly #runs = new CallsByPeer<Run>()
+  /** The caller cancels at its timeout, but it may be unable to reach this node. */
+  readonly #timeouts: Deadlines<Run>
 
   /** The id of the last call that has arrived from each peer. */
   readonly lastIds = new Map<PeerName, number>()
@@ -60,7 +40,9 @@ export class Answers {
   constructor(
     private readonly context: MessagesContext,
     private readonly outbox: Outbox,
+    private readonly runningRequests: RunningCount,
   ) {
+    this.#timeouts = new Deadlines(context.scheduler, (run) => this.#abort(run))
     // The reply names the peers of this node, because one that has just joined may know the caller before the caller knows it.
     const handler: Handler = (_, { peer }) =>
       context.gossip.peers$.pipe(
@@ -70,8 +52,8 @@ export class Answers {
     this.#handlers.set(drainTopic, { kind: 'request', handler })
   }
 
-  add(kind: Kind, topic: string, handler: Handler): Subscription {
-    this.context.topics.codecsOf(topic)
+  add(kind: CallKind, topic: string, handler: Handler): Subscription {
+    this.context.topics.check(topic)
     if (this.#registrations.closed) return Subscription.EMPTY
     if (this.#handlers.has(topic))
       throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
@@ -84,49 +66,56 @@ export class Answers {
     return registration
   }
 
-  start(peer: PeerName, [kind, id, topic, { value, headers }, timeoutMs]: Opening): void {
-    const run = new Run(peer, id, topic, kind, headers)
-    const { gossip, scheduler, runningRequests } = this.context
-    this.lastIds.set(peer, id)
+  start(peer: PeerName, opening: Opening): void {
+    const run = new Run(peer, opening)
+    this.lastIds.set(peer, run.id)
     this.outbox.open(peer)?.keepOpen() // the outbox also reports the caller's end
-    if (kind === 'request') runningRequests.next(runningRequests.value + 1)
-    // While `delayReady` holds the node, the application may still add the handler.
-    const canStart = (): boolean => this.#handlers.has(topic) || gossip.status.waitsFor === undefined
-    if (canStart()) this.#callHandler(run, value)
-    else {
-      const start$ = merge(this.#added, gossip.status$).pipe(filter(canStart), take(1))
-      const waiting = start$.subscribe(() => inEmptyContext(() => this.#callHandler(run, value)))
-      run.release = () => waiting.unsubscribe()
-    }
+    if (run.kind === 'request') this.runningRequests.started()
+    if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, opening.body.value))
+    else this.#awaitHandler(run, opening.body.value)
     if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
     if (run.isOver) return
-    this.#runs.set(peer, (this.#runs.get(peer) ?? new Map<number, Run>()).set(id, run))
-    // The caller cancels at its timeout, but it may be unable to reach this node.
-    if (timeoutMs !== undefined) run.timer = scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimerMs))
+    this.#runs.add(peer, run)
+    if (run.timeoutMs !== undefined) this.#timeouts.add(run, run.timeoutMs)
   }
 
   /** Tells the caller of a stream whether the stream still runs. */
   check(peer: PeerName, id: number): void {
-    if (this.#runs.get(peer)?.has(id) === true) this.outbox.send(peer, ['running', id])
-    else this.outbox.send(peer, ['error', id, 'GONE', 'the peer has ended the stream', true, {}])
+    const detail = 'the peer has ended the stream'
+    if (this.#runs.get(peer, id) !== undefined) this.outbox.send(peer, { kind: 'running', id })
+    else this.outbox.send(peer, { kind: 'error', id, code: 'GONE', detail, hasRun: true, body: {} })
   }
 
   cancel(peer: PeerName, id: number): void {
-    const run = this.#runs.get(peer)?.get(id)
+    const run = this.#runs.get(peer, id)
     if (run !== undefined) this.#abort(run)
   }
 
   /** Aborts the handlers that run for a peer. The peer is not told. */
   cancelAll(peer: PeerName): void {
-    const runs = [...(this.#runs.get(peer)?.values() ?? [])]
-    this.#runs.delete(peer)
+    const runs = this.#runs.of(peer)
     for (const run of runs) this.#silence(run) // the end of one handler may make another one emit
     for (const run of runs) this.#abort(run)
+    this.#runs.release(peer)
   }
 
   close(): void {
     this.#registrations.unsubscribe()
-    for (const runs of this.#runs.values()) for (const run of runs.values()) this.#fail(run, 'GONE', closedDetail)
+    for (const run of this.#runs.all()) this.#fail(run, 'GONE', closedDetail)
+  }
+
+  /** While `delayReady` holds the node, the application may still add the handler. */
+  #canStart({ topic }: Run): boolean {
+    return this.#handlers.has(topic) || this.context.gossip.status.waitsFor === undefined
+  }
+
+  #awaitHandler(run: Run, json: unknown): void {
+    const start$ = merge(this.#added, this.context.gossip.status$).pipe(
+      filter(() => this.#canStart(run)),
+      take(1),
+    )
+    const waiting = start$.subscribe(() => inEmptyContext(() => this.#callHandler(run, json)))
+    run.release = () => waiting.unsubscribe()
   }
 
   #callHandler(run: Run, json: unknown): void {
@@ -149,13 +138,16 @@ export class Answers {
 
   /** Sends the result of a handler, whatever its form. */
   #follow(run: Run, result: unknown): void {
-    const threw = (cause: unknown): void => this.#threw(run, cause)
-    const follow = (value: unknown): void => this.#follow(run, value)
-    if (isThenable(result)) Promise.resolve(result).then(follow).catch(threw)
+    if (isThenable(result)) this.#await(run, result).catch((cause: unknown) => this.#threw(run, cause))
     else if (isObservable(result)) this.#subscribe(run, result)
     else if (run.kind === 'request') this.#emit(run, result)
-    else if (isAsyncIterable(result)) this.#iterate(run, result[Symbol.asyncIterator]()).catch(threw)
+    else if (isAsyncIterable(result))
+      this.#iterate(run, result[Symbol.asyncIterator]()).catch((cause: unknown) => this.#threw(run, cause))
     else throw new TypeError('the handler of a stream must return an Observable or an async iterable')
+  }
+
+  async #await(run: Run, result: PromiseLike<unknown>): Promise<void> {
+    this.#follow(run, await result)
   }
 
   #subscribe(run: Run, values$: Observable<unknown>): void {
@@ -178,19 +170,23 @@ export class Answers {
     do {
       const step = await iterator.next()
       if (step.done === true) this.#complete(run)
-      else this.#emit(run, step.value, true)
+      else this.#sendValue(run, step.value)
       if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom), { defaultValue: undefined })
     } while (!run.isOver)
     this.#end(run)
   }
 
-  #emit(run: Run, value: unknown, isPaced = false): void {
+  /** Sends a value of a source that cannot wait for room in the queue. */
+  #emit(run: Run, value: unknown): void {
+    if (this.outbox.isFull(run.peer)) this.#fail(run, 'OVERFLOW', `on that peer, ${causes.full.detail}`)
+    else this.#sendValue(run, value)
+  }
+
+  #sendValue(run: Run, value: unknown): void {
     if (run.isOver) return
-    if (!isPaced && this.outbox.isFull(run.peer))
-      return this.#fail(run, 'OVERFLOW', `on that peer, ${causes.full.detail}`)
     try {
       const { body, binaries } = this.context.topics.encode(run.topic, 'response', value)
-      this.outbox.send(run.peer, ['next', run.id, body], binaries)
+      this.outbox.send(run.peer, { kind: 'next', id: run.id, body }, binaries)
       if (run.kind === 'request') this.#end(run)
     } catch (cause) {
       this.#fail(run, 'INVALID', `its response is invalid: ${reasonOf(cause)}`)
@@ -200,7 +196,7 @@ export class Answers {
   #complete(run: Run): void {
     if (run.isOver) return
     if (run.kind === 'request') return this.#threw(run, new Error("the handler's Observable completed without a value"))
-    this.outbox.send(run.peer, ['complete', run.id])
+    this.outbox.send(run.peer, { kind: 'complete', id: run.id })
     this.#end(run)
   }
 
@@ -221,7 +217,9 @@ export class Answers {
   #fail(run: Run, code: RequestError['code'], detail: string, cause?: RemoteError): void {
     if (run.isOver) return
     const { body, binaries } = payloadOf(cause)
-    this.outbox.send(run.peer, ['error', run.id, code, detail.slice(0, maxErrorLength), run.hasStarted, body], binaries)
+    const { id, hasStarted: hasRun } = run
+    const failure: Failure = { kind: 'error', id, code, detail: detail.slice(0, maxErrorLength), hasRun, body }
+    this.outbox.send(run.peer, failure, binaries)
     this.#abort(run)
   }
 
@@ -231,24 +229,27 @@ export class Answers {
   }
 
   #silence(run: Run): void {
-    const { runningRequests } = this.context
     if (run.isOver) return
     run.isOver = true
-    if (run.kind === 'request') runningRequests.next(runningRequests.value - 1)
+    if (run.kind === 'request') this.runningRequests.ended()
   }
 
   #end(run: Run): void {
-    const { peer, topic, release } = run
+    const { release } = run
     this.#silence(run)
     run.release = undefined
-    run.timer?.unsubscribe()
-    const runs = this.#runs.get(peer)
-    if (runs?.get(run.id) === run) runs.delete(run.id)
-    if (release === undefined) return
-    new Promise((resolve) => resolve(inEmptyContext(release))).catch((cause: unknown) => {
+    if (run.timeoutMs !== undefined) this.#timeouts.cancel(run, run.timeoutMs)
+    this.#runs.delete(run.peer, run)
+    if (release !== undefined) void this.#cleanUp(run, release)
+  }
+
+  async #cleanUp({ peer, topic }: Run, release: () => unknown): Promise<void> {
+    try {
+      await inEmptyContext(release)
+    } catch (cause) {
       const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
       this.context.keys.report({ kind: 'handler-failed', peer, message })
-    })
+    }
   }
 }
 

@@ -1,42 +1,22 @@
-import { catchError, EMPTY, expand, from, interval, mergeAll, Observable, type Observer, type Subscription } from 'rxjs'
+import { catchError, EMPTY, expand, filter, from, mergeAll, Observable, type Subscriber } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
-import { boundToContext } from '../../lib/async-context.js'
+import type { RunningCount } from '../../lib/running-count.js'
 import { reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
-import type { Opening, Payload, Reply } from '../delivery/envelope.js'
+import type { CallKind, Failure, Opening, Reply } from '../delivery/envelope.js'
 import { causes } from '../delivery/losses.js'
 import type { Outbox } from '../delivery/outbox.js'
-import type { Entry } from '../delivery/queue.js'
 import { drainTopic } from '../topics.js'
 import type { RequestOptions } from '../types.js'
-import { type RemoteError, RequestError } from './request-error.js'
+import { Balancer } from './balancer.js'
+import { anyNode, Call, type Question, type Search } from './call.js'
+import { CallsByPeer } from './calls-by-peer.js'
+import { Deadlines } from './deadlines.js'
+import type { RemoteError, RequestError } from './request-error.js'
 
-export const anyNode = Symbol('any node')
-
-type Target = PeerName | undefined | typeof anyNode
 type Code = RequestError['code']
-
-/** One subscription to a request or a stream. With `anyNode`, it tries one peer after the other for as long as no handler has run. */
-interface Call {
-  readonly kind: Opening[0]
-  readonly topic: string
-  readonly payload: Payload
-  /** For a stream, this only limits the search for a node. */
-  readonly timeoutMs: number
-  readonly observer: Observer<unknown>
-  /** Only for `anyNode`. */
-  readonly search: { readonly balancer: Balancer; readonly tried: PeerName[]; waitedMs: number } | undefined
-  /** The other properties describe the current attempt. */
-  peer: PeerName | undefined
-  id: number
-  entry?: Entry | undefined
-  hasValues?: boolean
-  quietMs: number
-  /** What the attempt waits for: the join, a node, the next check of a stream, or the turn of its error. */
-  waiting?: Subscription
-}
 
 const defaultTimeoutMs = 10_000
 /** How often `requestAny` looks again while no node is available. */
@@ -44,42 +24,46 @@ const searchIntervalMs = 100
 /** The caller of a stream asks this often whether its source still runs, and gives up after the longer time without a reply. */
 const checkIntervalMs = 5000
 const maxQuietMs = 35_000
+const maxBalancedTopics = 1000
 
 const remoteCodes: readonly Code[] = ['GONE', 'INVALID', 'NO_HANDLER', 'OVERFLOW']
 
+/** The statistics count the calls of the application. Other entry points expect theirs to fail during a deploy, and repeat them. */
+const countedServices: readonly string[] = ['messages', 'messages:nestjs']
+
+/** The side that calls: it chooses the peer, sends the opening, and gives the replies or an error to the subscriber. */
 export class Requests {
-  /** The calls that are on their way or run, by peer and then by id. So only the peer that was asked can reply. */
-  readonly #open = new Map<PeerName | undefined, Map<number, Call>>()
-  readonly #balancers = new BoundedMap<string, Balancer>(1000)
+  /** The calls that are on their way or run. Only the peer that was asked can reply. */
+  readonly #open = new CallsByPeer<Call>()
+  readonly #balancers = new BoundedMap<string, Balancer>(maxBalancedTopics)
+  readonly #timeouts: Deadlines<Call>
+  readonly #checks: Deadlines<Call>
+  readonly #isCounted: boolean
   #lastId = 0
 
   constructor(
     private readonly context: MessagesContext,
     private readonly outbox: Outbox,
-  ) {}
+    private readonly runningRequests: RunningCount,
+  ) {
+    this.#timeouts = new Deadlines(context.scheduler, (call) => call.timeOut())
+    this.#checks = new Deadlines(context.scheduler, (call) => this.#check(call))
+    this.#isCounted = countedServices.includes(context.service)
+  }
 
   /** Only the caller knows the type of the replies. */
-  call$<R>(kind: Call['kind'], target: Target, topic: string, value: unknown, options: RequestOptions): Observable<R> {
-    const { topics, scheduler, phase, runningRequests } = this.context
-    const { timeoutMs = defaultTimeoutMs, headers } = options
+  call$<R>(
+    kind: CallKind,
+    target: Question['target'],
+    topic: string,
+    value: unknown,
+    { timeoutMs = defaultTimeoutMs, headers }: RequestOptions,
+  ): Observable<R> {
     if (!(timeoutMs >= 0 && timeoutMs <= maxTimerMs))
       throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimerMs}, not ${show(timeoutMs)}`)
-    const payload = topics.encode(topic, 'request', value, headers)
-    return new Observable((subscriber) => {
-      if (subscriber.closed) return // `forkJoin` subscribes to its later sources even if an earlier one has ended it
-      const observer = boundToContext(subscriber) as Observer<unknown>
-      const search = target === anyNode ? { balancer: this.#balancerOf(topic), tried: [], waitedMs: 0 } : undefined
-      const peer = target === anyNode ? undefined : target
-      const call: Call = { kind, topic, payload, timeoutMs, observer, search, peer, id: 0, quietMs: 0 }
-      subscriber.add(() => this.#cancel(call))
-      if (kind === 'request') {
-        subscriber.add(scheduler.schedule(() => observer.error(timeoutOf(call)), timeoutMs))
-        subscriber.add(() => runningRequests.next(runningRequests.value - 1))
-        runningRequests.next(runningRequests.value + 1)
-      }
-      if (phase.value !== 'waiting') this.#ask(call)
-      else call.waiting = phase.subscribe((now) => now !== 'waiting' && this.#ask(call))
-    })
+    const payload = this.context.topics.encode(topic, 'request', value, headers)
+    const question: Question = { kind, target, topic, payload, timeoutMs }
+    return new Observable((subscriber) => this.#start(question, subscriber))
   }
 
   /** Asks the live peers about `drainTopic`, and the peers that they name. Completes when all have replied. */
@@ -95,185 +79,170 @@ export class Requests {
     return from(directory.livePeers).pipe(expand(ask$))
   }
 
-  take(peer: PeerName, reply: Reply): void {
-    const call = this.#open.get(peer)?.get(reply[1])
+  receive(peer: PeerName, reply: Reply): void {
+    const call = this.#open.get(peer, reply.id)
     if (call === undefined) return
     call.quietMs = 0
-    if (reply[0] === 'running') return
-    if (reply[0] === 'error') {
-      const [, , remoteCode, detail, hasRun, { value }] = reply
-      const code = remoteCodes.find((known) => known === remoteCode) ?? 'HANDLER_FAILED'
-      return this.#fail(call, errorOf(call, code, detail, hasRun ? 'yes' : 'no', value as RemoteError | undefined))
-    }
-    const isLast = reply[0] === 'complete' || call.kind === 'request'
+    if (reply.kind === 'running') return
+    if (reply.kind === 'error') return this.#fail(call, remoteFailureOf(call, reply))
+    const { kind, topic } = call.question
+    const isLast = reply.kind === 'complete' || kind === 'request'
     if (isLast) this.#forget(call)
     call.hasValues = true
     call.search?.balancer.succeeded(peer)
     try {
-      if (reply[0] === 'next') call.observer.next(this.context.topics.decode(call.topic, 'response', reply[2].value))
-      if (isLast) call.observer.complete()
+      if (reply.kind === 'next') call.next(this.context.topics.decode(topic, 'response', reply.body.value))
+      if (isLast) call.complete()
     } catch (cause) {
       call.search?.balancer.failed(peer)
-      call.observer.error(errorOf(call, 'INVALID', `the response fails validation: ${reasonOf(cause)}`))
+      call.error(call.errorOf('INVALID', `the response fails validation: ${reasonOf(cause)}`))
     }
   }
 
   /** Ends the calls to a peer up to an id. The peer is not told. */
   failAll(peer: PeerName, detail: string, lastId = Infinity): void {
-    const calls = this.#open.get(peer)
-    for (const call of calls?.values() ?? []) if (call.id <= lastId) this.#fail(call, errorOf(call, 'GONE', detail))
-    if (calls?.size === 0) this.#open.delete(peer)
+    for (const call of this.#open.of(peer)) if (call.id <= lastId) this.#refuse(call, 'GONE', detail)
+    this.#open.release(peer)
   }
 
   /** Moves the calls of `requestAny` that still wait for a connection to this peer to other nodes. */
   reroute(peer: PeerName): void {
-    for (const call of this.#open.get(peer)?.values() ?? [])
-      if (call.search && !call.entry?.wasWritten) this.#fail(call, errorOf(call, 'GONE', 'the peer cannot be reached'))
+    for (const call of this.#open.of(peer))
+      if (call.search !== undefined && !call.wasWritten) this.#refuse(call, 'GONE', 'the peer cannot be reached')
   }
 
+  #start(question: Question, subscriber: Subscriber<unknown>): void {
+    if (subscriber.closed) return // `forkJoin` subscribes to its later sources even if an earlier one has ended it
+    const { phase } = this.context
+    const call = new Call(question, subscriber, question.target === anyNode ? this.#searchFor(question) : undefined)
+    subscriber.add(() => this.#end(call))
+    if (question.kind === 'request') {
+      this.#timeouts.add(call, question.timeoutMs)
+      this.runningRequests.started()
+    }
+    if (phase.value !== 'waiting') this.#ask(call)
+    else call.waiting = phase.pipe(filter((now) => now !== 'waiting')).subscribe(() => this.#ask(call))
+  }
+
+  /** The subscription is over, for whatever reason. */
+  #end(call: Call): void {
+    const { kind, topic, timeoutMs } = call.question
+    this.#cancel(call)
+    if (this.#isCounted && topic !== drainTopic && call.result !== undefined)
+      this.context.gossip.trafficCounter.requests[call.result] += 1
+    if (kind === 'request') {
+      this.#timeouts.cancel(call, timeoutMs)
+      this.runningRequests.ended()
+    }
+  }
+
+  /** Begins an attempt. */
   #ask(call: Call): void {
-    const { directory, scheduler, phase } = this.context
-    const { kind, topic, payload, timeoutMs, search } = call
-    const refuse = (code: Code, detail: string): void => this.#fail(call, errorOf(call, code, detail))
     call.waiting?.unsubscribe()
     call.entry = undefined
-    if (phase.value === 'closed') return refuse('GONE', causes.closed.detail)
-    if (search !== undefined && !this.#choose(call, search)) return
-    const { peer } = call
-    if (peer === undefined) return refuse('GONE', 'the peer is undefined; has this node joined?')
-    if (directory.isDown(peer)) return refuse('GONE', 'the peer has left, failed or closed its messages')
-    if (this.outbox.isFull(peer)) return refuse('OVERFLOW', causes.full.detail)
-    const id = (call.id = ++this.#lastId)
-    const opening: Opening =
-      kind === 'stream' ? [kind, id, topic, payload.body] : [kind, id, topic, payload.body, Math.ceil(timeoutMs)]
-    try {
-      call.entry = this.outbox.send(peer, opening, payload.binaries)
-    } catch (tooLarge) {
-      return refuse('INVALID', reasonOf(tooLarge))
-    }
-    this.#open.set(peer, (this.#open.get(peer) ?? new Map<number, Call>()).set(id, call))
-    call.quietMs = 0
-    if (kind === 'stream') call.waiting = interval(checkIntervalMs, scheduler).subscribe(() => this.#check(call, peer))
+    if (this.context.phase.value === 'closed') return this.#refuse(call, 'GONE', causes.closed.detail)
+    if (call.search !== undefined) return this.#askAny(call, call.search)
+    if (call.peer === undefined) return this.#refuse(call, 'GONE', 'the peer is undefined; has this node joined?')
+    this.#send(call, call.peer)
   }
 
-  /** Gives the call its next peer. If none is available, it returns `false`, and the search begins again later. */
-  #choose(call: Call, search: NonNullable<Call['search']>): boolean {
+  /** Sends the call to the next peer. If none is available, the search begins again later. */
+  #askAny(call: Call, search: Search): void {
     const { directory, scheduler } = this.context
+    const { kind, topic, timeoutMs } = call.question
     const openCallsOf = (peer: PeerName): number =>
-      search.tried.includes(peer) || this.outbox.isReconnecting(peer) ? Infinity : (this.#open.get(peer)?.size ?? 0)
-    call.peer = search.balancer.choose(directory.answerers(call.topic), openCallsOf)
-    if (call.peer !== undefined) search.tried.push(call.peer)
-    else if (call.kind === 'stream' && search.waitedMs >= call.timeoutMs) call.observer.error(timeoutOf(call))
-    else {
-      search.tried.length = 0
-      search.waitedMs += searchIntervalMs
-      call.waiting = scheduler.schedule(() => this.#ask(call), searchIntervalMs)
+      search.tried.has(peer) || this.outbox.isReconnecting(peer) ? Infinity : this.#open.countOf(peer)
+    call.peer = search.balancer.choose(directory.answerers(topic), openCallsOf)
+    if (call.peer !== undefined) {
+      search.tried.add(call.peer)
+      return this.#send(call, call.peer)
     }
-    return call.peer !== undefined
+    if (kind === 'stream' && search.waitedMs >= timeoutMs) return call.timeOut()
+    search.tried.clear()
+    search.waitedMs += searchIntervalMs
+    call.waiting = scheduler.schedule(() => this.#ask(call), searchIntervalMs)
   }
 
-  #balancerOf(topic: string): Balancer {
+  #send(call: Call, peer: PeerName): void {
+    if (this.context.directory.isDown(peer))
+      return this.#refuse(call, 'GONE', 'the peer has left, failed or closed its messages')
+    if (this.outbox.isFull(peer)) return this.#refuse(call, 'OVERFLOW', causes.full.detail)
+    this.#lastId += 1
+    call.id = this.#lastId
+    try {
+      call.entry = this.outbox.send(peer, openingOf(call), call.question.payload.binaries)
+    } catch (tooLarge) {
+      return this.#refuse(call, 'INVALID', reasonOf(tooLarge))
+    }
+    this.#open.add(peer, call)
+    call.quietMs = 0
+    if (call.question.kind === 'stream') this.#checks.add(call, checkIntervalMs)
+  }
+
+  #searchFor({ topic }: Question): Search {
     const balancer = this.#balancers.get(topic) ?? new Balancer()
     if (!this.#balancers.has(topic)) this.#balancers.set(topic, balancer)
-    return balancer
+    return { balancer, tried: new Set(), waitedMs: 0 }
   }
 
-  #check(call: Call, peer: PeerName): void {
+  #check(call: Call): void {
     call.quietMs += checkIntervalMs
-    if (call.quietMs <= maxQuietMs) return void this.outbox.send(peer, ['check', call.id])
-    this.#cancel(call)
-    this.#fail(call, errorOf(call, 'GONE', `the peer has not replied for ${maxQuietMs / 1000} s`))
+    if (call.quietMs > maxQuietMs) {
+      this.#cancel(call)
+      return this.#refuse(call, 'GONE', `the peer has not replied for ${maxQuietMs / 1000} s`)
+    }
+    this.#checks.add(call, checkIntervalMs)
+    this.#tell(call, 'check')
+  }
+
+  #refuse(call: Call, code: Code, detail: string): void {
+    this.#fail(call, call.errorOf(code, detail))
   }
 
   /** The error comes in a later turn, so that its subscriber cannot call again while the queues change, or block the event loop. */
   #fail(call: Call, error: RequestError): void {
     const { scheduler, phase } = this.context
+    const { peer, search } = call
     this.#forget(call)
     call.waiting = scheduler.schedule(() => {
-      if (call.peer !== undefined) call.search?.balancer.failed(call.peer)
-      const canMove = call.search && error.hasRun === 'no' && error.code !== 'INVALID' && phase.value !== 'closed'
-      if (canMove) this.#ask(call)
-      else call.observer.error(error)
+      if (peer !== undefined) search?.balancer.failed(peer)
+      const canMove = search !== undefined && error.hasRun === 'no' && error.code !== 'INVALID'
+      if (canMove && phase.value !== 'closed') this.#ask(call)
+      else call.error(error)
     })
   }
 
+  /** Ends the attempt, and tells the peer if the call may run there. */
   #cancel(call: Call): void {
-    const { peer, entry } = call
-    if (this.#forget(call) && peer !== undefined && entry?.wasWritten) this.outbox.send(peer, ['cancel', call.id])
+    const isOpen = call.peer !== undefined && this.#open.get(call.peer, call.id) === call
+    this.#forget(call)
+    if (isOpen && call.wasWritten) this.#tell(call, 'cancel')
   }
 
-  /** Also takes the call out of its queue, so that it is never sent after its caller has given up. Returns whether it was open. */
-  #forget({ peer, id, entry, waiting }: Call): boolean {
+  #tell({ peer, id }: Call, kind: 'cancel' | 'check'): void {
+    if (peer !== undefined) this.outbox.send(peer, { kind, id })
+  }
+
+  /** Also takes the call out of its queue, so that it is never sent after its caller has given up. */
+  #forget(call: Call): void {
+    const { question, peer, entry, waiting } = call
     waiting?.unsubscribe()
     entry?.queue.drop(entry)
-    return this.#open.get(peer)?.delete(id) === true
+    if (question.kind === 'stream') this.#checks.cancel(call, checkIntervalMs)
+    if (peer !== undefined) this.#open.delete(peer, call)
   }
 }
 
-const hasRunOf = ({ hasValues, entry }: Call): RequestError['hasRun'] => {
-  if (hasValues) return 'yes'
-  return entry?.wasWritten ? 'perhaps' : 'no'
-}
+const openingOf = ({ id, question: { kind, topic, payload, timeoutMs } }: Call): Opening => ({
+  kind,
+  id,
+  topic,
+  body: payload.body,
+  timeoutMs: kind === 'request' ? Math.ceil(timeoutMs) : undefined,
+})
 
-const timeoutOf = (call: Call): RequestError =>
-  call.peer === undefined
-    ? errorOf(call, 'NO_HANDLER', `no node that answers it was available for ${call.timeoutMs} ms`)
-    : errorOf(call, 'TIMEOUT', `no response within ${call.timeoutMs} ms`)
-
-const errorOf = (call: Call, code: Code, detail: string, hasRun = hasRunOf(call), cause?: RemoteError) => {
-  const { kind, topic, peer } = call
-  const message = `the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`
-  return new RequestError(message, { code, peer, topic, hasRun }, cause)
-}
-
-/** A node that keeps failing still gets one call in this many rounds, and so can show that it works again. */
-const maxSkippedRounds = 10
-
-/**
- * Chooses among the nodes that answer one topic: the one with the fewest open calls, and equal ones in turn.
- *
- * A node that fails at once never has an open call, and would attract most of them. So it skips a round for each failure in a row.
- */
-class Balancer {
-  readonly #failing = new Map<PeerName, { failures: number; chosenAtCall: number }>()
-  #calls = 0
-  #lastIndex = -1
-
-  /** @param openCallsOf Is `Infinity` for a node that cannot take the call. */
-  choose(nodes: readonly PeerName[], openCallsOf: (peer: PeerName) => number): PeerName | undefined {
-    for (const peer of this.#failing.keys()) if (!nodes.includes(peer)) this.#failing.delete(peer)
-    const isSkipped = (peer: PeerName): boolean => {
-      const failing = this.#failing.get(peer)
-      return failing !== undefined && this.#calls - failing.chosenAtCall < (1 + failing.failures) * nodes.length
-    }
-    const peer =
-      this.#leastBusy(nodes, (one) => (isSkipped(one) ? Infinity : openCallsOf(one))) ??
-      this.#leastBusy(nodes, openCallsOf)
-    if (peer === undefined) return undefined
-    this.#calls += 1
-    const failing = this.#failing.get(peer)
-    if (failing !== undefined) failing.chosenAtCall = this.#calls
-    return peer
-  }
-
-  succeeded(peer: PeerName): void {
-    this.#failing.delete(peer)
-  }
-
-  failed(peer: PeerName): void {
-    const { failures = 0, chosenAtCall = this.#calls } = this.#failing.get(peer) ?? {}
-    this.#failing.set(peer, { failures: Math.min(failures + 1, maxSkippedRounds), chosenAtCall })
-  }
-
-  #leastBusy(nodes: readonly PeerName[], openCallsOf: (peer: PeerName) => number): PeerName | undefined {
-    const first = this.#lastIndex + 1
-    let fewest = Infinity
-    for (let i = first; i < first + nodes.length; i++) {
-      const open = openCallsOf(nodes[i % nodes.length] as PeerName)
-      if (open >= fewest) continue
-      fewest = open
-      this.#lastIndex = i % nodes.length
-    }
-    return fewest === Infinity ? undefined : nodes[this.#lastIndex]
-  }
+/** A code of a later release counts as a failure of the handler. */
+const remoteFailureOf = (call: Call, { code, detail, hasRun, body }: Failure): RequestError => {
+  const knownCode = remoteCodes.find((known) => known === code) ?? 'HANDLER_FAILED'
+  return call.errorOf(knownCode, detail, hasRun ? 'yes' : 'no', body.value as RemoteError | undefined)
 }

@@ -1,4 +1,4 @@
-import { BehaviorSubject, merge, type SchedulerLike, Subject, Subscription, tap } from 'rxjs'
+import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
@@ -7,6 +7,7 @@ import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer
 import { messageOf, show } from '../../lib/show.js'
 import { isCount, isEndpointId } from './envelope.js'
 
+/** The messages of one process, as its peers know them. */
 export interface Endpoint {
   /** Random. Another process may get the same name later, and a running process may get another address or generation. */
   readonly endpointId: string
@@ -15,6 +16,7 @@ export interface Endpoint {
   readonly isAlive: boolean
 }
 
+/** What an endpoint publishes through gossip. */
 type Listing = {
   readonly endpointId: string
   /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
@@ -22,6 +24,7 @@ type Listing = {
   readonly isClosed: boolean
 }
 
+/** What gossip says about a peer. */
 export interface Sighting extends Pick<Peer, 'status' | 'generation' | 'address'> {
   readonly listing: Listing | undefined
 }
@@ -80,11 +83,20 @@ export class Directory {
   }
 
   start(): void {
-    const { gossip, keys, sightings } = this
-    const listings$ = keys.updates$.pipe(tap(({ peer, key }) => key === listingKey && this.#update([peer])))
-    const names = (): PeerName[] => [...(gossip.node?.peers.all() ?? [])].map(({ name }) => name)
-    const peers$ = gossip.peers$.pipe(tap(() => this.#update(new Set([...sightings.keys(), ...names()]))))
-    this.#subscriptions.add(merge(listings$, peers$, gossip.status$).subscribe(() => this.#answerersByTopic.clear()))
+    const { gossip, keys } = this
+    this.#subscriptions.add(
+      keys.updates$.subscribe(({ peer, key }) => {
+        if (key === listingKey) this.#update([peer])
+        this.#answerersByTopic.clear()
+      }),
+    )
+    this.#subscriptions.add(
+      gossip.peers$.subscribe(() => {
+        this.#updateAll()
+        this.#answerersByTopic.clear()
+      }),
+    )
+    this.#subscriptions.add(gossip.status$.subscribe(() => this.#answerersByTopic.clear()))
   }
 
   /** Reads the core, because `gossip.peers` hides a peer that had failed or left when this node first heard of it. */
@@ -105,7 +117,9 @@ export class Directory {
   /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */
   publish(broadcasts: number): void {
     const number = broadcasts === 0 || this.gossip.status.kind === 'draining' ? broadcasts : null
-    if (number !== this.#publishedBroadcasts) this.#updateListing((this.#publishedBroadcasts = number), false)
+    if (number === this.#publishedBroadcasts) return
+    this.#publishedBroadcasts = number
+    this.#updateListing(number, false)
   }
 
   /** The receivers of a broadcast. They include failed peers. */
@@ -187,9 +201,15 @@ export class Directory {
     if (this.gossip.status.kind !== 'stopped') this.keys.set(listingKey, listing)
   }
 
+  #updateAll(): void {
+    const known = [...(this.gossip.node?.peers.all() ?? [])].map(({ name }) => name)
+    this.#update(new Set([...this.sightings.keys(), ...known]))
+  }
+
   #update(names: Iterable<PeerName>): void {
     for (const peer of names) {
-      const [before, now] = [this.sightings.get(peer), this.sight(peer)]
+      const before = this.sightings.get(peer)
+      const now = this.sight(peer)
       if (isSameSighting(before, now)) continue
       if (now === undefined) this.sightings.delete(peer)
       else this.sightings.set(peer, now)

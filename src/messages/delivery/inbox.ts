@@ -5,20 +5,19 @@ import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { PeerName } from '../../index.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { reasonOf } from '../../lib/show.js'
-import type { Channel, ChannelEvents, DialledChannelEvents } from '../../network/channels/channel.js'
+import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import type { MessagesContext } from '../context.js'
 import type { ReceivedMessage } from '../types.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
-import {
-  encode,
-  type Envelope,
-  envelopesIn,
-  frameOf,
-  fullFrameBytes,
-  isMessage,
-  type Message,
-  type Skip,
-} from './envelope.js'
+import type { CallEnvelope, Message, ReceivedEnvelope, Skip } from './envelope.js'
+import { encode, envelopesIn, frameOf, fullFrameBytes } from './frame.js'
+
+/** Takes what the inbox learns about requests and streams. */
+export interface CallReceiver {
+  receive(peer: PeerName, envelope: CallEnvelope): void
+  /** The peer has emptied its queue for this node, so envelopes of calls may be missing. */
+  interrupt(peer: PeerName, detail: string): void
+}
 
 /** How far this node has read the queue of a sender. It outlives the connections. */
 interface Progress {
@@ -63,23 +62,26 @@ export class Inbox {
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
   readonly #skipped = new Subject<void>()
   /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
-  readonly #kept: (readonly [PeerName, Message])[] = []
+  readonly #kept: { readonly peer: PeerName; readonly message: Message }[] = []
   #earlyArrivals = 0
 
   readonly subscribers = new KeyedSubject<ReceivedMessage<unknown>>()
   /** Until the node is ready, it expects no broadcasts, and so misses none. */
   isReady = false
 
-  constructor(private readonly context: MessagesContext) {
+  constructor(
+    private readonly context: MessagesContext,
+    private readonly calls: CallReceiver,
+  ) {
     const started$ = context.gossip.status$.pipe(filter(({ kind, waitsFor }) => kind !== 'idle' && !waitsFor))
-    started$.pipe(take(1)).subscribe(() => (this.#kept.length = 0))
+    started$.pipe(take(1)).subscribe(() => this.#kept.splice(0))
   }
 
   of$(topic: string): Observable<ReceivedMessage<unknown>> {
-    this.context.topics.codecsOf(topic)
+    this.context.topics.check(topic)
     return new Observable((subscriber) => {
       this.subscribers.of$(topic).subscribe(subscriber)
-      for (const [peer, message] of this.#kept.filter(([, kept]) => kept[1] === topic)) {
+      for (const { peer, message } of this.#kept.filter((kept) => kept.message.topic === topic)) {
         const received = this.#decode(peer, message)
         if (received !== undefined) subscriber.next(received)
       }
@@ -116,26 +118,6 @@ export class Inbox {
     }
   }
 
-  /** A channel in memory, so that what a node sends to itself has the same order, limits and encoding as everything else. */
-  connectLocally(dialler: DialledChannelEvents): Channel {
-    const { scheduler, gossip } = this.context
-    let isOpen = true
-    const later = (event: () => void): boolean => {
-      scheduler.schedule(() => (isOpen ? event() : undefined))
-      return true
-    }
-    const channelTo = (other: () => ChannelEvents): Channel => {
-      const close = (): void => {
-        if (isOpen) scheduler.schedule(() => other().closed('the connection was closed'))
-        isOpen = false
-      }
-      return { peer: gossip.name, write: (frame) => later(() => other().received(frame)), end: close, destroy: close }
-    }
-    const acceptor = this.accept(channelTo(() => dialler))
-    later(dialler.opened)
-    return channelTo(() => acceptor)
-  }
-
   confirmAll(): void {
     for (const connection of this.#open) if (connection.unconfirmedBytes > 0) this.#confirm(connection)
   }
@@ -154,7 +136,7 @@ export class Inbox {
     const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
     connection.unconfirmedBytes += frame.length
     for (const envelope of envelopes) {
-      inEmptyContext(() => this.#take(channel.peer, sender, envelope, isCurrent))
+      this.#take(channel.peer, sender, envelope, isCurrent)
       if (!this.#open.has(connection)) return // a subscriber has closed the node
     }
     if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
@@ -162,25 +144,36 @@ export class Inbox {
   }
 
   /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
-  #take(peer: PeerName, sender: SendingEndpoint, envelope: Envelope | undefined, isCurrent: boolean): void {
-    if (envelope?.[0] === 'hello' || envelope?.[0] === 'confirm') throw new Error(`an unexpected ${envelope[0]}`)
-    if (envelope?.[0] === 'skip') return this.#skip(peer, sender, envelope)
+  #take(peer: PeerName, sender: SendingEndpoint, envelope: ReceivedEnvelope, isCurrent: boolean): void {
+    if (envelope.kind === 'hello' || envelope.kind === 'confirm') throw new Error(`an unexpected ${envelope.kind}`)
+    if (envelope.kind === 'skip') return this.#skip(peer, sender, envelope)
     sender.progress.nextNumber += 1
-    if (envelope === undefined) return
-    if (envelope[0] === 'message') sender.progress.messages += 1
-    if (envelope[0] === 'broadcast') sender.progress.broadcasts += 1
-    if (isMessage(envelope)) this.#deliver(peer, envelope)
-    else if (isCurrent) this.context.events.received(peer, envelope)
+    switch (envelope.kind) {
+      case 'unknown':
+        return
+      case 'message':
+        sender.progress.messages += 1
+        return this.#deliver(peer, envelope)
+      case 'broadcast':
+        sender.progress.broadcasts += 1
+        return this.#deliver(peer, envelope)
+      default:
+        if (isCurrent) this.calls.receive(peer, envelope)
+    }
   }
 
   #deliver(peer: PeerName, message: Message): void {
     if (this.context.gossip.status.waitsFor !== undefined) this.#keep(peer, message)
-    const received = this.subscribers.isObserved(message[1]) ? this.#decode(peer, message) : undefined
-    if (received !== undefined) this.subscribers.next(message[1], received)
+    if (!this.subscribers.isObserved(message.topic)) return
+    inEmptyContext(() => {
+      const received = this.#decode(peer, message)
+      if (received !== undefined) this.subscribers.next(message.topic, received)
+    })
   }
 
   #keep(peer: PeerName, message: Message): void {
-    if (++this.#earlyArrivals <= maxKeptMessages) this.#kept.push([peer, message])
+    this.#earlyArrivals += 1
+    if (this.#earlyArrivals <= maxKeptMessages) this.#kept.push({ peer, message })
     if (this.#earlyArrivals !== maxKeptMessages + 1) return
     const explanation =
       `more than ${maxKeptMessages} messages have arrived while the application starts: ` +
@@ -188,8 +181,8 @@ export class Inbox {
     this.context.keys.report({ kind: 'messages-missed', peer, message: explanation })
   }
 
-  /** Reports a value that fails validation. */
-  #decode(peer: PeerName, [, topic, { value: json, headers }]: Message): ReceivedMessage<unknown> | undefined {
+  /** Returns `undefined` for a value that fails validation, and reports it. */
+  #decode(peer: PeerName, { topic, body: { value: json, headers } }: Message): ReceivedMessage<unknown> | undefined {
     try {
       const value = this.context.topics.decode(topic, 'request', json)
       return headers === undefined ? { peer, value } : { peer, value, headers }
@@ -199,10 +192,13 @@ export class Inbox {
     }
   }
 
-  #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, [, number, messages, broadcasts]: Skip): void {
+  #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, skip: Skip): void {
+    const { number, messagesBefore, broadcastsBefore } = skip
     if (number < progress.nextNumber) throw new Error('a skip must not go backwards')
-    const count = messages - progress.messages + this.settleBroadcasts(peer, endpoint.endpointId, broadcasts)
-    Object.assign(progress, { nextNumber: number, messages })
+    const missedBroadcasts = this.settleBroadcasts(peer, endpoint.endpointId, broadcastsBefore)
+    const count = messagesBefore - progress.messages + missedBroadcasts
+    progress.nextNumber = number
+    progress.messages = messagesBefore
     if (count > 0) this.context.losses.missed({ peer, count })
     this.#skipped.next()
   }
@@ -214,9 +210,9 @@ export class Inbox {
     return progress
   }
 
-  #greet(connection: Connection, hello: Envelope | undefined): void {
-    if (hello?.[0] !== 'hello') throw new Error('a connection must begin with a hello')
-    const [, endpointId, to, queueId, host, port] = hello
+  #greet(connection: Connection, hello: ReceivedEnvelope | undefined): void {
+    if (hello?.kind !== 'hello') throw new Error('a connection must begin with a hello')
+    const { from: endpointId, to, queueId, host, port } = hello
     if (!isDialable({ host, port })) throw new Error('a hello must contain the address of its sender')
     const { directory } = this.context
     const { peer } = connection.channel
@@ -232,7 +228,7 @@ export class Inbox {
     directory.connected(peer, endpoint)
     this.#confirm(connection)
     if (!wasDiscarded) return
-    this.context.events.interrupted(peer, 'the peer had given up this node')
+    this.calls.interrupt(peer, 'the peer had given up this node')
     this.context.losses.missed({ peer, count: undefined })
   }
 
@@ -243,7 +239,8 @@ export class Inbox {
     connection.timer = undefined
     connection.unconfirmedBytes = 0
     // Confirmations fill the buffers only if the sender never reads them.
-    if (!channel.write(frameOf([encode(['confirm', sender.progress.nextNumber])]))) this.#end(connection)
+    if (!channel.write(frameOf([encode({ kind: 'confirm', number: sender.progress.nextNumber })])))
+      this.#end(connection)
   }
 
   #end(connection: Connection): void {

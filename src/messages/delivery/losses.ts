@@ -59,7 +59,8 @@ export class Losses {
   lost(peer: PeerName, { topic, isToMany }: Parcel, cause: Cause): void {
     if (topic === undefined) return
     // No subscriber runs during a `send`, because it may send again.
-    if (this.#unreported.push({ peer, topic, ...cause }) === 1) this.scheduler.schedule(() => this.#emitLost())
+    if (this.#unreported.length === 0) this.scheduler.schedule(() => this.#emitLost())
+    this.#unreported.push({ peer, topic, ...cause })
     // In every deploy, broadcasts are on their way to processes that end.
     if (isToMany && cause.reason === 'gone') return
     this.#tally('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)

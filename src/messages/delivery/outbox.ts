@@ -3,9 +3,11 @@ import { type PeerName, ValueError } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
 import type { BroadcastOptions } from '../types.js'
-import { type Binaries, type CallContent, encode, type Encoded, frameOf, isMessage, type Message } from './envelope.js'
+import type { Connector } from './connector.js'
+import { type CallEnvelope, isMessage, type Message } from './envelope.js'
+import { type Binaries, encode, type Encoded, frameOf } from './frame.js'
 import { type Cause, causes } from './losses.js'
-import { Outgoing, type Senders } from './outgoing.js'
+import { type DeliveryEvent, Outgoing, type Senders } from './outgoing.js'
 import type { Entry, Parcel } from './queue.js'
 
 /** The target of a broadcast. */
@@ -13,40 +15,59 @@ export const allPeers = Symbol('all peers')
 
 type Target = PeerName | readonly PeerName[] | typeof allPeers
 
+/** A message on its way into the queues. */
+interface Posting {
+  readonly target: Target
+  readonly includeSelf: boolean
+  readonly parcel: Parcel
+  /** A paced message may exceed the limits, because its sender then waits. */
+  readonly isPaced: boolean
+}
+
 /** The share of `maxUnconfirmedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
 const stalledShare = 1 / 8
 const minBurstSends = 4
 
 /** Takes all that a node sends, and holds the queues for all peers within their limits. */
 export class Outbox {
-  readonly #senders: Senders = { byPeer: new Map(), bytes: 0, shrunk: new Subject() }
+  readonly #senders: Senders
   readonly #unflushed = new Set<Outgoing>()
   /** The messages that wait until the node has joined. */
-  readonly #early: (readonly [Target, Parcel, includeSelf: boolean, isPaced: boolean])[] = []
+  readonly #early: Posting[] = []
   #earlyBytes = 0
   #hasDiscarded = false
-  #queues = 0
+  #lastQueueId = 0
   #sendsInTurn = 0
   #wasBurst = false
   #isClosed = false
 
+  /** How many broadcasts this node has made. */
   broadcasts = 0
+  /** What happens to the peers for which the outbox has a sender. */
+  readonly events$: Observable<DeliveryEvent>
 
-  constructor(private readonly context: MessagesContext) {
+  constructor(
+    private readonly context: MessagesContext,
+    connector: Connector,
+  ) {
+    this.#senders = { connector, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
+    this.events$ = this.#senders.events.asObservable()
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
     context.phase.subscribe((phase) => {
-      for (const [target, parcel, includeSelf, isPaced] of this.#early.splice(0)) {
-        if (phase === 'closed') this.#lose(target, parcel, causes.closed)
-        else this.#queue(this.#peersOf(target, includeSelf), parcel, isPaced)
+      for (const posting of this.#early.splice(0)) {
+        if (phase === 'closed') this.#lose(posting, causes.closed)
+        else this.#queue(posting)
       }
     })
   }
 
   /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
   whenConfirmed$(): Observable<unknown> {
-    const marks = [...this.#senders.byPeer.values()].map((sender) => [sender, sender.queue.nextNumber] as const)
+    const goals = [...this.#senders.byPeer.values()].map((sender) => ({ sender, number: sender.queue.nextNumber }))
     const isAway = ({ isSuspended, endpoint }: Outgoing): boolean => isSuspended || endpoint?.isAlive === false
-    return this.when$(() => marks.every(([sender, mark]) => sender.queue.confirmedNumber >= mark || isAway(sender)))
+    return this.when$(() =>
+      goals.every(({ sender, number }) => sender.queue.confirmedNumber >= number || isAway(sender)),
+    )
   }
 
   /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
@@ -78,12 +99,13 @@ export class Outbox {
     const { headers, includeSelf = false } = options
     const { body, binaries } = topics.encode(topic, 'request', value, headers)
     const kind = target === allPeers ? 'broadcast' : 'message'
-    const parcel = this.#pack([kind, topic, body], binaries, typeof target !== 'string')
-    if (phase.value === 'open') return this.#queue(this.#peersOf(target, includeSelf), parcel, isPaced)
+    const parcel = this.#pack({ kind, topic, body }, binaries, typeof target !== 'string')
+    const posting: Posting = { target, includeSelf, parcel, isPaced }
+    if (phase.value === 'open') return this.#queue(posting)
     if (phase.value === 'closed') return this.#discard(topic)
-    if (!isPaced && this.#earlyBytes >= maxUnconfirmedBytes) return this.#lose(target, parcel, causes.full)
+    if (!isPaced && this.#earlyBytes >= maxUnconfirmedBytes) return this.#lose(posting, causes.full)
     this.#earlyBytes += parcel.encoded.bytes
-    this.#early.push([target, parcel, includeSelf, isPaced])
+    this.#early.push(posting)
   }
 
   async postPaced(target: Target, topic: string, value: unknown, options: BroadcastOptions): Promise<void> {
@@ -99,8 +121,8 @@ export class Outbox {
   }
 
   /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws if it is too large. */
-  send(peer: PeerName, content: CallContent, binaries?: Binaries): Entry | undefined {
-    const parcel = this.#pack(content, binaries)
+  send(peer: PeerName, envelope: CallEnvelope, binaries?: Binaries): Entry | undefined {
+    const parcel = this.#pack(envelope, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
     const entry = sender.queue.add(parcel)
@@ -116,7 +138,10 @@ export class Outbox {
     if (known !== undefined) return known
     const { directory } = this.context
     if (this.#isClosed || (directory.find(peer) === undefined && directory.isDown(peer))) return undefined
-    return new Outgoing(peer, ++this.#queues, this.context, this.#senders)
+    this.#lastQueueId += 1
+    const sender = new Outgoing(peer, this.#lastQueueId, this.context, this.#senders)
+    this.#senders.byPeer.set(peer, sender)
+    return sender
   }
 
   close(): void {
@@ -125,38 +150,43 @@ export class Outbox {
       sender.end(sender.endpoint?.isAlive === false ? causes.abandoned : causes.closed)
   }
 
-  #pack(content: Message | CallContent, binaries?: Binaries, isToMany = false): Parcel {
-    const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
-    if (encoded.bytes > maxBytes)
-      throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
-    return { encoded, kind: content[0], topic: isMessage(content) ? content[1] : undefined, isToMany, holders: 0 }
+  #pack(envelope: Message | CallEnvelope, binaries?: Binaries, isToMany = false): Parcel {
+    const { maxPayloadBytes } = this.context
+    const encoded = encode(envelope, binaries)
+    if (encoded.bytes > maxPayloadBytes)
+      throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxPayloadBytes}`)
+    const topic = isMessage(envelope) ? envelope.topic : undefined
+    return { encoded, kind: envelope.kind, topic, isToMany, holders: 0 }
   }
 
-  /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
-  #queue(peers: Iterable<PeerName>, parcel: Parcel, isPaced: boolean): void {
-    const { losses, gossip, directory } = this.context
-    for (const peer of peers) {
-      const sender = this.open(peer)
-      if (sender === undefined) {
-        losses.lost(peer, parcel, this.#isClosed ? causes.closed : causes.gone)
-        continue
-      }
-      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
-      if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
-        sender.queue.count(parcel)
-        losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
-      } else sender.queue.add(parcel)
-      this.#unflushed.add(sender)
-    }
+  #queue(posting: Posting): void {
+    for (const peer of this.#peersOf(posting.target, posting.includeSelf)) this.#queueFor(peer, posting)
+    this.#finish(posting)
+  }
+
+  /** Queues a message for one peer, or reports its loss. */
+  #queueFor(peer: PeerName, { parcel, isPaced }: Posting): void {
+    const { losses, gossip } = this.context
+    const sender = this.open(peer)
+    if (sender === undefined) return losses.lost(peer, parcel, this.#isClosed ? causes.closed : causes.gone)
+    if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
+    if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
+      sender.queue.count(parcel)
+      losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
+    } else sender.queue.add(parcel)
+    this.#unflushed.add(sender)
+  }
+
+  #lose(posting: Posting, cause: Cause): void {
+    for (const peer of this.#peersOf(posting.target)) this.context.losses.lost(peer, posting.parcel, cause)
+    this.#finish(posting)
+  }
+
+  /** A broadcast gets its number even if it is lost, so that its receivers see a gap. */
+  #finish({ parcel }: Posting): void {
     if (parcel.kind === 'broadcast') this.broadcasts += 1
     this.#flushSoon()
-    if (parcel.kind === 'broadcast') directory.publish(this.broadcasts)
-  }
-
-  /** A broadcast still gets its number, so its receivers see a gap. */
-  #lose(target: Target, parcel: Parcel, cause: Cause): void {
-    for (const peer of this.#peersOf(target)) this.context.losses.lost(peer, parcel, cause)
-    this.#queue([], parcel, false)
+    if (parcel.kind === 'broadcast') this.context.directory.publish(this.broadcasts)
   }
 
   /** As a write to a stopped node, this does not throw: timers of the application often outlive the messages. */
@@ -186,7 +216,8 @@ export class Outbox {
    * once, for latency, unless the previous turn suggests that many will follow.
    */
   #flushSoon(): void {
-    if (this.#sendsInTurn++ > 0) return
+    this.#sendsInTurn += 1
+    if (this.#sendsInTurn > 1) return
     if (!this.#wasBurst) this.#flush()
     this.context.scheduler.schedule(() => {
       this.#wasBurst = this.#sendsInTurn >= minBurstSends

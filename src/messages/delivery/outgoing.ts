@@ -4,15 +4,29 @@ import { Backoff } from '../../core/lib/pacing.js'
 import type { PeerName } from '../../index.js'
 import type { Channel } from '../../network/channels/channel.js'
 import type { MessagesContext } from '../context.js'
+import type { Connector } from './connector.js'
 import type { Endpoint } from './directory.js'
-import { encode, envelopesIn, frameOf } from './envelope.js'
+import { encode, envelopesIn, frameOf } from './frame.js'
 import { type Cause, causes } from './losses.js'
 import { Queue } from './queue.js'
 
-/** The senders of one node. Each is listed from its construction to its end. */
+/** What a sender reports about its peer. */
+export type DeliveryEvent =
+  /** A connection has ended, could not be opened, or takes seconds to open. The queue stays. */
+  | { readonly kind: 'disconnected'; readonly peer: PeerName }
+  /** The peer has failed, or the sender has emptied its queue. The peer may come back. */
+  | { readonly kind: 'interrupted'; readonly peer: PeerName; readonly detail: string }
+  /** The endpoint is gone, and its queue with it. */
+  | { readonly kind: 'ended'; readonly peer: PeerName; readonly detail: string }
+
+/** What the senders of one node share. */
 export interface Senders {
+  readonly connector: Connector
+  /** A sender removes itself at its end. */
   readonly byPeer: Map<PeerName, Outgoing>
+  /** The size of all queues. */
   bytes: number
+  readonly events: Subject<DeliveryEvent>
   /** Emits when a queue has shrunk, or its peer has changed. */
   readonly shrunk: Subject<void>
 }
@@ -68,7 +82,6 @@ export class Outgoing {
   ) {
     this.queue = new Queue(senders)
     this.endpoint = context.directory.find(peer)
-    senders.byPeer.set(peer, this)
   }
 
   get isReconnecting(): boolean {
@@ -82,17 +95,19 @@ export class Outgoing {
 
   /** Takes the current address and status of the endpoint from the directory. */
   follow(): void {
-    const { directory, events } = this.context
-    const [before, now] = [this.endpoint, directory.find(this.peer)]
+    const { directory } = this.context
+    const before = this.endpoint
+    const now = directory.find(this.peer)
     if (before !== undefined && before.endpointId !== now?.endpointId) return this.end(causes.gone)
-    if (now === undefined) return directory.isDown(this.peer) ? this.end(causes.gone) : undefined
+    if (now === undefined && directory.isDown(this.peer)) return this.end(causes.gone)
+    if (now === undefined) return
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isSettled) this.#stop()
     this.endpoint = now
     // The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
     if (this.#ticks !== undefined && !isSameRoute) this.#dial()
-    if (before?.isAlive !== false && !now.isAlive) events.interrupted(this.peer, causes.failed.detail)
+    if (before?.isAlive !== false && !now.isAlive) this.#reportInterruption(causes.failed.detail)
     this.senders.shrunk.next()
   }
 
@@ -123,27 +138,37 @@ export class Outgoing {
     this.isSuspended = true
     this.#stop()
     for (const parcel of this.queue.dropAll()) this.context.losses.lost(this.peer, parcel, cause)
-    this.context.events.ended(this.peer, cause.detail)
+    this.senders.events.next({ kind: 'ended', peer: this.peer, detail: cause.detail })
     this.senders.shrunk.next()
   }
 
   /** Empties the queue. A live peer is then told what it has missed. */
   #giveUp(detail: string): void {
-    const { losses, events } = this.context
+    const { losses } = this.context
     this.#stop()
     for (const parcel of this.queue.dropAll()) losses.lost(this.peer, parcel, { reason: 'unreachable', detail })
-    events.interrupted(this.peer, detail)
+    this.#reportInterruption(detail)
     this.isSuspended = this.endpoint?.isAlive !== true
     if (this.isSuspended) this.#stop()
     else this.flush()
     this.senders.shrunk.next()
   }
 
+  #reportInterruption(detail: string): void {
+    this.senders.events.next({ kind: 'interrupted', peer: this.peer, detail })
+  }
+
+  #reportDisconnection(): void {
+    this.senders.events.next({ kind: 'disconnected', peer: this.peer })
+    this.context.gossip.suspect(this.peer)
+  }
+
   #stop(): void {
     this.#ticks?.unsubscribe()
     this.#ticks = undefined
     this.#dials?.unsubscribe()
-    this.#waitedMs = this.#idleMs = 0
+    this.#waitedMs = 0
+    this.#idleMs = 0
   }
 
   /** Replaces the connection, and again whenever it ends. */
@@ -157,24 +182,32 @@ export class Outgoing {
 
   /** One connection. Completes when it has closed or stalled. */
   #connect$({ endpointId, address }: Endpoint): Observable<never> {
-    const { connect, directory, gossip } = this.context
+    const { directory, gossip } = this.context
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
         // A connection that has worked is replaced even while it is idle, because the way through a relay takes seconds to open.
         if (this.queue.isSettled && connection.state === 'greeting') this.#stop()
         subscriber.complete()
-        this.context.events.disconnected(this.peer)
+        this.#reportDisconnection()
       }
-      const channel = connect(this.peer, address, {
+      const channel = this.senders.connector.connect(this.peer, address, {
         opened: () => {
           const { host, port } = gossip.address
-          channel.write(frameOf([encode(['hello', directory.endpointId, endpointId, this.queueId, host, port])]))
+          const hello = encode({
+            kind: 'hello',
+            from: directory.endpointId,
+            to: endpointId,
+            queueId: this.queueId,
+            host,
+            port,
+          })
+          channel.write(frameOf([hello]))
           this.#connection = connection
         },
         received: (frame) => {
           for (const envelope of envelopesIn(frame))
-            if (envelope?.[0] === 'confirm') this.#confirm(connection, envelope[1])
+            if (envelope.kind === 'confirm') this.#confirm(connection, envelope.number)
         },
         drained: () => {
           if (connection.state === 'congested') connection.state = 'ready'
@@ -192,7 +225,8 @@ export class Outgoing {
 
   #confirm(connection: Connection, number: number): void {
     if (this.queue.confirm(number)) {
-      this.#waitedMs = this.#idleMs = 0
+      this.#waitedMs = 0
+      this.#idleMs = 0
       this.#backoff.succeeded()
       this.#lastFailure = undefined
     }
@@ -219,7 +253,7 @@ export class Outgoing {
       return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
     if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
-    if (this.isStalled && this.#connection === undefined) this.context.events.disconnected(this.peer)
+    if (this.isStalled && this.#connection === undefined) this.#reportDisconnection()
     const connection = this.#connection
     if (connection === undefined) return
     connection.silentMs += tickMs

@@ -1,9 +1,10 @@
-import { encode, type Encoded, type Envelope, fullFrameBytes } from './envelope.js'
+import type { Envelope } from './envelope.js'
+import { encode, type Encoded, fullFrameBytes } from './frame.js'
 
 /** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
 export interface Parcel {
   readonly encoded: Encoded
-  readonly kind: Envelope[0]
+  readonly kind: Envelope['kind']
   /** The topic of a message; `undefined` for the envelopes of calls. */
   readonly topic: string | undefined
   /** Whether the message goes to all peers, or to a list of them. */
@@ -12,12 +13,16 @@ export interface Parcel {
   holders: number
 }
 
-/** The place of a parcel in one queue. */
-export interface Entry {
-  readonly queue: Queue
+/** A place in a queue. */
+interface Position {
   readonly number: number
   readonly messagesBefore: number
   readonly broadcastsBefore: number
+}
+
+/** A parcel in one queue. */
+export interface Entry extends Position {
+  readonly queue: Queue
   /** `undefined` once it is confirmed or dropped. */
   parcel: Parcel | undefined
   /** While this is `false`, the peer has certainly not seen the envelope. */
@@ -65,7 +70,8 @@ export class Queue {
     const bytes = parcel.encoded.bytes + overheadBytes
     this.#entries.push(entry)
     this.bytes += bytes
-    if (parcel.holders++ === 0) this.total.bytes += bytes
+    if (parcel.holders === 0) this.total.bytes += bytes
+    parcel.holders += 1
     return entry
   }
 
@@ -90,7 +96,8 @@ export class Queue {
     const bytes = parcel.encoded.bytes + overheadBytes
     entry.parcel = undefined
     this.bytes -= bytes
-    if (--parcel.holders === 0) this.total.bytes -= bytes
+    parcel.holders -= 1
+    if (parcel.holders === 0) this.total.bytes -= bytes
   }
 
   dropAll(): Parcel[] {
@@ -131,17 +138,22 @@ export class Queue {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
         // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
-        if (this.#writtenNumber <= this.confirmedNumber)
-          push(encode(['skip', this.nextNumber, this.#messages, this.#broadcasts]), this.nextNumber)
+        if (this.#writtenNumber <= this.confirmedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
         break
       }
       this.#writtenEntries += 1
       if (entry.parcel === undefined) continue
-      const { number, messagesBefore, broadcastsBefore } = entry
-      if (number > this.#writtenNumber) push(encode(['skip', number, messagesBefore, broadcastsBefore]), number)
-      push(entry.parcel.encoded, number + 1)
+      if (entry.number > this.#writtenNumber) push(skipTo(entry), entry.number)
+      push(entry.parcel.encoded, entry.number + 1)
       entry.wasWritten = true
     }
     return frame
   }
+
+  get #nextPosition(): Position {
+    return { number: this.nextNumber, messagesBefore: this.#messages, broadcastsBefore: this.#broadcasts }
+  }
 }
+
+const skipTo = ({ number, messagesBefore, broadcastsBefore }: Position): Encoded =>
+  encode({ kind: 'skip', number, messagesBefore, broadcastsBefore })
