@@ -108,16 +108,21 @@ export const attempt$ = <T>(
       subscriber.complete()
     }
     const cancel = start(succeed, (detail) => subscriber.error(new Error(detail)))
-    return () => (hasSucceeded ? undefined : cancel())
+    return () => {
+      if (!hasSucceeded) cancel()
+    }
   })
 
 /** A link, and the first frame that has arrived on it. */
-export type Answered<L extends Link = FrameConnection> = readonly [link: L, frame: Buffer]
+export interface Answered<L extends Link = FrameConnection> {
+  readonly link: L
+  readonly frame: Buffer
+}
 
 /** An `attempt$` that writes the greeting, if there is one, and waits for a frame. It destroys the link unless one arrives. */
 export const answer$ = <L extends Link>(link: L, greeting?: Buffer): Observable<Answered<L>> =>
   attempt$((succeed, fail) => {
-    link.events = { ...ignored, received: (frame) => succeed([link, frame]), closed: fail }
+    link.events = { ...ignored, received: (frame) => succeed({ link, frame }), closed: fail }
     if (greeting !== undefined) link.write(greeting)
     return link.destroy
   })

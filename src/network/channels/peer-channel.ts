@@ -105,7 +105,7 @@ export class PeerChannel implements Channel, Link {
     channels.add(this)
     const timeoutMs = handshakeTimeoutMs(this.context)
     this.#opening.add(scheduler.schedule(() => this.#fail(`no handshake in ${timeoutMs} ms`), timeoutMs))
-    const next = ([connection, first]: Answered): void => {
+    const next = ({ link: connection, frame: first }: Answered): void => {
       this.#connection = connection
       connection.events = {
         received: (record) => this.#guard(() => this.#receive(record, connection)),
@@ -165,7 +165,8 @@ export class PeerChannel implements Channel, Link {
     this.#admit(from, connection)
     if (cluster !== context.cluster) throw new Refusal('refused-message', 'the nodes belong to different clusters')
     if (commonVersion(versions) === undefined) {
-      const [theirs, ours] = [versions, protocolVersions].map(formatVersions)
+      const theirs = formatVersions(versions)
+      const ours = formatVersions(protocolVersions)
       throw new Refusal('refused-message', `the sender speaks ${theirs}, and the receiver speaks ${ours}`)
     }
     if (dialled === undefined) {

@@ -111,7 +111,7 @@ export class Relay implements Service, Tunnels {
   relayed$(peer: PeerName, relay: PeerName): Observable<FrameConnection> {
     return this.#carrier$(relay).pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'forward', to: peer }))),
-      mergeMap(([carrier, frame]) =>
+      mergeMap(({ link: carrier, frame }) =>
         defer(() => {
           const signal = readSignal(frame)
           if (signal.kind !== 'open') throw new Error(`an unexpected ${signal.kind}`)
@@ -193,7 +193,7 @@ export class Relay implements Service, Tunnels {
     return this.#dial$(peer).pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'offer' }))),
       timeout({ first: offerMs, with: () => EMPTY, scheduler: this.context.scheduler }),
-      tap(([carrier, frame]) => this.#serve(carrier, frame)),
+      tap(({ link: carrier, frame }) => this.#serve(carrier, frame)),
     )
   }
 
@@ -217,7 +217,10 @@ export class Relay implements Service, Tunnels {
     source.events = { ...ignored, closed: end }
     const join = (from: PeerChannel, onto: PeerChannel): void => {
       onto.write(frameOf({ kind: 'open', remote: from.remote }))
-      const received = (chunk: Buffer): void => (onto.write(chunk) ? undefined : from.setPaused(true))
+      const received = (chunk: Buffer): void => {
+        const hasRoom = onto.write(chunk)
+        if (!hasRoom) from.setPaused(true)
+      }
       from.events = { received, drained: () => onto.setPaused(false), closed: end }
     }
     const next = (target: PeerChannel): void => {

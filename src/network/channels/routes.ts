@@ -119,7 +119,7 @@ export class Routes {
       take(1),
       mergeMap(() => this.#tunnels$(route)),
       mergeMap((tunnel) => answer$(tunnel, salt).pipe(catchError(() => EMPTY))),
-      tap(([{ via }]) => route.via.next(via)),
+      tap(({ link }) => route.via.next(link.via)),
       takeUntil(route.ended),
     )
     return merge(direct$, tunnelled$).pipe(
@@ -154,7 +154,8 @@ export class Routes {
 
   /** `undefined` unless the peer is alive. */
   #routeTo(peer: PeerName): Route | undefined {
-    return this.context.addressOf(peer) && (this.#routes.get(peer) ?? this.#begin(peer))
+    if (this.context.addressOf(peer) === undefined) return undefined
+    return this.#routes.get(peer) ?? this.#begin(peer)
   }
 
   #begin(peer: PeerName): Route {
@@ -197,7 +198,10 @@ export class Routes {
       filter(() => route.via.value === undefined),
       mergeMap(() => inTime$(this.context, this.#tunnels$(route))),
       tap((tunnel) => {
-        tunnel.events = { ...ignored, closed: () => (route.found = undefined) }
+        const closed = (): void => {
+          route.found = undefined
+        }
+        tunnel.events = { ...ignored, closed }
         route.found = tunnel
         route.via.next(tunnel.via)
         // The idle channels of other services would each have to stall first.
@@ -212,8 +216,8 @@ export class Routes {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
     return inTime$(this.context, this.#answer$(at, new Records(undefined, 'channel', true).saltRecord)).pipe(
-      tap(([connection]) => {
-        connection.end()
+      tap(({ link }) => {
+        link.end()
         route.ended.next()
       }),
       tap({ error: (cause: unknown) => this.#report(route, at, cause) }),
@@ -227,7 +231,9 @@ export class Routes {
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */
   #report(route: Route, at: Address, cause: unknown): void {
-    const [{ peer }, via, address] = [route, route.via.value, formatAddress(at)]
+    const { peer } = route
+    const via = route.via.value
+    const address = formatAddress(at)
     if (via === undefined || route.isReported) return
     route.isReported = true
     const way = via === peer ? 'over connections that the peer opens' : `through ${via}`

@@ -62,7 +62,9 @@ const handOver = (connection: Connection, take: (connection: FrameConnection) =>
       else connection.drop('socket-error', 'a line of text on a connection for messages')
     },
     drained: () => link.events.drained(),
-    ended: (lost) => (detail = lost ?? detail),
+    ended: (lost) => {
+      detail = lost ?? detail
+    },
     closed: () => link.events.closed(detail),
   }
   const link: FrameConnection = {
@@ -101,7 +103,11 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
     }
     const raw = new Duplex({
       read: () => undefined,
-      write: (chunk: Buffer, _, done) => (writeChunks(link, chunk) || isEnding ? done() : (waiting = done)),
+      write: (chunk: Buffer, _, done) => {
+        const hasRoom = writeChunks(link, chunk)
+        if (hasRoom || isEnding) done()
+        else waiting = done
+      },
     }).on('close', () => link.end())
     link.events = {
       received: (chunk) => raw.push(chunk),
@@ -135,7 +141,9 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
         })
         .on('drain', () => inner.events.drained())
         .on('end', end)
-        .on('error', ({ message }: Error) => (detail = message))
+        .on('error', ({ message }: Error) => {
+          detail = message
+        })
         .on('close', () => inner.events.closed(detail))
       succeed(inner)
     }
@@ -179,7 +187,9 @@ const framed = (bytes: Link, { remote, via, hold }: TunnelEnd): FrameConnection 
     certificate: bytes.certificate,
     events: ignored,
     write: (...parts) => writeChunks(bytes, binaryFrame(parts)),
-    prove: (maxFrameBytes) => (reader.maxBytes = binaryHeaderBytes + maxFrameBytes),
+    prove: (maxFrameBytes) => {
+      reader.maxBytes = binaryHeaderBytes + maxFrameBytes
+    },
     setPaused: bytes.setPaused,
     end: bytes.end,
     destroy: bytes.destroy,

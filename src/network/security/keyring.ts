@@ -76,6 +76,7 @@ const faultOf = (entry: unknown): string => {
   return `a key is ${keyBytes} random bytes in base64 (44 characters), not ${entry.trim().length} characters; ${howToMakeOne}`
 }
 
+/** The current keys of a node. All its connections share this object, so a rotation reaches them at once. */
 export class Keyring {
   constructor(public keys: KeyList) {}
 

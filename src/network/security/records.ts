@@ -52,7 +52,8 @@ class Direction {
   constructor(private readonly use: SecretUse) {}
 
   nextNonce(): Buffer {
-    this.#nonce.writeUIntBE(++this.#count, nonceBytes - 6, 6)
+    this.#count += 1
+    this.#nonce.writeUIntBE(this.#count, nonceBytes - 6, 6)
     return this.#nonce
   }
 
@@ -97,7 +98,8 @@ export class Records {
   readSalt(record: Buffer): void {
     if (record[0] !== kinds.salt || record.length <= saltBytes)
       throw new Refusal('refused-message', 'the first record is not a salt')
-    const [own, other] = [this.saltRecord.toString('hex', 1), record.toString('hex', 1, 1 + saltBytes)]
+    const own = this.saltRecord.toString('hex', 1)
+    const other = record.toString('hex', 1, 1 + saltBytes)
     this.#salts = this.isDialler ? own + other : other + own
   }
 

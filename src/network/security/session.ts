@@ -175,7 +175,8 @@ class GossipSession implements Session {
     if (error.kind === 'other-key' && this.connection.dialled === undefined) this.#write(refusalRecord(error.detail))
     // The node sends its own refusal during this call, before the connection closes.
     this.connection.received(left(error))
-    if (!tolerated.includes(error.kind) || ++this.#toleratedInARow > maxTolerated) this.#close()
+    this.#toleratedInARow += 1
+    if (!tolerated.includes(error.kind) || this.#toleratedInARow > maxTolerated) this.#close()
   }
 
   #write(frame: Encoded): void {

@@ -69,7 +69,8 @@ export class GossipConnection {
       received: (line) => {
         if (isBinary(line) || line.length <= prefix.length) return this.#refuse(notGossip)
         socket.emit('data', line)
-        if ((this.#bytesSincePause += line.length) >= bytesPerTurn) this.#pauseForThisTurn()
+        this.#bytesSincePause += line.length
+        if (this.#bytesSincePause >= bytesPerTurn) this.#pauseForThisTurn()
       },
       stop: () => this.#session.end(),
     }

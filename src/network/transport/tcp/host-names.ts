@@ -79,7 +79,8 @@ export class HostNames {
   readonly #names = new BoundedMap<string, HostName>(maxNames)
   readonly #closing = new AbortController()
   readonly #toPrefetch = new Set<string>()
-  #queue: Promise<void> = Promise.resolve()
+  /** The end of the queue of lookups. */
+  #lastLookup: Promise<void> = Promise.resolve()
 
   constructor(private readonly options: { readonly lookup: Lookup; readonly connectTimeoutMs: number }) {}
 
@@ -120,7 +121,11 @@ export class HostNames {
   /** Queues a lookup, unless the name has one already. */
   #refresh(host: string, name: HostName): Promise<void> {
     this.#names.set(host, name)
-    return (name.lookup ??= this.#queue = this.#queue.then(() => this.#update(host, name)))
+    if (name.lookup === undefined) {
+      name.lookup = this.#lastLookup.then(() => this.#update(host, name))
+      this.#lastLookup = name.lookup
+    }
+    return name.lookup
   }
 
   async #update(host: string, name: HostName): Promise<void> {

@@ -69,13 +69,17 @@ export class TcpPort implements ConnectionContext {
   /** Resolves to the bound address. After a `BindError` it can be called again. */
   async listen(bind: Address): Promise<Address> {
     if (this.tls !== undefined) await this.tls.open((fault) => this.#renew(fault))
-    return (this.#binding = this.#bind(bind))
+    const binding = this.#bind(bind)
+    this.#binding = binding
+    return binding
   }
 
   /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
   serve(protocol: Protocol): () => void {
     this.#protocols = [protocol, ...this.#protocols]
-    return () => (this.#protocols = this.#protocols.filter((other) => other !== protocol))
+    return () => {
+      this.#protocols = this.#protocols.filter((other) => other !== protocol)
+    }
   }
 
   /** Opens a connection. Until it is connected, the returned function may cancel the attempt, which then fails as `cancelled`. */
@@ -109,7 +113,9 @@ export class TcpPort implements ConnectionContext {
     this.tls?.close()
     for (const connection of this.#connections) connection.stop()
     const cancelTimeout = setIoTimeout(flushMs, () => this.#destroyAll())
-    const emptied = new Promise<void>((resolve) => (this.#emptied = resolve))
+    const emptied = new Promise<void>((resolve) => {
+      this.#emptied = resolve
+    })
     // A protocol may still dial in this turn, to send its last frames.
     setImmediate(() => this.#checkEmpty())
     // A server that is closed while it resolves its host name still starts to listen.

@@ -8,7 +8,9 @@ import { toSlot } from '../../../lib/schedulers.js'
  */
 export const setIoTimeout = (ms: number, onTimeout: () => void, { keepsAlive = true } = {}): (() => void) => {
   let soon: NodeJS.Immediate | undefined
-  const timer = setTimeout(() => (soon = setImmediate(onTimeout)), ms)
+  const timer = setTimeout(() => {
+    soon = setImmediate(onTimeout)
+  }, ms)
   if (!keepsAlive) timer.unref()
   return () => {
     clearTimeout(timer)

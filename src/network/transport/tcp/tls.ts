@@ -84,7 +84,8 @@ export const readCertificate = (socket: TLSSocket): PeerCertificate => {
 
 /** Returns a function that says why the certificate is not valid at the time of its call. */
 const dateCheckOf = ({ validFrom, validTo }: X509Certificate): (() => string | undefined) => {
-  const [fromMs, toMs] = [Date.parse(validFrom), Date.parse(validTo)]
+  const fromMs = Date.parse(validFrom)
+  const toMs = Date.parse(validTo)
   return () => {
     const nowMs = Date.now()
     if (nowMs >= fromMs && nowMs <= toMs) return undefined
@@ -126,6 +127,7 @@ const idOf = (socket: Socket): string => `${socket.localAddress} ${remoteOf(sock
 /** `readCertificate` checks the certificates of the clients. */
 const serverOptions = { requestCert: true, rejectUnauthorized: false }
 
+/** The current credentials of a node, and the TLS handshakes with them in both directions. */
 export class Tls {
   /** It does not listen itself. */
   readonly #server = createServer(serverOptions)
@@ -156,7 +158,12 @@ export class Tls {
    * @param changed Called for each later value. With a fault, the credentials from before stay in use.
    */
   open(changed: (fault?: string) => void): Promise<void> {
-    return (this.#opening ??= new Promise((resolve, reject) => {
+    this.#opening ??= this.#followCredentials(changed)
+    return this.#opening
+  }
+
+  #followCredentials(changed: (fault?: string) => void): Promise<void> {
+    return new Promise((resolve, reject) => {
       const fail = (cause: ConfigError): void => (this.#own === undefined ? reject(cause) : changed(cause.message))
       const supplied$ = isObservable(this.credentials) ? this.credentials : of(this.credentials)
       const following = supplied$.subscribe({
@@ -177,7 +184,7 @@ export class Tls {
       })
       this.#subscription.add(following)
       this.#subscription.add(() => reject(new BindError('closed before the option "tls" emitted credentials')))
-    }))
+    })
   }
 
   /** Makes the server's handshake. The limits for unproven connections end one that takes too long. */
@@ -185,7 +192,10 @@ export class Tls {
     const id = idOf(tcp)
     return new Promise<TLSSocket>((resolve, reject) => {
       this.#accepting.set(id, { tcp, resolve })
-      tcp.once('close', () => this.#accepting.delete(id) && reject(handshakeError('the TLS handshake failed')))
+      tcp.once('close', () => {
+        const wasWaiting = this.#accepting.delete(id)
+        if (wasWaiting) reject(handshakeError('the TLS handshake failed'))
+      })
       this.#server.emit('connection', tcp)
     }).then(securedOf)
   }

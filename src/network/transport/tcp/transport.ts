@@ -36,7 +36,9 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
   const received = new Subject<Received>()
   const problems = new Subject<TransportProblem>()
   // Some problems occur inside `send`. A subscriber that sends at each problem would recurse, so they wait for a later turn.
-  const report = (problem: TransportProblem): void => void setImmediate(() => problems.next(problem))
+  const report = (problem: TransportProblem): void => {
+    setImmediate(() => problems.next(problem))
+  }
   const port = new TcpPort(settings, report, options.tls === undefined ? undefined : new Tls(options.tls))
   /** Exists from the call of `listen` on, unless that fails. */
   let pool: Pool | undefined
@@ -82,7 +84,10 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
     },
     prefetch: (host) => port.names.prefetch(host),
     resolve: (host) => port.names.resolve(host),
-    close: (flushMs) => (closing ??= close(flushMs)),
+    close: (flushMs) => {
+      closing ??= close(flushMs)
+      return closing
+    },
   }
 }
 
@@ -143,8 +148,10 @@ class Pool {
   #makeRoom(): boolean {
     if (this.#byAddress.size + this.#others.size < this.port.options.maxOutboundConnections) return true
     const idle = [...this.#others, ...this.#byAddress.values()].find(({ gossip }) => gossip?.isDrained)
-    idle?.gossip?.connection.destroy()
-    return idle !== undefined && this.#others.delete(idle)
+    if (idle === undefined) return false
+    idle.gossip?.connection.destroy() // this moves it to `#others`
+    this.#others.delete(idle)
+    return true
   }
 
   #connected(outbound: Outbound, connection: Connection, to: Address): void {
