@@ -54,7 +54,7 @@ const startCluster = () => {
   const forwarded$ = (carrier$: Observable<PeerChannel>, to: string) =>
     carrier$.pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'forward', to }))),
-      mergeMap(([carrier]) => inside$(carrier)),
+      mergeMap(({ link: carrier }) => inside$(carrier)),
     )
   const outcomeOf = (attempt: Observable<unknown>): string => {
     let outcome = 'waiting'
