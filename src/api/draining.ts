@@ -108,7 +108,9 @@ export class Draining {
       if (running === 0) return EMPTY
       const added$ = this.#added.pipe(
         filter((delay) => isChosen(delay, true)),
-        tap(() => (running += 1)),
+        tap(() => {
+          running += 1
+        }),
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),

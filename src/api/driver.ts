@@ -119,7 +119,8 @@ export class Driver {
     forgetTimer()
     this.queue.run(() => {
       if (this.node === undefined || this.#isClosed) return
-      const [{ nextWakeMs }, now] = [this.node, this.environment.clock()]
+      const { nextWakeMs } = this.node
+      const now = this.environment.clock()
       if (now.monotonicMs < nextWakeMs) this.#wakeAt(nextWakeMs, now)
       else this.#step({ kind: 'wake' }, now)
     })

@@ -116,7 +116,8 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
       return entries
     },
     values$: (key, options) => {
-      const [fullKey, counts] = [checked(key), memberFilter(options)]
+      const fullKey = checked(key)
+      const counts = memberFilter(options)
       return streams
         .state$([fullKey, changes.peers, changes.self], () => liveValues(fullKey, counts))
         .pipe(

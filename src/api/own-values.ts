@@ -171,7 +171,8 @@ class Shares {
   }
 
   release(key: string): void {
-    const [bytes, usage] = [this.#bytesByKey.get(key), this.#usages.get(namespaceOf(key))]
+    const bytes = this.#bytesByKey.get(key)
+    const usage = this.#usages.get(namespaceOf(key))
     if (bytes === undefined || usage === undefined) return
     this.#bytesByKey.delete(key)
     usage.keys -= 1
@@ -188,7 +189,8 @@ class Shares {
   }
 
   #refusal(key: string, name: keyof Shares['limits'], used: string): ValueError {
-    const [namespace, max] = [namespaceOf(key), this.limits[name]]
+    const namespace = namespaceOf(key)
+    const max = this.limits[name]
     const writer = namespace === undefined ? 'the application' : `the namespace ${show(namespace)}`
     return new ValueError(
       `cannot publish ${show(key)}: with ${used}, ${writer} has used its share of ${name} = ${max}; ` +

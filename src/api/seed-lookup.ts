@@ -112,7 +112,9 @@ function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place):
     tap({ error: (cause: unknown) => report(`failed: ${reasonOf(cause)}`) }),
     retry(later),
     filterMap(usable),
-    tap(() => (hasList = true)),
+    tap(() => {
+      hasList = true
+    }),
   )
 }
 

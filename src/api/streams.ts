@@ -119,7 +119,8 @@ export class Streams {
   }
 
   #noteChangeOfSelf(): void {
-    const [own, self] = [this.own(), this.#self]
+    const own = this.own()
+    const self = this.#self
     if (own && (own.address !== self?.address || own.generation !== self.generation || own.status !== self.status)) {
       this.#self = { address: own.address, generation: own.generation, status: own.status }
       this.change(changes.self)

@@ -63,7 +63,9 @@ export class GossipNode implements WatchedNode {
     // The only subscription of the core. Without an error handler, RxJS would throw at the host process.
     protocol({ inputs, delays$: this.#delays, steps$: this.#steps }, state, scheduler).subscribe({
       next: (effect) => state.journal.emit(effect),
-      error: (cause: unknown) => (this.#error = { cause }),
+      error: (cause: unknown) => {
+        this.#error = { cause }
+      },
     })
   }
 

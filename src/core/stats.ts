@@ -58,7 +58,9 @@ export const counting = (
       map(() => now.monotonicMs),
       pairwise(),
       map(([beforeMs, nowMs]) => nowMs - beforeMs - settings.heartbeatIntervalMs),
-      perform((lateMs) => (counters.pauseSumMs += lateMs >= minPauseMs ? lateMs : 0)),
+      perform((lateMs) => {
+        counters.pauseSumMs += lateMs >= minPauseMs ? lateMs : 0
+      }),
     ),
   )
 

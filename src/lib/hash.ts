@@ -32,7 +32,8 @@ export const rankedByScore = (key: string, names: readonly string[]): string[] =
 /** The first name of `rankedByScore`, without sorting. An application may ask for an owner with each request. */
 export const highestScoring = (key: string, names: readonly string[]): string | undefined => {
   const keyHash = fnv(key)
-  let [best, bestScore] = [undefined as string | undefined, -1]
+  let best = undefined as string | undefined
+  let bestScore = -1
   for (const name of names) {
     const score = mixed(fnv(name, keyHash))
     if (score < bestScore || (score === bestScore && name > (best as string))) continue

@@ -10,7 +10,8 @@ export const portsOf = (ports: unknown): readonly number[] | undefined => {
   if (typeof ports === 'number')
     return Number.isInteger(ports) && ports >= 0 && ports <= highestPort ? [ports] : undefined
   const [, from, to] = (typeof ports === 'string' && /^(\d{1,5})-(\d{1,5})$/.exec(ports)) || []
-  const [first, last] = [Number(from), Number(to)]
+  const first = Number(from)
+  const last = Number(to)
   if (!(first >= 1 && first <= last && last <= highestPort && last - first < maxPorts)) return undefined
   return Array.from({ length: last - first + 1 }, (_, i) => first + i)
 }

@@ -68,7 +68,9 @@ export const catchUps = (
       const version$ = merge(replies$, acks$).pipe(take(1), share())
       const requests$ = signsOfLife$.pipe(mergeMap(() => helpRequests(state, peer, chooseHelpers(state, peer))))
       const reached$ = version$.pipe(
-        tap((version) => (catchUp.version = version)),
+        tap((version) => {
+          catchUp.version = version
+        }),
         mergeMap(() => merged$.pipe(startWith(undefined))),
         filter(() => peer.maxVersion >= catchUp.version),
         take(1),

@@ -45,7 +45,8 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): 
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
     return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time))
   }
-  const [reporters, expected] = [suspicion.reporters.length, Math.min(maxReporters, live.size)]
+  const reporters = suspicion.reporters.length
+  const expected = Math.min(maxReporters, live.size)
   const confirmed = reporters >= expected ? 1 : Math.log(reporters) / Math.log(expected)
   const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
   return suspicion.sinceMs + factor * Math.max(pauseToleranceMs - minProbingMs, travelMs(state, timeToRefute.pause))

@@ -125,7 +125,9 @@ export const help = (
 ): Observable<Outgoing> => {
   const requests$ = messages$.pipe(filter(({ peer, result }) => result === undefined && peer.status !== 'left'))
   const probes$ = requests$.pipe(
-    tap(({ peer }) => (peer.helpedMs = scheduler.now())),
+    tap(({ peer }) => {
+      peer.helpedMs = scheduler.now()
+    }),
     exhaustMapBy(
       ({ peer }) => peer,
       ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(take(1)),

@@ -87,7 +87,8 @@ export const stuckConnections = (
       withLatestFrom(isBypassed$),
       filter(([{ kind }, isBypassed]) => kind === 'abandoned' && isBypassed),
       map(([{ elapsedMs }]) => {
-        const [peer, address] = [(request.peer as Replica).name, formatAddress(request.to)]
+        const peer = (request.peer as Replica).name
+        const address = formatAddress(request.to)
         const message =
           `${peer} answers small probes over new connections, but an exchange with it has been stuck for ${formatDuration(elapsedMs)}: ` +
           'check the MTU and the packet loss of the link'

@@ -64,7 +64,8 @@ export const gate = (
     const address = origin.from
     if (kind in mismatches) seeds.refused(address, false)
     if (versions !== undefined) {
-      const [expected, received] = [formatVersions(protocolVersions), formatVersions(versions)]
+      const expected = formatVersions(protocolVersions)
+      const received = formatVersions(versions)
       answer({ reason: 'protocol-version', expected, received }, origin)
       // The refusal makes the sender change to the common version, so there is no problem to report.
       if (commonVersion(versions) !== undefined) return
@@ -91,7 +92,8 @@ export const gate = (
 
   /** Refuses a process that uses the name of this node, reports it, and tells peers to do the same. */
   const refuseName = ({ sender, exchange }: DigestMessage, origin: Origin): void => {
-    const [expected, received] = [formatAddress(own.address), formatAddress(sender.address)]
+    const expected = formatAddress(own.address)
+    const received = formatAddress(sender.address)
     answer({ reason: 'name', expected, received, exchange }, origin)
     if (!markReported('name', sender)) return
     reportConflict(own.name, expected, received)

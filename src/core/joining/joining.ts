@@ -106,13 +106,17 @@ export const membersOfSoleSeed = (
 ): Observable<{ readonly kind: 'members-known' }> => {
   const { joining } = state
   return timer(settleMs, scheduler).pipe(
-    tap(() => (joining.awaitsMembers &&= joining.hasJoined)), // a later join has waited long enough
+    tap(() => {
+      joining.awaitsMembers &&= joining.hasJoined
+    }), // a later join has waited long enough
     filter(() => joining.awaitsMembers),
     tap(() => awaitHeardVersions(state)),
     switchMap(() => steps$),
     filter(() => awaitedPeers(state).length === 0),
     take(1),
-    tap(() => (joining.awaitsMembers = false)),
+    tap(() => {
+      joining.awaitsMembers = false
+    }),
     map(() => ({ kind: 'members-known' })),
   )
 }

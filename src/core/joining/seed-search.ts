@@ -142,7 +142,8 @@ export const moves = (
 ): Observable<Request> => {
   const { own, seeds, now, random, settings, journal } = state
   const moveTo = (address: Address): void => {
-    const [former, current] = [formatAddress(own.address), formatAddress(address)]
+    const former = formatAddress(own.address)
+    const current = formatAddress(address)
     own.moveTo(address, now.monotonicMs)
     const message = `the address of this machine changed from ${former} to ${current}: the node tells its peers`
     journal.report({ kind: 'address-changed', message, address: current })

@@ -86,7 +86,8 @@ export const jsonEqual = (a: Json, b: Json): boolean => {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
   if (Array.isArray(a) !== Array.isArray(b)) return false
-  const [ours, theirs] = [a as JsonParts, b as JsonParts]
+  const ours = a as JsonParts
+  const theirs = b as JsonParts
   const keys = Object.keys(ours)
   if (keys.length !== Object.keys(theirs).length) return false
   return keys.every((key) => Object.hasOwn(theirs, key) && jsonEqual(ours[key] as Json, theirs[key] as Json))

@@ -136,7 +136,8 @@ const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
     if (pull?.isLate === false) for (const { name } of pull.message.rows) asked.add(name)
   const due = new Map<Source, Replica[]>()
   for (const [name, offer] of state.offers) {
-    const [replica, source] = [lacking(state, name, offer), sources.get(offer.source)]
+    const replica = lacking(state, name, offer)
+    const source = sources.get(offer.source)
     offer.isStalled = source?.unanswered !== 0
     if (replica === undefined || source === undefined) state.offers.delete(name)
     else if (source.pull === undefined && !asked.has(name)) due.set(source, [...(due.get(source) ?? []), replica])

@@ -30,7 +30,8 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
 /** Shows the next slice of a complete resync. Returns whether it was the last one. */
 export const mergeResync = (state: State<'peers'>, replica: Replica): boolean => {
   const { peers, journal, now } = state
-  const [wasStarting, version] = [isStarting(replica), digestMaxVersion(replica)]
+  const wasStarting = isStarting(replica)
+  const version = digestMaxVersion(replica)
   const changes = peers.trackBytes(replica, () => replica.mergeResync())
   emitUpdates(state, replica, changes)
   replica.heardOf(version, now.monotonicMs)
@@ -83,7 +84,8 @@ export const declareFailed = (
 ): void => {
   const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
   const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
-  const [declarations, reporters] = [reportedFailedBy?.size ?? 0, replica.suspicion?.reporters.length ?? 0]
+  const declarations = reportedFailedBy?.size ?? 0
+  const reporters = replica.suspicion?.reporters.length ?? 0
   const evidence = { unanswered, refused: unreachable, declarations, reporters, unansweredBy, unreachableFrom }
   replica.intervals.isSkipped = true
   replica.failedProbes = undefined
