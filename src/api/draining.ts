@@ -7,7 +7,6 @@ import {
   filter,
   from,
   ignoreElements,
-  map,
   merge,
   mergeMap,
   Observable,
@@ -83,7 +82,8 @@ export class Draining {
     const { node, environment } = this.driver
     const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
     const noticed$ = hasPeers ? timer(node.replyTimeoutMs, environment.scheduler) : EMPTY
-    return (this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined))
+    this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined)
+    return this.#noticed
   }
 
   /** Completes when the work has ended, at once if there is none. After `timeoutMs` it reports the rest, and completes, too. */
@@ -114,8 +114,11 @@ export class Draining {
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),
-        map(() => --running),
-        takeWhile((count) => count > 0),
+        tap(() => {
+          running -= 1
+        }),
+        // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- each value only says that a piece has ended
+        takeWhile(() => running > 0),
         ignoreElements(),
       )
     })

@@ -107,16 +107,25 @@ export class Driver {
     const { clock, scheduler } = this.environment
     const isTimerAhead = this.#timer !== undefined && this.#timer.wakeMs > monotonicMs
     if (wakeMs <= monotonicMs && isTimerAhead) {
-      this.#immediate ??= scheduler.schedule(() => this.#wake(() => (this.#immediate = undefined)))
+      this.#immediate ??= scheduler.schedule(() => this.#immediateFired())
     } else if (wakeMs !== this.#timer?.wakeMs) {
       this.#timer?.action.unsubscribe()
       const delayMs = Math.max(0, Math.min(maxTimerMs, Math.ceil(wakeMs - clock().monotonicMs)))
-      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#wake(() => (this.#timer = undefined)), delayMs) }
+      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#timerFired(), delayMs) }
     }
   }
 
-  #wake(forgetTimer: () => void): void {
-    forgetTimer()
+  #immediateFired(): void {
+    this.#immediate = undefined
+    this.#wake()
+  }
+
+  #timerFired(): void {
+    this.#timer = undefined
+    this.#wake()
+  }
+
+  #wake(): void {
     this.queue.run(() => {
       if (this.node === undefined || this.#isClosed) return
       const { nextWakeMs } = this.node

@@ -39,7 +39,12 @@ export class Encryption {
 
   /** Resolves with the first list of keys, at once if the node needs none. Rejects with a `ConfigError` if that list is not valid. */
   open(): Promise<void> {
-    return (this.#opening ??= new Promise((resolve, reject) => {
+    this.#opening ??= this.#followKeys()
+    return this.#opening
+  }
+
+  #followKeys(): Promise<void> {
+    return new Promise((resolve, reject) => {
       if (this.driver.config.keys === undefined) return resolve()
       const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
       const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
@@ -56,7 +61,7 @@ export class Encryption {
         } else if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${keys.left}`))
         else this.#report(`${keys.left}; the keys from before stay in use`)
       })
-    }))
+    })
   }
 
   /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */

@@ -91,9 +91,12 @@ export abstract class Lifecycle implements GossipLifecycle {
     readonly environment: GossipEnvironment,
   ) {
     const values = new TypedValues(config)
-    const streams = (this.streams = new Streams(this.#queue, values, () => this.node?.own))
-    const driver = (this.driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects)))
-    const tracker = (this.#tracker = new StatusTracker(driver, streams))
+    const streams = new Streams(this.#queue, values, () => this.node?.own)
+    const driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
+    const tracker = new StatusTracker(driver, streams)
+    this.streams = streams
+    this.driver = driver
+    this.#tracker = tracker
     this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver) }
     this.encryption = new Encryption(driver, streams)
     this.#draining = new Draining(driver, tracker.stopped$)

@@ -1,4 +1,4 @@
-import { defer, distinctUntilChanged, EMPTY, filter, ignoreElements, map, merge, of, take, takeWhile, tap } from 'rxjs'
+import { distinctUntilChanged, filter, ignoreElements, map, Observable, take, takeWhile } from 'rxjs'
 import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
@@ -45,12 +45,19 @@ export const namespaces = (parts: NodeParts, { zone }: Config): Gossip['namespac
         .state$([changes.status, changes.peers, changes.copies], () => isCurrent(peer))
         .pipe(distinctUntilChanged()),
     exchange$: (peer) =>
-      defer(() => {
-        if (driver.node?.isObserver !== false) return EMPTY
-        const id = ++lastExchangeId
-        const end$ = streams.effects$('exchanged').pipe(takeWhile((ended) => ended.id !== id))
-        const start$ = of(id).pipe(tap(() => driver.feed({ kind: 'exchange', peer, id })))
-        return merge(end$, start$).pipe(ignoreElements())
+      new Observable<never>((subscriber) => {
+        if (driver.node?.isObserver !== false) return subscriber.complete()
+        lastExchangeId += 1
+        const id = lastExchangeId
+        // The exchange may end at once, so the subscription comes first.
+        streams
+          .effects$('exchanged')
+          .pipe(
+            takeWhile((ended) => ended.id !== id),
+            ignoreElements(),
+          )
+          .subscribe(subscriber)
+        if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
       }),
     isZoneSet: zone !== undefined,
     report: driver.report,

@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { defer, type Observable, of, retry, timer } from 'rxjs'
+import { defer, type Observable, of, retry, take, timer } from 'rxjs'
 import type { Command } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
@@ -75,7 +75,9 @@ export class OwnValues {
       this.#waiting.delete(key)
       this.#waiting.set(key, write)
       if (node === undefined) return
-      queue.run(() => this.#waiting.get(key) === write && this.#waiting.delete(key))
+      queue.run(() => {
+        if (this.#waiting.get(key) === write) this.#waiting.delete(key)
+      })
     }
     this.driver.command(command)
   }

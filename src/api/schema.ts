@@ -60,7 +60,11 @@ export const anyValue: ValueCodec = { encode: (value) => value, decode: (json) =
 export const valueCodecOf = (entry: Schema[string]): ValueCodec => {
   const codec = isStandardSchema(entry) ? ofStandardSchema(entry) : ofIoTs(entry)
   let absent: { readonly value: unknown } | undefined
-  return { ...codec, fallback: () => (absent ??= { value: defaultOf(codec) }).value }
+  const fallback = (): unknown => {
+    absent ??= { value: defaultOf(codec) }
+    return absent.value
+  }
+  return { ...codec, fallback }
 }
 
 /** The result for `undefined`, unless the schema has only coerced that to the text "undefined", as `z.coerce.string()` does. */

@@ -27,7 +27,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Address, formatAddress, isDialable, type SeedAddress } from '../core/lib/address.js'
-import { filterMap } from '../core/lib/operators.js'
+import { handle } from '../core/lib/operators.js'
 import { reasonOf } from '../lib/show.js'
 import { type Driver, withSafeTeardown$ } from './driver.js'
 import { describeSeeds, type Place, refuseLoopbackOnNetwork } from './local-address.js'
@@ -53,8 +53,15 @@ export function followSeeds(driver: Driver, place: Place, joined$: Observable<un
   const resolved = new Map<string, readonly string[] | undefined>()
   const lookUp$ = (host: string): Observable<unknown> =>
     defer(() => environment.transport.resolve?.(host) ?? EMPTY).pipe(
-      map((ips) => (ips.length === 0 ? resolved.delete(host) : resolved.set(host, ips.toSorted()))),
-      catchError(() => of(resolved.set(host, resolved.get(host)))),
+      tap({
+        next: (ips) => {
+          if (ips.length === 0) resolved.delete(host)
+          else resolved.set(host, ips.toSorted())
+        },
+        // A failed lookup keeps the last addresses. Without any, it marks the name as unresolved.
+        error: () => resolved.set(host, resolved.get(host)),
+      }),
+      catchError(() => of(undefined)),
       repeat({ delay: () => timer(joiningIntervalMs, environment.scheduler) }),
     )
   const lists$ = (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, driver, place)).pipe(
@@ -111,9 +118,11 @@ function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place):
   return answers$.pipe(
     tap({ error: (cause: unknown) => report(`failed: ${reasonOf(cause)}`) }),
     retry(later),
-    filterMap(usable),
-    tap(() => {
+    handle((answer, emit) => {
+      const seeds = usable(answer)
+      if (seeds === undefined) return
       hasList = true
+      emit(seeds)
     }),
   )
 }

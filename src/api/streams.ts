@@ -71,7 +71,8 @@ export class Streams {
         const followers = this.#followers.get(change) ?? new Set()
         this.#followers.set(change, followers.add(follower))
         subscriber.add(() => {
-          if (followers.delete(follower) && followers.size === 0) this.#followers.delete(change)
+          const wasFollowing = followers.delete(follower)
+          if (wasFollowing && followers.size === 0) this.#followers.delete(change)
         })
       }
       // In the queue, so that the changes which a new subscriber causes wait until it has received the current state.

@@ -51,8 +51,10 @@ export class GossipNode implements WatchedNode {
     identity: NodeIdentity,
     now: Instant,
   ) {
-    const scheduler = (this.#scheduler = new NodeScheduler(now, timerToleranceMs(settings)))
-    const state = (this.#state = initialState({ settings, sizes, random, now: scheduler }, identity))
+    const scheduler = new NodeScheduler(now, timerToleranceMs(settings))
+    const state = initialState({ settings, sizes, random, now: scheduler }, identity)
+    this.#scheduler = scheduler
+    this.#state = state
     if (!settings.isObserver) joinIfAlone(state)
     this.own = state.own
     this.peers = state.peers

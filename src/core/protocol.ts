@@ -15,7 +15,7 @@ import { catchUps, viewRefreshes } from './detection/catch-ups.js'
 import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { failures } from './detection/failures.js'
 import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
-import { type Delay, ownPauses, withoutStaleLeases } from './detection/local-health.js'
+import { type Delay, ownPauses } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
 import { addressFaults, stuckConnections } from './detection/reachability.js'
 import {
@@ -27,16 +27,17 @@ import {
   suspicionRumors,
 } from './detection/suspicions.js'
 import { type Inputs, write } from './inputs.js'
-import { joining, joinRequests, membersOfSoleSeed, recordJoinProgress, selfChecks } from './joining/joining.js'
+import { joining, joinRequests, membersOfSoleSeed, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
-import { checkOwnName, laterProcesses, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
+import { laterProcesses, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind, perform } from './lib/operators.js'
+import { Reception } from './reception.js'
 import { answers, pullAnswers } from './replication/answers.js'
 import { hearsayChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
 import { goodbyes, pushes, throttling } from './replication/pushes.js'
-import { hasOnlyWrites, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
+import type { Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { heartbeatTicks, resyncMerges, upkeep } from './replication/upkeep.js'
@@ -63,14 +64,13 @@ export interface Sources {
   readonly steps$: Observable<unknown>
 }
 
+/** What all parts may listen to. `Reception` explains `merged$`, `control$` and `outcomes$`, and the order among them. */
 interface Streams extends Sources {
   readonly admitted$: Observable<Admitted>
   readonly newSeeds$: Observable<unknown>
   readonly heartbeats$: Observable<unknown>
   readonly merged$: Observable<Merged>
-  /** The same without the messages that only bring writes. Few parts need those, so a write takes a short path. */
   readonly control$: Observable<Merged>
-  /** The outcomes of all exchanges that this node has started. */
   readonly outcomes$: Observable<Outcome>
   readonly ask: Exchange
 }
@@ -83,24 +83,11 @@ interface Streams extends Sources {
 export const memberProtocol = (sources: Sources, state: NodeState, scheduler: SchedulerLike): Observable<Effect> => {
   const { admitted$, exchange, newSeeds$, basics$ } = connect(sources.inputs, state, scheduler)
   const asked = new Subject<Request>()
-  const outcomes = new Subject<Outcome>()
-  const outcomes$ = outcomes.asObservable()
+  const reception = new Reception(state)
+  const { control$, merged$, outcomes$ } = reception
 
   const heartbeats$ = heartbeatTicks(state, scheduler).pipe(
     tap(() => upkeep(state)),
-    share(),
-  )
-  const unrequested$ = admitted$.pipe(
-    filterMap((admitted) => (admitted.kind === 'message' && admitted.message.type !== 'reply' ? admitted : undefined)),
-  )
-  const arrivals$ = merge(unrequested$, outcomes$.pipe(ofKind('replied'))).pipe(
-    map((arrival) => withoutStaleLeases(state, arrival)),
-  )
-  const merged$ = incomingDeltas(arrivals$, state).pipe(share())
-  const control$ = merged$.pipe(
-    filter((merged) => !hasOnlyWrites(merged)),
-    tap((merged) => checkOwnName(state, merged)),
-    tap((merged) => recordJoinProgress(state, merged)),
     share(),
   )
 
@@ -118,16 +105,16 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
   const rounds$ = gossipRounds({ prompts$, initiators$ }, exchange, state, scheduler)
   const requests$ = merge(asked, replicating.requests$, detecting.requests$, joiningCluster.requests$)
   const unanswered$ = merge(requests$.pipe(mergeMap(exchange)), rounds$).pipe(
-    tap((outcome) => outcomes.next(outcome)),
+    tap((outcome) => reception.takeOutcome(outcome)),
     ofKind('late', 'unreachable'),
     map((): Effect => ({ kind: 'unanswered' })),
   )
 
-  // `answers` subscribes first. So all parts see a reply after it has been merged and checked, and `control$` emits before the rest of `merged$`.
   const outputs$ = merge(replicating.outputs$, detecting.outputs$, joiningCluster.outputs$).pipe(share())
   return merge(
     outputs$.pipe(filter((output) => output.kind !== 'rumor')),
     rumorPushes(outputs$.pipe(ofKind('rumor')), state, scheduler),
+    reception.receive$(admitted$),
     unanswered$,
     counting(outcomes$, heartbeats$, state),
     basics$,

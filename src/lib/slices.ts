@@ -1,4 +1,16 @@
-import { defer, first, interval, map, type Observable, type SchedulerLike, share, startWith, takeWhile } from 'rxjs'
+import {
+  defer,
+  first,
+  interval,
+  map,
+  type Observable,
+  type SchedulerLike,
+  share,
+  startWith,
+  takeWhile,
+  tap,
+} from 'rxjs'
+import { type Emit, handle } from '../core/lib/operators.js'
 import { entriesPerTurn } from '../core/state/tuning.js'
 
 /**
@@ -10,12 +22,16 @@ export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn
     const rest = items[Symbol.iterator]()
     const takeSlice = (): T[] => {
       const slice: T[] = []
-      for (let next; slice.length < perTurn && (next = rest.next()).done !== true;) slice.push(next.value)
+      while (slice.length < perTurn) {
+        const next = rest.next()
+        if (next.done === true) break
+        slice.push(next.value)
+      }
       return slice
     }
     return interval(0, scheduler).pipe(
       startWith(0),
-      map(takeSlice),
+      handle((_, emit: Emit<T[]>) => emit(takeSlice())),
       takeWhile(({ length }) => length === perTurn, true),
     )
   })
@@ -28,5 +44,8 @@ export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable
   interval(0, scheduler).pipe(
     map(() => ({ free: perTurn })),
     share(),
-    first((turn) => turn.free-- > 0),
+    first((turn) => turn.free > 0),
+    tap((turn) => {
+      turn.free -= 1
+    }),
   )

@@ -29,9 +29,9 @@ export const formatNextRun = (ms: number): string => {
 /** Created at its first use, because loading the locale data would make each import of the library slower. */
 let compact: Intl.NumberFormat | undefined
 
-export const formatCount = (count: number): string =>
-  (compact ??= new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })).format(
-    Math.round(count * 10) / 10,
-  )
+export const formatCount = (count: number): string => {
+  compact ??= new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
+  return compact.format(Math.round(count * 10) / 10)
+}
 
 export const formatShare = (owners: number): string => `${formatCount(100 / owners)} %`

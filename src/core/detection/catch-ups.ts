@@ -45,8 +45,11 @@ export const catchUps = (
 ): Observable<Effect> =>
   wanted$.pipe(
     filter((peer) => peer.status === 'alive' && peer.catchUp === undefined),
-    mergeMap((peer) => {
-      const catchUp = (peer.catchUp = { version: Infinity })
+    map((peer) => ({ peer, catchUp: { version: Infinity } })),
+    tap(({ peer, catchUp }) => {
+      peer.catchUp = catchUp
+    }),
+    mergeMap(({ peer, catchUp }) => {
       const ticks$ = interval(state.settings.heartbeatIntervalMs, scheduler).pipe(startWith(-1))
       const replies$ = ticks$.pipe(
         mergeMap(() => ask({ purpose: 'probe', to: peer.address, digest: digestOf(state, [peer]) })),

@@ -1,5 +1,16 @@
-import { connect, map, merge, mergeMap, type Observable, type SchedulerLike, tap } from 'rxjs'
-import { paced } from '../lib/operators.js'
+import {
+  connect,
+  exhaustMap,
+  expand,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
 import type { State } from '../state/node-state.js'
 import { phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
@@ -25,15 +36,19 @@ export const phiEvaluations = (
   const { peers, settings } = state
   const repetitions$ = (peers$: Observable<Replica>): Observable<Replica> => {
     const doubted = new Set<Replica>()
-    const isAnyInDoubt = (): boolean => {
-      for (const peer of doubted)
-        if (!peers.isLive(peer) || (peer.failedProbes ?? peer.suspicion) === undefined) doubted.delete(peer)
-      return doubted.size > 0
+    const isInDoubt = (peer: Replica): boolean =>
+      peers.isLive(peer) && (peer.failedProbes ?? peer.suspicion) !== undefined
+    const dropCleared = (): void => {
+      for (const peer of doubted) if (!isInDoubt(peer)) doubted.delete(peer)
     }
-    const intervalMs = settings.evaluationIntervalMs
+    const ticks$ = timer(settings.evaluationIntervalMs, scheduler).pipe(
+      expand(() => timer(settings.evaluationIntervalMs, scheduler)),
+      tap(dropCleared),
+      takeWhile(() => doubted.size > 0),
+    )
     return peers$.pipe(
       tap((peer) => doubted.add(peer)),
-      paced({ delayMs: intervalMs, pauseMs: () => intervalMs, hasWork: isAnyInDoubt }, scheduler),
+      exhaustMap(() => ticks$),
       mergeMap(() => [...doubted]),
     )
   }

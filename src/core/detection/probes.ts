@@ -1,6 +1,6 @@
 import { defer, filter, ignoreElements, map, merge, type Observable, type SchedulerLike, take, tap, timer } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
-import { exhaustMapBy, filterMap, mapToMany, ofKind, paced } from '../lib/operators.js'
+import { type Emit, exhaustMapBy, filterMap, handle, mapToMany, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Reply, Request } from '../rounds/exchange.js'
@@ -100,10 +100,10 @@ export const doubtedPeers = (
     return evaluations$.pipe(
       tap(({ peer }) => due.add(peer)),
       paced({ delayMs: 0, pauseMs: () => settings.evaluationIntervalMs, hasWork: () => due.size > 0 }, scheduler),
-      mapToMany(() => {
+      handle((_, emit: Emit<Replica>) => {
         const chosen = pickSome(random, [...due].filter(isProbed), maxProbesAtOnce)
         due.clear()
-        return chosen
+        chosen.forEach(emit)
       }),
     )
   })
@@ -117,7 +117,12 @@ export const doubts = (
   state: EvidenceState,
 ): Observable<Replica> =>
   merge(
-    outcomes$.pipe(filterMap((outcome) => record(state, outcome))),
+    outcomes$.pipe(
+      handle((outcome, emit: Emit<Replica>) => {
+        const doubted = record(state, outcome)
+        if (doubted !== undefined) emit(doubted)
+      }),
+    ),
     merged$.pipe(
       mapToMany(({ changes }) => changes),
       filterMap(({ kind, peer }) => (kind === 'reported-failed' ? peer : undefined)),
@@ -135,6 +140,7 @@ export const resultOf = (outcome: Outcome): 'ack' | 'unanswered' | 'unreachable'
   return (kind === 'late' || kind === 'refused') && after === undefined ? 'unanswered' : undefined
 }
 
+/** Returns the peer if the outcome is new evidence against it. */
 const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => {
   const { peers, lossRate, now } = state
   const { peer, purpose } = outcome.request

@@ -1,6 +1,6 @@
-import { defer, filter, map, merge, mergeMap, type Observable } from 'rxjs'
+import { defer, filter, map, merge, type Observable, tap } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { filterMap, mapToMany } from '../lib/operators.js'
+import { type Emit, handle, mapToMany } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Rumor } from '../replication/rumors.js'
 import { raiseHeartbeat } from '../replication/upkeep.js'
@@ -45,9 +45,11 @@ export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'p
 /** Records the suspicions of other nodes. Emits a suspect if the report says anything new. */
 export const suspectedByOthers = (heard$: Observable<HeardSuspicion>, state: State<'peers'>): Observable<Replica> =>
   heard$.pipe(
-    filterMap(({ report }) => {
+    handle(({ report }, emit) => {
       const peer = state.peers.get(report.name)
-      return peer !== undefined && report.heartbeat >= peer.heartbeat ? suspect(state, peer, report) : undefined
+      if (peer === undefined || report.heartbeat < peer.heartbeat) return
+      const isNews = recordSuspicion(state, peer, report)
+      if (isNews) emit(peer)
     }),
   )
 
@@ -62,22 +64,27 @@ export const suspectedHere = (
     map(({ peer }) => ({ peer, unreachableFrom: [] })),
   )
   return merge(unreached$, confirmations$).pipe(
-    filterMap(({ peer, unreachableFrom }) => {
+    handle(({ peer, unreachableFrom }, emit) => {
       const isUnreachable = (peer.failedProbes?.unreachable ?? 0) > 0
-      return suspect(state, peer, {
+      const isNews = recordSuspicion(state, peer, {
         heartbeat: peer.suspicion?.heartbeat ?? unreachedHeartbeat(state, peer),
         unansweredBy: isUnreachable ? [] : [state.own.name],
         unreachableFrom: isUnreachable ? [state.own.name, ...unreachableFrom] : unreachableFrom,
       })
+      if (isNews) emit(peer)
     }),
   )
 }
 
-const suspect = (
+/** Returns whether the report says anything new. */
+const recordSuspicion = (
   { now }: State,
   peer: Replica,
   report: Omit<SuspicionReport, 'name' | 'generation'>,
-): Replica | undefined => ((peer.suspicion ??= new Suspicion()).merge(report, now.awakeMs) ? peer : undefined)
+): boolean => {
+  peer.suspicion ??= new Suspicion()
+  return peer.suspicion.merge(report, now.awakeMs)
+}
 
 /** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
 export const suspicionRumors = (
@@ -86,16 +93,15 @@ export const suspicionRumors = (
   { roundTrips, settings, now }: State<'roundTrips'>,
 ): Observable<Rumor> => {
   const intervalMs = (): number => Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
-  const spread = (peer: Replica, pushes?: number): Rumor => {
-    if (peer.suspicion !== undefined) peer.suspicion.spreadMs = now.awakeMs
-    return { kind: 'rumor', topic: 'status', peer, pushes }
-  }
-  return merge(
-    suspects$.pipe(map((peer) => spread(peer))),
-    evaluations$.pipe(
-      filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
-      map(({ peer }) => spread(peer, 1)),
-    ),
+  const repetitions$ = evaluations$.pipe(
+    filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
+    map(({ peer }) => ({ peer, pushes: 1 })),
+  )
+  return merge(suspects$.pipe(map((peer) => ({ peer, pushes: undefined }))), repetitions$).pipe(
+    tap(({ peer: { suspicion } }) => {
+      if (suspicion !== undefined) suspicion.spreadMs = now.awakeMs
+    }),
+    map(({ peer, pushes }) => ({ kind: 'rumor', topic: 'status', peer, pushes })),
   )
 }
 
@@ -105,17 +111,17 @@ export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'ow
     const { own, now, settings } = state
     let spreadMs = -Infinity
     return heard$.pipe(
-      mergeMap(({ suspect, report, origin }) => {
+      handle(({ suspect, report, origin }, emit: Emit<Outgoing | Rumor>) => {
         const isNew = suspect === own && own.heartbeat <= report.heartbeat
         if (isNew) raiseHeartbeat(state, report.heartbeat)
         // During a resync the replica is outdated and must not be sent.
-        if (suspect.heartbeat <= report.heartbeat || suspect.resync !== undefined) return []
+        if (suspect.heartbeat <= report.heartbeat || suspect.resync !== undefined) return
         const deltas = [announcementOf(suspect, now.monotonicMs)]
-        const reply = smallRumor(state, { deltas }).map((message) => replyTo(origin, message))
+        for (const message of smallRumor(state, { deltas })) emit(replyTo(origin, message))
         const isBeingSpread = !isNew && now.awakeMs - spreadMs < refutationPushes * settings.rumorDelayMs
-        if (suspect !== own || isBeingSpread) return reply
+        if (suspect !== own || isBeingSpread) return
         spreadMs = now.awakeMs
-        return [...reply, { kind: 'rumor', topic: 'urgent', peer: own } as const]
+        emit({ kind: 'rumor', topic: 'urgent', peer: own })
       }),
     )
   })
@@ -135,19 +141,20 @@ export const suspectNotices = (
     const notice = ({ suspicionReport: report }: Replica, origin: Origin | undefined): Outgoing[] =>
       report && origin ? smallRumor(state, { suspicions: [report] }).map((message) => replyTo(origin, message)) : []
     const inExchanges$ = merged$.pipe(
-      filterMap(({ message: { type, sender }, origin }) => {
+      handle(({ message: { type, sender }, origin }, emit: Emit<Outgoing>) => {
         // The connection to a seed ends with its exchange. The rumors that follow arrive over one that lasts.
         const isNewer = type === 'digest' || (type === 'rumor' && origins.has(sender.name))
         if (isNewer) origins.set(sender.name, keptOrigin(origin))
         const peer = type === 'digest' || type === 'reply' ? state.peers.get(sender.name) : undefined
-        return peer?.generation === sender.generation ? notice(peer, origin)[0] : undefined
+        if (peer?.generation === sender.generation) notice(peer, origin).forEach(emit)
       }),
     )
     const atOnce$ = suspects$.pipe(
-      filter(
-        ({ suspicion }) => suspicion !== undefined && !notified.has(suspicion) && Boolean(notified.add(suspicion)),
-      ),
-      mergeMap((peer) => notice(peer, origins.get(peer.name))),
+      handle((peer, emit: Emit<Outgoing>) => {
+        if (peer.suspicion === undefined || notified.has(peer.suspicion)) return
+        notified.add(peer.suspicion)
+        notice(peer, origins.get(peer.name)).forEach(emit)
+      }),
     )
     return merge(inExchanges$, atOnce$)
   })

@@ -1,6 +1,6 @@
 import { merge, type Observable } from 'rxjs'
 import { formatAddress, hostOf, isSameAddress } from '../lib/address.js'
-import { filterMap, perform } from '../lib/operators.js'
+import { type Emit, handle, perform } from '../lib/operators.js'
 import { RateLimiter } from '../lib/pacing.js'
 import { type Diagnostic, sharedAddressMessage } from '../state/events.js'
 import { commonVersion, formatVersions, protocolVersions, type WireError } from '../state/messages/codec.js'
@@ -13,12 +13,24 @@ import { answerObserver } from './observer.js'
 const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
 const sameKeys = 'give all nodes the same "encryptionKeys"'
 
+type GateState = State<'own' | 'peers' | 'seeds' | 'claim'>
+
+interface Mismatch {
+  readonly reported: Diagnostic['kind']
+  readonly advice: string
+}
+
+const unknownProgram: Mismatch = { reported: 'refused-message', advice: 'find out which program connects to this port' }
+
 /** The invalid messages that show a node with another version, key or certificate. Any other comes from an unknown program. */
-const mismatches: { readonly [K in WireError['kind']]?: readonly [Diagnostic['kind'], advice: string] } = {
-  'unknown-version': ['refused-message', upgradeInSteps],
-  'other-key': ['other-key', sameKeys],
-  'refused-key': ['refused-by-peer', sameKeys],
-  'not-admitted': ['not-admitted', 'if it belongs to the cluster, correct its certificate or the option "admit"'],
+const mismatches: { readonly [K in WireError['kind']]?: Mismatch } = {
+  'unknown-version': { reported: 'refused-message', advice: upgradeInSteps },
+  'other-key': { reported: 'other-key', advice: sameKeys },
+  'refused-key': { reported: 'refused-by-peer', advice: sameKeys },
+  'not-admitted': {
+    reported: 'not-admitted',
+    advice: 'if it belongs to the cluster, correct its certificate or the option "admit"',
+  },
 }
 
 /**
@@ -28,21 +40,36 @@ const mismatches: { readonly [K in WireError['kind']]?: readonly [Diagnostic['ki
 export const gate = (
   messages$: Observable<Incoming>,
   undecodable$: Observable<{ readonly error: WireError; readonly origin: Origin }>,
-  state: State<'own' | 'peers' | 'seeds' | 'claim'>,
+  state: GateState,
 ): Observable<Admitted> => {
-  const { own, peers, seeds, settings, random, now, journal } = state
-  /** Each address is reported only once, because a misconfigured node sends every second. */
-  const once = new RateLimiter({ intervalMs: Infinity })
-  const onceAMinute = new RateLimiter({ intervalMs: 60_000 })
+  const keeper = new Gatekeeper(state)
+  const admitted$ = messages$.pipe(
+    handle((incoming, emit: Emit<Admitted>) => {
+      const admitted = keeper.admit(incoming)
+      if (admitted !== undefined) emit(admitted)
+    }),
+  )
+  return merge(admitted$, undecodable$.pipe(perform(({ error, origin }) => keeper.refuseInvalid(error, origin))))
+}
 
-  const admit = ({ message, origin }: Incoming): Admitted | undefined => {
+/** Decides about each message at the gate, and limits how often the node refuses and reports the same sender. */
+class Gatekeeper {
+  /** Each address is reported only once, because a misconfigured node sends every second. */
+  readonly #once = new RateLimiter({ intervalMs: Infinity })
+  readonly #onceAMinute = new RateLimiter({ intervalMs: 60_000 })
+
+  constructor(private readonly state: GateState) {}
+
+  /** Returns the message if it passes. Otherwise this method has answered or dropped it. */
+  admit({ message, origin }: Incoming): Admitted | undefined {
+    const { own, settings, journal } = this.state
     const { sender } = message
     if (message.type === 'refusal') {
-      reportRefusal(message, origin)
+      this.#reportRefusal(message, origin)
       return { kind: 'refusal', message, origin }
     }
     if (message.cluster !== settings.cluster) {
-      refuseCluster(message, origin)
+      this.#refuseCluster(message, origin)
       return undefined
     }
     if (message.type !== 'digest') return { kind: 'message', message, origin }
@@ -50,63 +77,70 @@ export const gate = (
     const isOwnProcess = sender.name === own.name && sender.generation === own.generation
     if (isOwnProcess && isSameAddress(sender.address, own.address)) return { kind: 'echo', message, origin }
     if (message.from !== undefined) {
-      journal.emit(replyTo(origin, answerObserver(state, message)))
+      journal.emit(replyTo(origin, answerObserver(this.state, message)))
       return undefined
     }
-    if (!refusesName(state, sender)) return { kind: 'message', message, origin }
-    refuseName(message, origin)
+    if (!refusesName(this.state, sender)) return { kind: 'message', message, origin }
+    this.#refuseName(message, origin)
     return { kind: 'rival', message, origin }
   }
 
   /** Reports an invalid message, and tells its sender why if that helps. Upgrades cause unknown types, so those are no problem. */
-  const refuseInvalid = ({ kind, detail, refusal, versions }: WireError, origin: Origin): void => {
+  refuseInvalid({ kind, detail, refusal, versions }: WireError, origin: Origin): void {
+    const { seeds, now, journal } = this.state
     if (kind === 'unknown-type') return
     const address = origin.from
     if (kind in mismatches) seeds.refused(address, false)
     if (versions !== undefined) {
       const expected = formatVersions(protocolVersions)
       const received = formatVersions(versions)
-      answer({ reason: 'protocol-version', expected, received }, origin)
+      this.#answer({ reason: 'protocol-version', expected, received }, origin)
       // The refusal makes the sender change to the common version, so there is no problem to report.
       if (commonVersion(versions) !== undefined) return
     }
     // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
-    if (refusal !== undefined && onceAMinute.tryAcquire(address, now.monotonicMs)) answer(refusal, origin)
-    if ((kind === 'refused-key' || kind === 'not-admitted') && isReused(address, false)) return
+    if (refusal !== undefined && this.#onceAMinute.tryAcquire(address, now.monotonicMs)) this.#answer(refusal, origin)
+    if ((kind === 'refused-key' || kind === 'not-admitted') && this.#isReused(address, false)) return
     // These refusals are not authenticated, so an attacker could flood the log with them.
-    if (kind === 'refused-key' && !onceAMinute.tryAcquire(hostOf(address), now.monotonicMs)) return
+    if (kind === 'refused-key' && !this.#onceAMinute.tryAcquire(hostOf(address), now.monotonicMs)) return
     const subject = kind === 'refused-key' ? `${address} cannot read the messages of this node` : address
-    const [reported, advice] = mismatches[kind] ?? ['refused-message', 'find out which program connects to this port']
+    const { reported, advice } = mismatches[kind] ?? unknownProgram
     journal.report({ kind: reported, message: `${subject}: ${detail}; ${advice}`, address })
   }
 
-  const refuseCluster = (message: InnerMessage, origin: Origin): void => {
+  #refuseCluster(message: InnerMessage, origin: Origin): void {
+    const { settings, journal } = this.state
     const { cluster, sender } = message
-    if (markReported('wrong-cluster', sender)) {
+    if (this.#markReported('wrong-cluster', sender)) {
       const text = `${sender.name} (${origin.from}) belongs to cluster ${cluster}, this node to ${settings.cluster}: refused; check "cluster" and "seeds" there`
       journal.report({ kind: 'wrong-cluster', message: text, peer: sender.name, address: origin.from })
     }
     const exchange = message.type === 'digest' ? message.exchange : undefined
-    answer({ reason: 'cluster', expected: settings.cluster, received: cluster, exchange }, origin)
+    this.#answer({ reason: 'cluster', expected: settings.cluster, received: cluster, exchange }, origin)
   }
 
   /** Refuses a process that uses the name of this node, reports it, and tells peers to do the same. */
-  const refuseName = ({ sender, exchange }: DigestMessage, origin: Origin): void => {
+  #refuseName({ sender, exchange }: DigestMessage, origin: Origin): void {
+    const { own, peers, settings, random, journal } = this.state
     const expected = formatAddress(own.address)
     const received = formatAddress(sender.address)
-    answer({ reason: 'name', expected, received, exchange }, origin)
-    if (!markReported('name', sender)) return
-    reportConflict(own.name, expected, received)
-    const message = { type: 'refusal', ...envelopeOf(state), reason: 'name', expected, received } as const
+    this.#answer({ reason: 'name', expected, received, exchange }, origin)
+    if (!this.#markReported('name', sender)) return
+    this.#reportConflict(own.name, expected, received)
+    const message = { type: 'refusal', ...envelopeOf(this.state), reason: 'name', expected, received } as const
     for (const peer of peers.live.pick(random, settings.goodbyeFanout)) journal.emit(sendTo(peer, message))
   }
 
   /** A peer has refused this node, or a process that uses the peer's name. */
-  const reportRefusal = ({ sender, reason, expected, received, exchange }: RefusalMessage, { from }: Origin): void => {
-    if (reason === 'name') return sender.name === own.name ? undefined : reportConflict(sender.name, expected, received)
+  #reportRefusal({ sender, reason, expected, received, exchange }: RefusalMessage, { from }: Origin): void {
+    const { own, seeds, journal } = this.state
+    if (reason === 'name') {
+      if (sender.name !== own.name) this.#reportConflict(sender.name, expected, received)
+      return
+    }
     // A node that cannot read a digest does not know the number of its exchange.
     if (exchange === undefined) seeds.refused(from, reason === 'cluster')
-    if (isReused(from, reason === 'cluster') || !markReported('refused-by-peer', sender)) return
+    if (this.#isReused(from, reason === 'cluster') || !this.#markReported('refused-by-peer', sender)) return
     const explanation = {
       cluster: `cluster is ${received} here, ${expected} there; check "cluster" and "seeds" here`,
       'protocol-version': `it speaks ${expected}, this node ${received}; ${upgradeInSteps}`,
@@ -123,13 +157,15 @@ export const gate = (
    * A node of another cluster says so. One with another key or certificate cannot, so the peer must have failed or left. This node must
    * also have a live peer, because otherwise its own key or certificate may be the wrong one.
    */
-  const isReused = (address: string, isOtherCluster: boolean): boolean => {
+  #isReused(address: string, isOtherCluster: boolean): boolean {
+    const { peers } = this.state
     const owners = [...peers.all()].filter((peer) => formatAddress(peer.address) === address)
     if (owners.length === 0) return false
     return isOtherCluster || (peers.live.size > 0 && owners.every(({ status }) => status !== 'alive'))
   }
 
-  const reportConflict = (name: PeerName, keeps: string, loses: string): void => {
+  #reportConflict(name: PeerName, keeps: string, loses: string): void {
+    const { journal } = this.state
     const message =
       keeps === loses
         ? sharedAddressMessage(keeps)
@@ -138,15 +174,14 @@ export const gate = (
     journal.report({ kind: 'name-conflict', message, peer: name, address: loses })
   }
 
-  const answer = (refusal: Omit<RefusalMessage, 'type' | 'cluster' | 'sender'>, origin: Origin): void =>
-    journal.emit(replyTo(origin, { type: 'refusal', ...envelopeOf(state), ...refusal }))
+  #answer(refusal: Omit<RefusalMessage, 'type' | 'cluster' | 'sender'>, origin: Origin): void {
+    const { journal } = this.state
+    journal.emit(replyTo(origin, { type: 'refusal', ...envelopeOf(this.state), ...refusal }))
+  }
 
   /** Records a report about the sender's address. Returns false if there was one before. */
-  const markReported = (kind: string, { address }: Sender): boolean =>
-    once.tryAcquire(`${kind} ${formatAddress(address)}`, now.monotonicMs)
-
-  return merge(
-    messages$.pipe(filterMap(admit)),
-    undecodable$.pipe(perform(({ error, origin }) => refuseInvalid(error, origin))),
-  )
+  #markReported(kind: string, { address }: Sender): boolean {
+    const { now } = this.state
+    return this.#once.tryAcquire(`${kind} ${formatAddress(address)}`, now.monotonicMs)
+  }
 }

@@ -17,7 +17,7 @@ import {
 } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
-import { ofKind, perform } from '../lib/operators.js'
+import { handle, ofKind, perform } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { type DigestState, largestDigest } from '../state/digests/digest.js'
@@ -68,9 +68,10 @@ export const joining = (
   const bootstrapped$ = steps$.pipe(
     map(() => bootstrapMs(state, startMs)),
     distinctUntilChanged(),
-    switchMap((atMs) =>
-      atMs === Infinity ? NEVER : atMs <= scheduler.now() ? of(0) : timer(atMs - scheduler.now(), scheduler),
-    ),
+    switchMap((atMs) => {
+      if (atMs === Infinity) return NEVER
+      return atMs <= scheduler.now() ? of(0) : timer(atMs - scheduler.now(), scheduler)
+    }),
   )
   const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(
     map(() => `this node has not joined after ${formatDuration(scheduler.now() - startMs)}: ${reasonToWait(state)}`),
@@ -107,8 +108,9 @@ export const membersOfSoleSeed = (
   const { joining } = state
   return timer(settleMs, scheduler).pipe(
     tap(() => {
-      joining.awaitsMembers &&= joining.hasJoined
-    }), // a later join has waited long enough
+      // A node that joins later than this has waited long enough.
+      if (!joining.hasJoined) joining.awaitsMembers = false
+    }),
     filter(() => joining.awaitsMembers),
     tap(() => awaitHeardVersions(state)),
     switchMap(() => steps$),
@@ -130,7 +132,7 @@ export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Obs
         ? message.pull !== undefined && state.offers.size === 0
         : request !== undefined && request.purpose !== 'probe' && !hasAllPeers,
     ),
-    map(({ message }) => ({ purpose: 'peer', to: message.sender.address, digest: largestDigest(state) })),
+    handle(({ message }, emit) => emit({ purpose: 'peer', to: message.sender.address, digest: largestDigest(state) })),
   )
 
 /**

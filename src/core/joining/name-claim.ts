@@ -16,7 +16,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
-import { filterMap, mapToMany, ofKind } from '../lib/operators.js'
+import { filterMap, handle, mapToMany, ofKind } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { digestOf } from '../state/digests/digest.js'
@@ -64,7 +64,8 @@ export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Me
       if (isHolder) claim.holder ??= { name: heard.name, address: heard.address, generation: heard.generation }
     } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere) {
       const yielded = raiseAbove(state, heard.generation)
-      return yielded && journal.emit(yielded) // one message causes at most one raise
+      if (yielded !== undefined) journal.emit(yielded)
+      return // one message causes at most one raise
     }
   }
 }
@@ -113,7 +114,7 @@ export const nameRefusals = (outcomes$: Observable<Outcome>, state: State<'own' 
     ofKind('refused'),
     filter(({ message: { reason, sender } }) => reason === 'name' && sender.name === state.own.name),
     filter(({ message: { sender } }) => !state.claim.isEstablished || sender.generation > state.own.generation),
-    map(({ message: { sender } }) => yieldName(state, sender.address)),
+    handle(({ message: { sender } }, emit) => emit(yieldName(state, sender.address))),
   )
 
 /** Probes a process that this node has refused. If only that process is established, it refuses in turn, and this node stops. */
@@ -172,7 +173,10 @@ export const laterProcesses = (
     return merge(isAlive$, merge(observations$, probes$).pipe(ignoreElements())).pipe(
       take(1),
       filter(() => generation > own.generation),
-      filterMap((isAlive) => (isAlive ? yieldName(state, address) : raiseAbove(state, generation))),
+      handle((isAlive, emit) => {
+        const yielded = isAlive ? yieldName(state, address) : raiseAbove(state, generation)
+        if (yielded !== undefined) emit(yielded)
+      }),
     )
   }
   // A watch ends with a raise above its generation, so only a still later one needs another watch.

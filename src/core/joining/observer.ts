@@ -1,7 +1,19 @@
-import { defer, expand, ignoreElements, merge, mergeMap, type Observable, Subject, takeUntil } from 'rxjs'
+import {
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  Subject,
+  takeUntil,
+  tap,
+} from 'rxjs'
 import type { Address } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
-import { filterMap } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import { mergeDelta, type MergeState } from '../replication/merge.js'
 import type { Exchange, Reply, Request } from '../rounds/exchange.js'
@@ -34,56 +46,84 @@ export const observe = (
   state: ObserverState,
 ): Observable<{ readonly kind: 'joined' }> =>
   defer(() => {
-    const { peers, seeds, random, joining } = state
-    const merges = new Subject<ReplyMessage>()
-    let source: Address | undefined
-    let silentRounds = 0
-    /** The name at which the next page begins. */
-    let from = ''
-    /** The seeds that this search has not asked yet. A long list takes several rounds. */
-    let untried: Address[] = []
-
-    /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
-    const page$ = (candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> =>
-      exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
-        mergeMap((outcome) => {
-          if (outcome.kind === 'unreachable' && outcome.isClosed === true) return nextSeeds$(1)
-          // The transport limits the new addresses in each second, so this seed waits for a later round.
-          if (outcome.kind === 'unsent' && candidate.route === 'new') untried.push(candidate.to)
-          return outcome.kind === 'replied' ? [outcome] : []
-        }),
-        takeUntil(merges),
-      )
-    const nextSeeds$ = (count: number): Observable<Reply> =>
-      merge(...untried.splice(0, count).map((to) => page$({ to, route: 'new' })))
-    const firstPage$ = (): Observable<Reply> => {
-      if (source !== undefined && ++silentRounds <= maxSilentRounds) return page$({ to: source })
-      if (untried.length === 0)
-        untried = pickSome(random, seeds.others, seeds.others.length).map(({ address }) => address)
-      return merge(
-        nextSeeds$(maxSeedsPerRound),
-        ...peers.live.pick(random, 1).map(({ address }) => page$({ to: address })),
-      )
-    }
-    const mergeAndContinue$ = ({ message, request }: Reply) => {
-      source = request.to
-      silentRounds = 0
-      untried = []
-      const hasAdvanced = mergePage(state, message, from)
-      from = message.next ?? ''
-      merges.next(message)
-      return message.next !== undefined && hasAdvanced ? page$({ to: source }) : []
-    }
-
-    const reading$ = rounds$.pipe(mergeMap(firstPage$), expand(mergeAndContinue$), ignoreElements())
-    return merge(merges, reading$).pipe(
-      filterMap(({ next }) => {
-        if (next !== undefined || peers.merging.size > 0 || joining.hasJoined) return undefined
-        joining.hasJoined = true
-        return { kind: 'joined' } as const
-      }),
+    const reader = new PageReader(exchange, state)
+    const reading$ = rounds$.pipe(
+      mergeMap(() => reader.beginRound$()),
+      expand((reply) => reader.mergeAndContinue$(reply)),
+      ignoreElements(),
     )
+    const joined$ = reader.pages$.pipe(
+      filter(({ next }) => next === undefined && state.peers.merging.size === 0 && !state.joining.hasJoined),
+      tap(() => {
+        state.joining.hasJoined = true
+      }),
+      map(() => ({ kind: 'joined' }) as const),
+    )
+    return merge(joined$, reading$)
   })
+
+/** Finds a source for an observer, and remembers how far the observer has read its view. */
+class PageReader {
+  readonly #pages = new Subject<ReplyMessage>()
+  /** Emits each page when it has been merged. */
+  readonly pages$ = this.#pages.asObservable()
+  #source: Address | undefined
+  #silentRounds = 0
+  /** The name at which the next page begins. */
+  #from = ''
+  /** The seeds that this search has not asked yet. A long list takes several rounds. */
+  #untried: Address[] = []
+
+  constructor(
+    private readonly exchange: Exchange,
+    private readonly state: ObserverState,
+  ) {}
+
+  /** Asks the source for the next page. Without a source that answers, it asks some seeds and one peer. */
+  beginRound$(): Observable<Reply> {
+    const { peers, seeds, random } = this.state
+    this.#silentRounds += 1
+    if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#page$({ to: this.#source })
+    if (this.#untried.length === 0) {
+      this.#untried = pickSome(random, seeds.others, seeds.others.length).map(({ address }) => address)
+    }
+    return merge(
+      this.#nextSeeds$(maxSeedsPerRound),
+      ...peers.live.pick(random, 1).map(({ address }) => this.#page$({ to: address })),
+    )
+  }
+
+  /** Makes the sender of a page the source, merges the page, and asks for the next one if there is any. */
+  mergeAndContinue$({ message, request }: Reply): Observable<Reply> {
+    this.#source = request.to
+    this.#silentRounds = 0
+    this.#untried = []
+    const hasAdvanced = mergePage(this.state, message, this.#from)
+    this.#from = message.next ?? ''
+    this.#pages.next(message)
+    return message.next !== undefined && hasAdvanced ? this.#page$({ to: request.to }) : EMPTY
+  }
+
+  /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
+  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> {
+    return this.exchange({ purpose: 'probe', ...candidate, digest: pageDigest(this.state, this.#from) }).pipe(
+      tap(({ kind }) => {
+        // The transport limits the new addresses in each second, so this seed waits for a later round.
+        if (kind === 'unsent' && candidate.route === 'new') this.#untried.push(candidate.to)
+      }),
+      mergeMap((outcome) => {
+        if (outcome.kind === 'unreachable' && outcome.isClosed === true) return this.#nextSeeds$(1)
+        return outcome.kind === 'replied' ? [outcome] : []
+      }),
+      takeUntil(this.pages$),
+    )
+  }
+
+  #nextSeeds$(count: number): Observable<Reply> {
+    const addresses = this.#untried.splice(0, count)
+    return merge(...addresses.map((to) => this.#page$({ to, route: 'new' })))
+  }
+}
 
 const pageDigest = (state: State<'peers' | 'budget'>, from: string): Request['digest'] => {
   const known = peersFrom(from, state.peers.all()).map((peer) => digestRowOf(peer, state.now.monotonicMs))

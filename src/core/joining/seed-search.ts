@@ -3,7 +3,6 @@ import {
   exhaustMap,
   filter,
   ignoreElements,
-  map,
   merge,
   NEVER,
   type Observable,
@@ -20,7 +19,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Address, formatAddress } from '../lib/address.js'
-import { filterMap, ofKind } from '../lib/operators.js'
+import { filterMap, handle, ofKind } from '../lib/operators.js'
 import { pickOne } from '../lib/random.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { seedRequest } from '../rounds/gossip-rounds.js'
@@ -66,7 +65,8 @@ export const seedSearch = (
         const waitMs = seeds.backoffEndsMs - scheduler.now()
         return merge(waitMs < Infinity ? timer(waitMs, scheduler) : NEVER, triggers$)
       }
-      const isQuick = ++attempts < maxQuickAttempts
+      attempts += 1
+      const isQuick = attempts < maxQuickAttempts
       const closedPort$ = ask(seedRequest(state, seed, largestDigest(state))).pipe(
         filter(({ kind }) => isQuick && kind === 'unreachable'),
       )
@@ -87,11 +87,12 @@ export const seedSearch = (
 /** Records what the node has found at the address of each seed, and emits the problems of a node that knows no member. */
 export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<Diagnostic> =>
   outcomes$.pipe(
-    filterMap((outcome) => {
+    handle((outcome, emit) => {
       const seed = state.seeds.at(formatAddress(outcome.request.to))
-      return seed && recordResult(state, seed, outcome)
+      if (seed === undefined) return
+      const problem = recordResult(state, seed, outcome)
+      if (problem !== undefined && isSearching(state)) emit(problem)
     }),
-    filter(() => isSearching(state)),
   )
 
 const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcome): Diagnostic | undefined => {
@@ -158,6 +159,6 @@ export const moves = (
     tap(moveTo),
     switchMap(() => search$),
     filterMap(() => pickOne(random, seeds.others)),
-    map(({ address }) => seedRequest(state, address, largestDigest(state))),
+    handle(({ address }, emit) => emit(seedRequest(state, address, largestDigest(state)))),
   )
 }

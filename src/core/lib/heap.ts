@@ -50,13 +50,18 @@ export class LazyDeletionHeap<T> {
 
   #place(item: T, hole: number): void {
     const items = this.#items
-    for (let parent; hole > 0 && this.before(item, items[(parent = (hole - 1) >>> 1)] as T); hole = parent) {
+    while (hole > 0) {
+      const parent = (hole - 1) >>> 1
+      if (!this.before(item, items[parent] as T)) break
       items[hole] = items[parent] as T
+      hole = parent
     }
-    for (let child; (child = 2 * hole + 1) < items.length; hole = child) {
+    while (2 * hole + 1 < items.length) {
+      let child = 2 * hole + 1
       if (child + 1 < items.length && this.before(items[child + 1] as T, items[child] as T)) child += 1
       if (!this.before(items[child] as T, item)) break
       items[hole] = items[child] as T
+      hole = child
     }
     items[hole] = item
   }

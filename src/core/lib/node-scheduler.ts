@@ -35,7 +35,8 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
     { monotonicMs, wallMs }: Instant,
     private readonly toleranceMs: number,
   ) {
-    this.monotonicMs = this.awakeMs = monotonicMs
+    this.monotonicMs = monotonicMs
+    this.awakeMs = monotonicMs
     this.wallMs = wallMs
   }
 

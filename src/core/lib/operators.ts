@@ -9,7 +9,6 @@ import {
   Observable,
   type OperatorFunction,
   type SchedulerLike,
-  type Subscriber,
   takeWhile,
   tap,
   timer,
@@ -26,22 +25,34 @@ export const perform =
   (source$) =>
     source$.pipe(tap(action), ignoreElements())
 
-/** An operator that handles each value synchronously. The source shares the subscriber, so it stops as soon as that has enough. */
-const eachValue =
-  <T, R>(handle: (value: T, subscriber: Subscriber<R>) => void): OperatorFunction<T, R> =>
+/** Passes a value to the next operator. */
+export type Emit<T> = (value: T) => void
+
+/**
+ * Runs statements for each value, which change the state and emit what follows from that.
+ *
+ * Only `handle`, `perform` and `tap` change the state, so their results must be shared and not subscribed to twice. All other operators
+ * select, wait or combine.
+ */
+export const handle =
+  <T, R>(statements: (value: T, emit: Emit<R>) => void): OperatorFunction<T, R> =>
   (source$) =>
-    new Observable((subscriber) => source$.pipe(perform((value) => handle(value, subscriber))).subscribe(subscriber))
+    new Observable((subscriber) => {
+      const emit: Emit<R> = (result) => subscriber.next(result)
+      // The source shares the subscriber, so it stops as soon as that has enough.
+      return source$.pipe(perform((value) => statements(value, emit))).subscribe(subscriber)
+    })
 
 /** Maps each value, and drops the results that are `undefined`. */
 export const filterMap = <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
-  eachValue((value, subscriber) => {
+  handle((value, emit) => {
     const result = project(value)
-    if (result !== undefined) subscriber.next(result)
+    if (result !== undefined) emit(result)
   })
 
 /** `mergeMap` for lists, without a subscription for each list. */
 export const mapToMany = <T, R>(project: (value: T) => readonly R[] | undefined): OperatorFunction<T, R> =>
-  eachValue((value, subscriber) => project(value)?.forEach((result) => subscriber.next(result)))
+  handle((value, emit) => project(value)?.forEach(emit))
 
 /** `exhaustMap` for each key: ignores a value while the inner stream of an earlier value with its key still runs. */
 export const exhaustMapBy =

@@ -29,6 +29,7 @@ export class Backoff {
 
 const maxRemembered = 1024
 
+/** Allows one event for each key in an interval. It forgets the oldest keys, so invented ones cannot fill the memory. */
 export class RateLimiter {
   readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 

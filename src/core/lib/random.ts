@@ -22,6 +22,9 @@ export function* shuffled(random: Random, size: number): Generator<number> {
 export const pickSome = <T>(random: Random, items: readonly T[], count: number): T[] => {
   const picked: T[] = []
   if (count <= 0) return picked
-  for (const index of shuffled(random, items.length)) if (picked.push(items[index] as T) >= count) break
+  for (const index of shuffled(random, items.length)) {
+    picked.push(items[index] as T)
+    if (picked.length >= count) break
+  }
   return picked
 }

@@ -1,5 +1,5 @@
 import { EMPTY, expand, map, type Observable, of, type SchedulerLike, timer } from 'rxjs'
-import { exhaustMapBy, filterMap, mapToMany } from '../lib/operators.js'
+import { type Emit, exhaustMapBy, filterMap, handle, mapToMany } from '../lib/operators.js'
 import { compare, missedGoodbyes, type MissingDelta, rememberedGeneration } from '../state/digests/comparison.js'
 import { declinedNames, type DigestState } from '../state/digests/digest.js'
 import { isCut, minUsefulBytes, packDepthFirst, packInOrder } from '../state/digests/scuttle-depth.js'
@@ -45,8 +45,13 @@ const replyToDigest = (state: AnswerState, digest: DigestMessage): Message => {
 const goodbyesFor = (state: AnswerState, heard: readonly (DigestRow | Delta)[]): DeltasMessage[] => {
   const { peers, now, sizes, budget } = state
   let freeBytes = budget.bytes
-  const fits = (goodbye: Delta): boolean => (freeBytes -= sizes.deltaHeader(goodbye)) >= 0
-  return deltasMessage(state, missedGoodbyes(heard, peers, now.monotonicMs).filter(fits))
+  const goodbyes: Delta[] = []
+  for (const goodbye of missedGoodbyes(heard, peers, now.monotonicMs)) {
+    freeBytes -= sizes.deltaHeader(goodbye)
+    if (freeBytes < 0) break
+    goodbyes.push(goodbye)
+  }
+  return deltasMessage(state, goodbyes)
 }
 
 const deltasMessage = (state: State<'own'>, deltas: readonly Delta[]): DeltasMessage[] =>
@@ -83,7 +88,7 @@ export const pullAnswers = (
 const answerTo = (pull: PullMessage, state: AnswerState, scheduler: SchedulerLike): Observable<DeltasMessage> => {
   let { rows } = pull
   let windowBytes = Math.min(pull.windowBytes, maxWindowBytes)
-  const nextMessage = (): DeltasMessage => {
+  const takeMessage = (): DeltasMessage => {
     const deltas = deltasForPull(state, rows, windowBytes)
     renewCredit(state, pull.sender, deltas, windowBytes)
     rows = rows.flatMap((row) => rowAfter(row, deltas))
@@ -91,9 +96,8 @@ const answerTo = (pull: PullMessage, state: AnswerState, scheduler: SchedulerLik
     const hasMore = (windowBytes >= minWindowBytes && deltas.some(isCut)) || undefined
     return { type: 'deltas', ...envelopeOf(state), pull: pull.pull, hasMore, deltas }
   }
-  return of(nextMessage()).pipe(
-    expand(({ hasMore }) => (hasMore ? timer(turnPauseMs, scheduler).pipe(map(nextMessage)) : EMPTY)),
-  )
+  const next$ = timer(turnPauseMs, scheduler).pipe(handle((_, emit: Emit<DeltasMessage>) => emit(takeMessage())))
+  return of(takeMessage()).pipe(expand(({ hasMore }) => (hasMore ? next$ : EMPTY)))
 }
 
 /** The deltas for one message of the answer, with at least one write. A pull of this node's own writes makes room for those that wait. */

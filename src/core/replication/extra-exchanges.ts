@@ -13,7 +13,7 @@ import {
   timer,
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { filterMap } from '../lib/operators.js'
+import { type Emit, handle } from '../lib/operators.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
 import { digestOf, digestOfRows, type DigestState, largestDigest, requestRow } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
@@ -39,12 +39,12 @@ export const hearsayChecks = (
     const isDue = (name: PeerName): boolean =>
       now.awakeMs - (requestedMs.get(name) ?? -Infinity) >= roundTrips.timeoutMs
     return merged$.pipe(
-      filterMap(({ hearsay, message: { sender, type } }): Request | undefined => {
+      handle(({ hearsay, message: { sender, type } }, emit: Emit<Request>) => {
         const wanted = hearsay.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
-        if (wanted.length === 0) return undefined
+        if (wanted.length === 0) return
         for (const { name } of wanted) requestedMs.set(name, now.awakeMs)
         const rows = [...wanted.map(({ name }) => requestRow(name)), digestRowOf(own, now.monotonicMs)]
-        return { purpose: 'probe', to: sender.address, digest: digestOfRows(state, rows), isForRumor: type === 'rumor' }
+        emit({ purpose: 'probe', to: sender.address, digest: digestOfRows(state, rows), isForRumor: type === 'rumor' })
       }),
     )
   })

@@ -1,4 +1,5 @@
-import { map, type Observable } from 'rxjs'
+import type { Observable } from 'rxjs'
+import { handle } from '../lib/operators.js'
 import type { Request } from '../rounds/exchange.js'
 import type { Delta, DigestRow, InnerMessage, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
@@ -32,7 +33,7 @@ export interface Merged extends Arrival {
 
 /** Merges each message into the replicas, and emits once what it has changed. Each subscription merges again, so share the result. */
 export const incomingDeltas = (arrivals$: Observable<Arrival>, state: IncomingState): Observable<Merged> =>
-  arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
+  arrivals$.pipe(handle((arrival, emit) => emit(mergeMessage(state, arrival))))
 
 /** Whether a message has brought nothing but writes of known peers, as most messages of a busy cluster do. */
 export const hasOnlyWrites = ({ message, changes, aboutOwnName, hearsay }: Merged): boolean =>

@@ -1,6 +1,18 @@
-import { defer, expand, filter, map, merge, type Observable, type SchedulerLike, takeWhile, timeout, timer } from 'rxjs'
+import {
+  defer,
+  expand,
+  filter,
+  map,
+  merge,
+  type Observable,
+  type SchedulerLike,
+  takeWhile,
+  tap,
+  timeout,
+  timer,
+} from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { mapToMany } from '../lib/operators.js'
+import { type Emit, handle } from '../lib/operators.js'
 import { isCut } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
@@ -21,6 +33,7 @@ import type { Merged } from './incoming-deltas.js'
 
 type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
 
+/** A node that has offered writes which this node lacks. */
 interface Source {
   sender: Sender
   /** The connection that the node has opened. It needs no new one, and works behind a firewall. */
@@ -54,11 +67,12 @@ type Sources = Map<PeerName, Source>
 export const pulls = (merged$: Observable<Merged>, state: PullState, scheduler: SchedulerLike): Observable<Outgoing> =>
   defer(() => {
     const sources: Sources = new BoundedMap(maxSources)
-    const duePulls = (): Pull[] => takeDuePulls(state, sources)
+    const beginDuePulls = handle((_: unknown, emit: Emit<Pull>) => takeDuePulls(state, sources).forEach(emit))
     return merged$.pipe(
-      filter((merged) => noteOffers(state, sources, merged)),
-      mapToMany(duePulls),
-      expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(mapToMany(duePulls))),
+      tap((merged) => noteOffers(state, sources, merged)),
+      filter(() => state.offers.size > 0),
+      beginDuePulls,
+      expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(beginDuePulls)),
       map(({ source: { origin, sender }, message }) => (origin ? replyTo(origin, message) : sendTo(sender, message))),
     )
   })
@@ -82,15 +96,19 @@ const progressOf = (
     filter(({ pull, sender }) => pull === message.pull && sender.name === source.sender.name),
     timeout({ each: timeoutMs, with: () => [undefined], scheduler }),
     filter((answer) => answer?.hasMore !== true),
-    map((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
+    tap((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
   )
   // A full window takes about one ack timeout to arrive.
-  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(map(() => (pull.isLate = true)))
+  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(
+    tap(() => {
+      pull.isLate = true
+    }),
+  )
   return merge(end$, late$).pipe(takeWhile(() => source.pull === pull, true))
 }
 
-/** Records the versions that the sender of a message has and this node lacks. Returns whether any offer is open. */
-const noteOffers = (state: PullState, sources: Sources, { message, origin }: Merged): boolean => {
+/** Records the versions that the sender of a message has and this node lacks. */
+const noteOffers = (state: PullState, sources: Sources, { message, origin }: Merged): void => {
   const { offers } = state
   const isRumor = message.type === 'rumor'
   for (const { name, generation, senderMaxVersion: version } of 'deltas' in message ? message.deltas : []) {
@@ -99,13 +117,18 @@ const noteOffers = (state: PullState, sources: Sources, { message, origin }: Mer
     if (message.type !== 'deltas' || message.pull === undefined)
       source.origin = isRumor ? keptOrigin(origin) : undefined
     const known = offers.get(name)
-    // A source that answers comes first, and then the higher version.
-    const doubts = known && doubtsAbout(source) - doubtsAbout(sources.get(known.source))
-    const isKept = known?.generation === generation && (doubts === 0 ? known.version > version : (doubts ?? 0) > 0)
-    const offer = isKept && lacking(state, name, known) ? known : { generation, version, source: source.sender.name }
+    const heard = { generation, version, source: source.sender.name }
+    const offer = known !== undefined && isBetter(sources, known, heard) && lacking(state, name, known) ? known : heard
     offers.set(name, { ...offer, isRumor: isRumor || known?.isRumor === true })
   }
-  return offers.size > 0
+}
+
+/** A source that answers comes first, and then the higher version. */
+const isBetter = (sources: Sources, known: Offer, heard: Omit<Offer, 'isRumor'>): boolean => {
+  if (known.generation !== heard.generation) return false
+  const knownDoubts = doubtsAbout(sources.get(known.source))
+  const heardDoubts = doubtsAbout(sources.get(heard.source))
+  return knownDoubts === heardDoubts ? known.version > heard.version : knownDoubts < heardDoubts
 }
 
 const doubtsAbout = (source: Source | undefined): number =>
@@ -120,7 +143,10 @@ const lacking = ({ peers }: PullState, name: PeerName, offer: Pick<Offer, 'gener
 
 const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender: Sender): Source => {
   const known = sources.get(sender.name)
-  if (known?.sender.generation === sender.generation) return Object.assign(known, { sender })
+  if (known?.sender.generation === sender.generation) {
+    known.sender = sender
+    return known
+  }
   // A source keeps its last connection in memory, with the buffers.
   for (const [name, { pull }] of sources) if (peers.get(name)?.status !== 'alive' && !pull) sources.delete(name)
   const window = new Window(settings.probeTimeoutMs)
@@ -151,8 +177,10 @@ const beginPull = (state: PullState, source: Source, replicas: readonly Replica[
   // The first row goes out in any case: `digestBytes` may be smaller than a long name.
   const { rows } = new RowList(sizes).addAll(all.slice(0, 1), budget.bytes).addAll(all.slice(1), budget.digestBytes)
   const windowBytes = source.window.bytes
-  const message: PullMessage = { type: 'pull', ...envelopeOf(state), pull: ++requests.last, windowBytes, rows }
-  return (source.pull = { source, message, isLate: false })
+  requests.last += 1
+  const message: PullMessage = { type: 'pull', ...envelopeOf(state), pull: requests.last, windowBytes, rows }
+  source.pull = { source, message, isLate: false }
+  return source.pull
 }
 
 /** Ends a pull. Anti-entropy takes over from a source that stays silent, or whose answer brings nothing. */

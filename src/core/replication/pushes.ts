@@ -6,18 +6,19 @@ import {
   expand,
   filter,
   ignoreElements,
+  map,
   merge,
-  mergeMap,
   type Observable,
   of,
   type SchedulerLike,
   startWith,
   switchMap,
+  tap,
   timer,
   withLatestFrom,
 } from 'rxjs'
 import { distinct } from '../lib/address.js'
-import { filterMap, mapToMany } from '../lib/operators.js'
+import { type Emit, filterMap, handle } from '../lib/operators.js'
 import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import { entryBytesOf } from '../state/maps/entry.js'
@@ -69,13 +70,14 @@ export const pushes = (
     )
     return merge(writes$, announcements$).pipe(
       filter(mayPush),
-      mapToMany((): (Outgoing | Rumor)[] => {
+      handle((_, emit: Emit<Outgoing | Rumor>) => {
         const targets = directTargets(state)
         const needsRumor = own.maxVersion > own.pushedVersion && !reachesAllPeers(state)
         const messages = pushTo(state, targets)
         pauseEndsMs = scheduler.now() + Math.min(settings.rumorDelayMs, messages.length * pushPauseMs)
         isAnnouncementOwed = targets.some((peer) => pushedTo(state, peer).toldVersion < own.maxVersion)
-        return needsRumor ? [...messages, { kind: 'rumor', topic: 'urgent', peer: own }] : messages
+        messages.forEach(emit)
+        if (needsRumor) emit({ kind: 'rumor', topic: 'urgent', peer: own })
       }),
     )
   })
@@ -155,17 +157,29 @@ export const throttling = (
   state: PushState,
   scheduler: SchedulerLike,
 ): Observable<never> => {
-  const release$ = defer(() => (state.writes.release(entriesPerTurn) ? timer(turnPauseMs, scheduler) : EMPTY))
+  const releaseSlice$ = defer(() => {
+    const areWritesLeft = state.writes.release(entriesPerTurn)
+    return areWritesLeft ? timer(turnPauseMs, scheduler) : EMPTY
+  })
   return pullAnswers$.pipe(
-    switchMap(() => {
-      const ways = directTargets(state).map(({ pushed }) => pushed?.congestion)
-      const remainingMs = Math.min(...ways.map((way) => way?.untilMs ?? -Infinity)) - state.now.awakeMs
-      const isCongested = ways.length > 0 && remainingMs > 0
-      if (isCongested) state.writes.limitTo(Math.max(...ways.map((way) => way?.writesPerSecond ?? 0)))
-      return (isCongested ? timer(remainingMs, scheduler) : of(0)).pipe(expand(() => release$))
+    map(() => congestionOfAll(state)),
+    tap((congestion) => {
+      if (congestion !== undefined) state.writes.limitTo(congestion.writesPerSecond)
+    }),
+    switchMap((congestion) => {
+      const end$ = congestion === undefined ? of(0) : timer(congestion.remainingMs, scheduler)
+      return end$.pipe(expand(() => releaseSlice$))
     }),
     ignoreElements(),
   )
+}
+
+/** For how long the ways to all targets stay congested, and how much the fastest one takes; `undefined` if any way is free. */
+const congestionOfAll = (state: PushState): { remainingMs: number; writesPerSecond: number } | undefined => {
+  const ways = directTargets(state).map(({ pushed }) => pushed?.congestion)
+  const remainingMs = Math.min(...ways.map((way) => way?.untilMs ?? -Infinity)) - state.now.awakeMs
+  if (ways.length === 0 || remainingMs <= 0) return undefined
+  return { remainingMs, writesPerSecond: Math.max(...ways.map((way) => way?.writesPerSecond ?? 0)) }
 }
 
 /**
@@ -185,7 +199,7 @@ export const goodbyes = (
   return leaves$.pipe(
     filter(() => state.claim.holder === undefined),
     withLatestFrom(lastInitiator$),
-    mergeMap(([, initiators]) => leave(state, initiators)),
+    handle(([, initiators], emit) => leave(state, initiators).forEach(emit)),
   )
 }
 

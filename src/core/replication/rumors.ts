@@ -1,5 +1,5 @@
 import { defer, filter, merge, type Observable, type SchedulerLike, tap } from 'rxjs'
-import { filterMap, mapToMany, paced } from '../lib/operators.js'
+import { type Emit, filterMap, handle, mapToMany, paced } from '../lib/operators.js'
 import { announcementOf, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import type { PeerState } from '../state/maps/peer-state.js'
@@ -77,14 +77,14 @@ export const rumorPushes = (
         tap(({ peer: { name }, pushes = rumorRepeats }) => queue.set(name, Math.max(pushes, queue.get(name) ?? 0))),
         paced(pace, scheduler),
         filter(() => mayAnnounce(state)),
-        filterMap(() => takeMessage(state, queue, topic)),
-        mapToMany((message) => {
-          // A writer knows its own writes.
-          const isNewsTo = ({ name }: PeerState) =>
-            topic !== 'spare' || message.deltas.some((delta) => delta.name !== name)
-          return nextTargets()
-            .filter(isNewsTo)
-            .map((peer) => sendTo(peer, message))
+        handle((_, emit: Emit<Outgoing>) => {
+          const message = takeMessage(state, queue, topic)
+          if (message === undefined) return
+          for (const target of nextTargets()) {
+            // A writer knows its own writes.
+            const isNews = topic !== 'spare' || message.deltas.some(({ name }) => name !== target.name)
+            if (isNews) emit(sendTo(target, message))
+          }
         }),
       )
     }
@@ -153,7 +153,8 @@ export const packRumor = (
   if (peer.resync !== undefined || !peers.isGossiped(peer)) return undefined
   const lastWrites = Math.max(0, peer.maxVersion - repeatedLastWrites)
   // Nobody can pull from a node that left, so its own last push carries its whole map.
-  for (const fromVersion of peer.status !== 'left' ? [] : peer === own ? [0, lastWrites] : [lastWrites]) {
+  const fromVersions = peer === own ? [0, lastWrites] : [lastWrites]
+  for (const fromVersion of peer.status === 'left' ? fromVersions : []) {
     const packed = packDelta({ peer, fromVersion, isWholeMap: true }, maxBytes, sizes, now.monotonicMs)
     if (packed?.delta.toVersion === peer.maxVersion) return packed
   }

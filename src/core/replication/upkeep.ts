@@ -1,7 +1,7 @@
-import { filter, interval, map, type Observable, type SchedulerLike } from 'rxjs'
+import { filter, interval, map, type Observable, type SchedulerLike, tap } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
-import { paced } from '../lib/operators.js'
+import { handle, paced } from '../lib/operators.js'
 import type { Heartbeat } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
@@ -10,7 +10,7 @@ import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
 
 /** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
 export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
-  interval(state.settings.heartbeatIntervalMs, scheduler).pipe(map(() => raiseHeartbeat(state)))
+  interval(state.settings.heartbeatIntervalMs, scheduler).pipe(handle((_, emit) => emit(raiseHeartbeat(state))))
 
 /** Raises this node's heartbeat: by one, or above the heartbeat of a suspicion. */
 export const raiseHeartbeat = ({ own, journal }: State<'own'>, above = own.heartbeat): Heartbeat => {
@@ -55,7 +55,8 @@ export const resyncMerges = (
     filter(hasWork),
     paced({ delayMs: 1, pauseMs: () => 1, hasWork }, scheduler),
     map(() => merging.values().next().value as Replica),
-    filter((replica) => mergeResync(state, replica)),
+    tap((replica) => mergeResync(state, replica)),
+    filter((replica) => !merging.has(replica)),
   )
 }
 

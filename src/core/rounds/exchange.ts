@@ -126,10 +126,11 @@ export const isOpen = ({ kind }: Outcome): boolean => kind === 'late' || kind ==
 const digestMessage = (state: State<'own' | 'peers' | 'requests'>, { to, peer, digest }: Request): DigestMessage => {
   const { peers, requests, settings } = state
   const asksForUnknownPeers = settings.isObserver || peers.asksForUnknown(peer)
+  requests.last += 1
   return {
     type: 'digest',
     ...envelopeOf(state),
-    exchange: ++requests.last,
+    exchange: requests.last,
     to: formatAddress(to),
     ...digest,
     complete: digest.complete && asksForUnknownPeers,

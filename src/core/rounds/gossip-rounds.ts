@@ -1,6 +1,6 @@
 import { concat, defer, merge, mergeMap, type Observable, repeat, type SchedulerLike, tap, timer } from 'rxjs'
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
-import { perform } from '../lib/operators.js'
+import { type Emit, handle, perform } from '../lib/operators.js'
 import { pickSome, randomBelow } from '../lib/random.js'
 import { type Digest, type DigestState, roundDigest } from '../state/digests/digest.js'
 import type { Contact } from '../state/events.js'
@@ -32,7 +32,7 @@ export const gossipRounds = (
   defer(() => {
     const view = new ActiveView(state)
     const outcomes$ = merge(roundTimes(state, scheduler), prompts$).pipe(
-      mergeMap(() => beginRound(state, view)),
+      handle((_, emit: Emit<Request>) => beginRound(state, view).forEach(emit)),
       mergeMap(exchange),
       tap(({ kind, request: { peer } }) => {
         if (kind !== 'replied' && peer !== undefined) view.partners.replace(peer.name)

@@ -77,6 +77,7 @@ export interface Offer {
   isStalled?: boolean
 }
 
+/** How far this node has come on its way into the cluster. */
 class JoinProgress {
   hasJoined = false
   hasReply = false
@@ -89,6 +90,7 @@ class JoinProgress {
   constructor(public awaitsMembers: boolean) {}
 }
 
+/** Whether this process may use its name. `joining/name-claim.ts` has the rules. */
 class NameClaim {
   /** Whether other nodes know this process. */
   isEstablished = false

@@ -3,9 +3,11 @@ import type { PeerName } from '../messages/message.js'
 /** Once this many exchanges are counted, the oldest fade out exponentially. */
 const memory = 64
 /** The rate that is assumed at first, and how many exchanges this counts as. */
-const [priorRate, priorWeight] = [0.1, 4] as const
+const priorRate = 0.1
+const priorWeight = 4
 /** The estimate is clamped to this range. */
-const [minRate, maxRate] = [0.02, 0.95] as const
+const minRate = 0.02
+const maxRate = 0.95
 
 /**
  * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the

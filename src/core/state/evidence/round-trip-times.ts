@@ -4,8 +4,10 @@ import { indirectTimeouts } from '../tuning.js'
 const remembered = 24
 /** A time is dropped after this many rounds. Otherwise a node whose last peer crashed on a slow network would stay slow. */
 const maxAgeRounds = 30
-/** An ack is overdue after twice the longest remembered time. The three longest times are ignored as outliers. */
-const [timeoutFactor, outliers] = [2, 3] as const
+/** An ack is overdue after twice the longest remembered time. */
+const timeoutFactor = 2
+/** So many of the longest times are ignored. */
+const outliers = 3
 /** The ack timeout is at most this multiple of `exchangeTimeoutMs`. */
 const maxTimeouts = 8
 

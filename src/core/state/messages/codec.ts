@@ -95,6 +95,7 @@ export const messageBudget = (settings: Settings, sizes: Sizes, { name, address 
   }
 }
 
+/** Collects the rows of a message within a budget of bytes. */
 export class RowList {
   readonly rows: DigestRow[] = []
   /** An upper bound of the encoded bytes. */

@@ -132,7 +132,9 @@ export class OwnPeer implements PeerState {
   #collect(nowMs: number, maxCount: number): void {
     const { entries } = this
     const minSize = entries.size - maxCount
-    for (let due; entries.size > minSize && (due = this.#tombstones.firstDue(nowMs)) !== undefined;) {
+    while (entries.size > minSize) {
+      const due = this.#tombstones.firstDue(nowMs)
+      if (due === undefined) return
       this.gcVersion = entries.dropTombstones(this.gcVersion, due.version, entries.size - minSize)
     }
   }
@@ -189,7 +191,10 @@ class TombstoneQueue {
     const { tombstoneCount, valueCount } = this.entries
     this.#compact()
     let oldest = this.#byAge[this.#head]
-    while (oldest !== undefined && !this.entries.holds(oldest.entry)) oldest = this.#byAge[++this.#head]
+    while (oldest !== undefined && !this.entries.holds(oldest.entry)) {
+      this.#head += 1
+      oldest = this.#byAge[this.#head]
+    }
     if (oldest === undefined) return undefined
     const ageMs = nowMs - oldest.sinceMs
     if (ageMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2

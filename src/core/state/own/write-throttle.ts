@@ -54,7 +54,10 @@ export class WriteThrottle {
     const isChange = own.wouldChange(write, nowMs)
     if (isChange) this.#wanted = { count: this.#recentWrites + 1, atMs: nowMs }
     const wasWaiting = this.#queues.size > 0
-    if (this.#limitPerSecond === Infinity && !wasWaiting) return isChange ? this.publish(write) : undefined
+    if (this.#limitPerSecond === Infinity && !wasWaiting) {
+      if (isChange) this.publish(write)
+      return
+    }
     const namespace = namespaceOf(write.key)
     const queue = this.#queues.get(namespace) ?? new WriteQueue()
     if (isChange) queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
@@ -86,7 +89,10 @@ export class WriteThrottle {
   fillWindow(version: number, windowBytes: number): void {
     if (this.#queues.size === 0) return
     let bytes = 0
-    for (const entry of this.own.entries.since(version)) if ((bytes += entry.bytes) > windowBytes) break
+    for (const entry of this.own.entries.since(version)) {
+      bytes += entry.bytes
+      if (bytes > windowBytes) break
+    }
     while (bytes <= windowBytes && this.#queues.size > 0) bytes += this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
   }
@@ -96,8 +102,8 @@ export class WriteThrottle {
     const { now, journal } = this.environment
     const hasExpired = write.deadlineMs <= now.monotonicMs
     const isSet = write.value !== undefined && !hasExpired
-    if (this.own.write(write, now.monotonicMs) || hasExpired)
-      journal.emit({ kind: 'own-update', key: write.key, isSet })
+    const hasNewVersion = this.own.write(write, now.monotonicMs)
+    if (hasNewVersion || hasExpired) journal.emit({ kind: 'own-update', key: write.key, isSet })
   }
 
   /**

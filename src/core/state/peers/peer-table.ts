@@ -8,6 +8,7 @@ import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
 import { Replica } from './replica.js'
 
+/** The peers that have one status. */
 export class PeerGroup extends Set<Replica> {
   filter(isWanted: (replica: Replica) => boolean): Replica[] {
     return [...this].filter(isWanted)
@@ -85,7 +86,8 @@ export class PeerTable {
     replica.status = status
     replica.catchUp = undefined
     replica.statusSinceMs = sinceMs
-    replica.changedMs = this.regroupedMs = this.environment.now.monotonicMs
+    replica.changedMs = this.environment.now.monotonicMs
+    this.regroupedMs = replica.changedMs
   }
 
   #groupOf(status: Status): PeerGroup {

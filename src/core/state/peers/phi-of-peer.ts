@@ -58,8 +58,10 @@ export const unreachedHeartbeat = (state: State<'peers'>, replica: Replica): num
 }
 
 /** The record of a peer's failed probes. The first call starts it. */
-export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes =>
-  (replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(state, replica)))
+export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes => {
+  replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(state, replica))
+  return replica.failedProbes
+}
 
 /**
  * Records that a peer failed a probe but is alive, as happens when a link is cut. Each false alarm costs several nodes a probe, so the

@@ -65,7 +65,9 @@ export class Congestion {
     const gapMs = nowMs - (this.#cutMs ?? -Infinity)
     this.#cutMs = isCut ? nowMs : undefined
     if (gapMs > exchangeTimeoutMs) {
-      this.#behindMs = this.#writes = this.#spanMs = 0
+      this.#behindMs = 0
+      this.#writes = 0
+      this.#spanMs = 0
       return
     }
     const kept = Math.min(1, (memoryRounds * roundIntervalMs) / this.#spanMs)

@@ -81,7 +81,8 @@ export class Replica implements PeerState {
     this.entries = deadlines.newMap(first.name)
     this.address = first.address
     this.heartbeat = first.heartbeat
-    this.statusSinceMs = this.changedMs = now.monotonicMs
+    this.statusSinceMs = now.monotonicMs
+    this.changedMs = now.monotonicMs
     this.intervals = new HeartbeatIntervals(settings, now.awakeMs)
   }
 
@@ -167,12 +168,14 @@ export class Replica implements PeerState {
     const { resync } = this
     if (resync?.isDone !== true) return []
     const changes: Change[] = []
-    const steps = (this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment))
+    this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment)
+    const steps = this.#merge
     for (let count = 0; count < entriesPerTurn; count++) {
       const step = steps.next()
       if (step.done === true) {
         resync.entries.clear()
-        this.resync = this.#merge = undefined
+        this.resync = undefined
+        this.#merge = undefined
         this.maxVersion = resync.maxVersion
         this.gcVersion = resync.gcVersion
         break
@@ -187,7 +190,8 @@ export class Replica implements PeerState {
     if (this.resync === undefined) this.resync = Resync.completeAs(this)
     else this.entries.clear()
     this.entries = this.deadlines.newMap(this.name)
-    this.maxVersion = this.gcVersion = 0
+    this.maxVersion = 0
+    this.gcVersion = 0
     this.#merge = undefined
   }
 
@@ -243,8 +247,10 @@ export class Lag {
   #waitedMs = 0
 
   constructor(heardVersion: number, nowMs: number) {
-    this.heardVersion = this.#awaitedVersion = heardVersion
-    this.#heardMs = this.#awaitedSinceMs = nowMs
+    this.heardVersion = heardVersion
+    this.#awaitedVersion = heardVersion
+    this.#heardMs = nowMs
+    this.#awaitedSinceMs = nowMs
   }
 
   /** Records that another node has `heardVersion`, and that the replica has `heldVersion`. */

@@ -27,8 +27,8 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
   }
 }
 
-/** Shows the next slice of a complete resync. Returns whether it was the last one. */
-export const mergeResync = (state: State<'peers'>, replica: Replica): boolean => {
+/** Shows the next slice of a complete resync. After the last one, the peer is no longer among `peers.merging`. */
+export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
   const { peers, journal, now } = state
   const wasStarting = isStarting(replica)
   const version = digestMaxVersion(replica)
@@ -37,10 +37,9 @@ export const mergeResync = (state: State<'peers'>, replica: Replica): boolean =>
   replica.heardOf(version, now.monotonicMs)
   if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
   if (replica.resync?.isDone === true) peers.merging.add(replica)
-  if (replica.resync !== undefined) return false
+  if (replica.resync !== undefined) return
   peers.merging.delete(replica)
   replica.backPressure = undefined
-  return true
 }
 
 /** Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. */
