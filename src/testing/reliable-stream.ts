@@ -19,6 +19,8 @@ interface Segment {
   readonly bytes: number
   readonly sentMs: number
   readonly deliver: () => void
+  /** Called for each packet but the last, on a link with a limited bandwidth. */
+  readonly deliverPart: (() => void) | undefined
   hasArrived: boolean
 }
 
@@ -51,9 +53,16 @@ export class ReliableStream {
     return this.#isAborted || this.#undelivered.length === 0
   }
 
-  send(bytes: number, deliver: () => void): void {
+  send(bytes: number, deliver: () => void, deliverPart?: () => void): void {
     const { links, from, to } = this
-    const segment = { sequence: this.#nextSequence++, bytes, sentMs: links.scheduler.now(), deliver, hasArrived: false }
+    const segment = {
+      sequence: this.#nextSequence++,
+      bytes,
+      sentMs: links.scheduler.now(),
+      deliver,
+      deliverPart,
+      hasArrived: false,
+    }
     this.#undelivered.push(segment)
     if (links.ruleOf(from, to).bytesPerSecond === Infinity) this.#start(segment)
     else if (this.#unsent.push(segment) === 1) this.#sendPacket(segment, bytes)
@@ -67,13 +76,31 @@ export class ReliableStream {
   /** A stream queues one packet at a time, so the connections on a link take turns. */
   #sendPacket(segment: Segment, unsentBytes: number): void {
     const sent = (): void => {
-      if (unsentBytes > packetBytes) return this.#sendPacket(segment, unsentBytes - packetBytes)
+      if (unsentBytes > packetBytes) {
+        this.#transmitPart(segment)
+        return this.#sendPacket(segment, unsentBytes - packetBytes)
+      }
       this.#unsent.shift()
       this.#start(segment)
       const next = this.#unsent[0]
       if (next !== undefined) this.#sendPacket(next, next.bytes)
     }
     this.#later(sent, this.links.sendingMs(this.from, this.to, Math.min(unsentBytes, packetBytes)))
+  }
+
+  /** Random loss affects only whole segments: see `#travelMs`. */
+  #transmitPart(segment: Segment): void {
+    const { latencyMs, loss, mtuBytes } = this.links.ruleOf(this.from, this.to)
+    if (this.#isCutOff(segment) || loss === 1 || segment.bytes > mtuBytes) return
+    this.#later(() => {
+      if (this.#undelivered[0] === segment) segment.deliverPart?.()
+    }, latencyMs)
+  }
+
+  #isCutOff({ sequence }: Segment): boolean {
+    const { links, from, to } = this
+    const block = this.isInbound ? links.blocks.get(to) : undefined
+    return block === 'drop' || (block === 'reject' && sequence > 0) || !links.connects(from, to)
   }
 
   /** After a timeout TCP sends nothing new until its retransmission has arrived. */
@@ -91,11 +118,10 @@ export class ReliableStream {
   }
 
   /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. */
-  #travelMs({ sequence, bytes }: Segment): number | undefined {
+  #travelMs(segment: Segment): number | undefined {
     const { links, from, to } = this
-    const block = this.isInbound ? links.blocks.get(to) : undefined
-    const isBlocked = block === 'drop' || (block === 'reject' && sequence > 0)
-    if (isBlocked || !links.connects(from, to)) return void (links.traffic.cutOff += 1)
+    const { bytes } = segment
+    if (this.#isCutOff(segment)) return void (links.traffic.cutOff += 1)
     const { latencyMs, jitterMs, loss, mtuBytes } = links.ruleOf(from, to)
     const losesAny = (packets: number): boolean => loss > 0 && packets > 0 && links.random() >= (1 - loss) ** packets
     if (bytes > mtuBytes || losesAny(1)) return void (links.traffic.lost += 1)

@@ -245,6 +245,7 @@ const channelOn = (socket: SimulatedSocket, take: (connection: FrameConnection) 
   take(connection)
   return {
     received: (frame) => connection.events.received(frame as Buffer),
+    receiving: () => connection.events.receiving?.(),
     drained: () => connection.events.drained(),
     closed: (detail) => connection.events.closed(detail),
   }

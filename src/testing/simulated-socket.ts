@@ -13,6 +13,8 @@ export type Frame = Encoded | Message
 /** What a process reads from its socket. While the process is paused, these events wait. */
 export interface SocketEvents {
   readonly received: (frame: Frame) => void
+  /** A packet of a longer frame has arrived. Only a link with a limited bandwidth delivers a frame in parts. */
+  readonly receiving?: () => void
   /** There is room again after `write` has returned `false`. */
   readonly drained?: () => void
   /** The other end has closed the connection, or it has failed. It does not follow `end`, `close` or `destroy`. */
@@ -99,14 +101,18 @@ export class SimulatedSocket {
     if (this.#stage !== 'open' || other === undefined) return false
     this.#unreadBytes += bytes
     const hasRoom = this.#unreadBytes < windowBytes
-    this.#outgoing.send(bytes, () => {
+    const deliverPart = (): void => {
+      if (other.#events?.receiving !== undefined) other.#whenReading(() => other.#events?.receiving?.())
+    }
+    const deliver = (): void => {
       if (other.#stage === 'closed' && other.#outgoing.isIdle) other.#sendReset()
       other.#whenReading(() => {
         this.#unreadBytes -= bytes
         if (!hasRoom) this.#drainSoon()
         other.#events?.received(frame)
       })
-    })
+    }
+    this.#outgoing.send(bytes, deliver, deliverPart)
     return hasRoom
   }
 

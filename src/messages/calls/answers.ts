@@ -186,7 +186,8 @@ export class Answers {
     if (run.isOver) return
     try {
       const { body, binaries } = this.context.topics.encode(run.topic, 'response', value)
-      this.outbox.send(run.peer, { kind: 'next', id: run.id, body }, binaries)
+      // The end of a stream often follows its value.
+      this.outbox.send(run.peer, { kind: 'next', id: run.id, body }, binaries, run.kind === 'stream')
       if (run.kind === 'request') this.#end(run)
     } catch (cause) {
       this.#fail(run, 'INVALID', `its response is invalid: ${reasonOf(cause)}`)

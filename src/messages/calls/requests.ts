@@ -1,4 +1,4 @@
-import { catchError, EMPTY, expand, filter, from, mergeAll, Observable, type Subscriber } from 'rxjs'
+import { catchError, EMPTY, expand, filter, from, interval, mergeAll, Observable, share, type Subscriber } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
@@ -38,6 +38,8 @@ export class Requests {
   readonly #balancers = new BoundedMap<string, Balancer>(maxBalancedTopics)
   readonly #timeouts: Deadlines<Call>
   readonly #checks: Deadlines<Call>
+  /** All calls that wait for a node share a timer, because they pile up when the peers are overloaded. */
+  readonly #searchTicks$: Observable<unknown>
   readonly #isCounted: boolean
   #lastId = 0
 
@@ -48,6 +50,7 @@ export class Requests {
   ) {
     this.#timeouts = new Deadlines(context.scheduler, (call) => call.timeOut())
     this.#checks = new Deadlines(context.scheduler, (call) => this.#check(call))
+    this.#searchTicks$ = interval(searchIntervalMs, context.scheduler).pipe(share())
     this.#isCounted = countedServices.includes(context.service)
   }
 
@@ -148,7 +151,7 @@ export class Requests {
 
   /** Sends the call to the next peer. If none is available, the search begins again later. */
   #askAny(call: Call, search: Search): void {
-    const { directory, scheduler } = this.context
+    const { directory } = this.context
     const { kind, topic, timeoutMs } = call.question
     const openCallsOf = (peer: PeerName): number =>
       search.tried.has(peer) || this.outbox.isReconnecting(peer) ? Infinity : this.#open.countOf(peer)
@@ -160,7 +163,7 @@ export class Requests {
     if (kind === 'stream' && search.waitedMs >= timeoutMs) return call.timeOut()
     search.tried.clear()
     search.waitedMs += searchIntervalMs
-    call.waiting = scheduler.schedule(() => this.#ask(call), searchIntervalMs)
+    call.waiting = this.#searchTicks$.subscribe(() => this.#ask(call))
   }
 
   #send(call: Call, peer: PeerName): void {
@@ -192,6 +195,9 @@ export class Requests {
       return this.#refuse(call, 'GONE', `the peer has not replied for ${maxQuietMs / 1000} s`)
     }
     this.#checks.add(call, checkIntervalMs)
+    // An earlier check may still be in the queue.
+    const isRepeated = call.quietMs > checkIntervalMs
+    if (isRepeated && call.peer !== undefined && this.outbox.isReconnecting(call.peer)) return
     this.#tell(call, 'check')
   }
 

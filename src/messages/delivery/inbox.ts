@@ -38,9 +38,10 @@ interface Connection {
   readonly channel: Channel
   /** `undefined` before the hello. */
   sender: SendingEndpoint | undefined
-  /** Waits for the hello, and later for the time to confirm. */
-  timer: Subscription | undefined
+  readonly helloTimeout: Subscription
   unconfirmedBytes: number
+  /** When this node has last written a confirmation. */
+  confirmedMs: number
 }
 
 /** The name is a part of a sender's key, because only the name is authenticated. */
@@ -49,6 +50,8 @@ const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([pe
 const helloTimeoutMs = 10_000
 /** One confirmation covers the envelopes of this time, or a full frame. */
 const confirmAfterMs = 50
+/** While a long frame arrives, the node repeats its confirmation this often, so that the sender keeps the connection. */
+const repeatAfterMs = 500
 /** Bounds the memory of an application that never finishes its start. */
 const maxKeptMessages = 10_000
 
@@ -60,6 +63,8 @@ const maxKeptMessages = 10_000
 export class Inbox {
   readonly #open = new Set<Connection>()
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
+  /** Waits for the time to confirm on all connections. */
+  #plannedConfirmations: Subscription | undefined
   readonly #skipped = new Subject<void>()
   /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
   readonly #kept: { readonly peer: PeerName; readonly message: Message }[] = []
@@ -108,17 +113,20 @@ export class Inbox {
   }
 
   accept(channel: Channel): ChannelEvents {
-    const timer = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
-    const connection: Connection = { channel, sender: undefined, timer, unconfirmedBytes: 0 }
+    const helloTimeout = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
+    const connection: Connection = { channel, sender: undefined, helloTimeout, unconfirmedBytes: 0, confirmedMs: 0 }
     this.#open.add(connection)
     return {
       received: (frame) => this.#read(connection, frame),
+      receiving: () => this.#confirmProgress(connection),
       drained: () => undefined,
       closed: () => this.#release(connection),
     }
   }
 
   confirmAll(): void {
+    this.#plannedConfirmations?.unsubscribe()
+    this.#plannedConfirmations = undefined
     for (const connection of this.#open) if (connection.unconfirmedBytes > 0) this.#confirm(connection)
   }
 
@@ -140,7 +148,7 @@ export class Inbox {
       if (!this.#open.has(connection)) return // a subscriber has closed the node
     }
     if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
-    else connection.timer ??= scheduler.schedule(() => this.#confirm(connection), confirmAfterMs)
+    else this.#plannedConfirmations ??= scheduler.schedule(() => this.confirmAll(), confirmAfterMs)
   }
 
   /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
@@ -224,6 +232,7 @@ export class Inbox {
     const wasDiscarded = progress.queueId > 0 && queueId > progress.queueId
     if (queueId > progress.queueId) Object.assign(progress, { queueId, nextNumber: 0, messages: 0 })
     const endpoint = { endpointId, address: { host, port }, isAlive: true }
+    connection.helloTimeout.unsubscribe()
     connection.sender = { key, endpoint, progress }
     directory.connected(peer, endpoint)
     this.#confirm(connection)
@@ -232,11 +241,14 @@ export class Inbox {
     this.context.losses.missed({ peer, count: undefined })
   }
 
+  #confirmProgress(connection: Connection): void {
+    if (this.context.scheduler.now() - connection.confirmedMs >= repeatAfterMs) this.#confirm(connection)
+  }
+
   #confirm(connection: Connection): void {
-    const { channel, sender, timer } = connection
+    const { channel, sender } = connection
     if (sender === undefined) return
-    timer?.unsubscribe()
-    connection.timer = undefined
+    connection.confirmedMs = this.context.scheduler.now()
     connection.unconfirmedBytes = 0
     // Confirmations fill the buffers only if the sender never reads them.
     if (!channel.write(frameOf([encode({ kind: 'confirm', number: sender.progress.nextNumber })])))
@@ -249,8 +261,8 @@ export class Inbox {
   }
 
   #release(connection: Connection): void {
-    const { channel, sender, timer } = connection
-    timer?.unsubscribe()
+    const { channel, sender, helloTimeout } = connection
+    helloTimeout.unsubscribe()
     if (!this.#open.delete(connection) || sender === undefined) return
     this.#progress.set(sender.key, sender.progress)
     this.context.directory.disconnected(channel.peer, sender.endpoint)

@@ -1,4 +1,15 @@
-import { filter, firstValueFrom, type Observable, startWith, Subject, switchMap, take } from 'rxjs'
+import {
+  filter,
+  firstValueFrom,
+  interval,
+  type Observable,
+  share,
+  startWith,
+  Subject,
+  type Subscription,
+  switchMap,
+  take,
+} from 'rxjs'
 import { type PeerName, ValueError } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
@@ -7,7 +18,7 @@ import type { Connector } from './connector.js'
 import { type CallEnvelope, isMessage, type Message } from './envelope.js'
 import { type Binaries, encode, type Encoded, frameOf } from './frame.js'
 import { type Cause, causes } from './losses.js'
-import { type DeliveryEvent, Outgoing, type Senders } from './outgoing.js'
+import { type DeliveryEvent, Outgoing, type Senders, tickMs } from './outgoing.js'
 import type { Entry, Parcel } from './queue.js'
 
 /** The target of a broadcast. */
@@ -26,7 +37,8 @@ interface Posting {
 
 /** The share of `maxUnconfirmedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
 const stalledShare = 1 / 8
-const minBurstSends = 4
+/** An envelope that follows the last write within this time is part of a burst. */
+const burstMs = 1
 
 /** Takes all that a node sends, and holds the queues for all peers within their limits. */
 export class Outbox {
@@ -37,8 +49,8 @@ export class Outbox {
   #earlyBytes = 0
   #hasDiscarded = false
   #lastQueueId = 0
-  #sendsInTurn = 0
-  #wasBurst = false
+  #flushedMs = -Infinity
+  #plannedFlush: Subscription | undefined
   #isClosed = false
 
   /** How many broadcasts this node has made. */
@@ -50,7 +62,8 @@ export class Outbox {
     private readonly context: MessagesContext,
     connector: Connector,
   ) {
-    this.#senders = { connector, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
+    const ticks$ = interval(tickMs, context.scheduler).pipe(share())
+    this.#senders = { connector, ticks$, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
     this.events$ = this.#senders.events.asObservable()
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
     context.phase.subscribe((phase) => {
@@ -120,15 +133,19 @@ export class Outbox {
     await firstValueFrom(room$, { defaultValue: undefined })
   }
 
-  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws if it is too large. */
-  send(peer: PeerName, envelope: CallEnvelope, binaries?: Binaries): Entry | undefined {
+  /**
+   * Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws if it is too large.
+   *
+   * @param isFollowed Whether a further envelope is likely in this turn of the event loop.
+   */
+  send(peer: PeerName, envelope: CallEnvelope, binaries?: Binaries, isFollowed = false): Entry | undefined {
     const parcel = this.#pack(envelope, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
     const entry = sender.queue.add(parcel)
     sender.isSuspended = false // a peer that wrongly counts as failed still gets its replies
     this.#unflushed.add(sender)
-    this.#flushSoon()
+    this.#flushSoon(isFollowed)
     return entry
   }
 
@@ -212,21 +229,19 @@ export class Outbox {
   }
 
   /**
-   * The envelopes of one turn of the event loop leave together at its end, because each write is a system call. The first one leaves at
-   * once, for latency, unless the previous turn suggests that many will follow.
+   * A single envelope leaves at once, and needs no timer. Those of a burst leave together at the end of the turn of the event loop,
+   * because each write is a system call.
    */
-  #flushSoon(): void {
-    this.#sendsInTurn += 1
-    if (this.#sendsInTurn > 1) return
-    if (!this.#wasBurst) this.#flush()
-    this.context.scheduler.schedule(() => {
-      this.#wasBurst = this.#sendsInTurn >= minBurstSends
-      this.#sendsInTurn = 0
-      this.#flush()
-    })
+  #flushSoon(isFollowed = false): void {
+    if (this.#plannedFlush !== undefined) return
+    const { scheduler } = this.context
+    if (!isFollowed && scheduler.now() - this.#flushedMs >= burstMs) return this.#flush()
+    this.#plannedFlush = scheduler.schedule(() => this.#flush())
   }
 
   #flush(): void {
+    this.#plannedFlush = undefined
+    this.#flushedMs = this.context.scheduler.now()
     const toFrame = this.#unflushed.size > 1 ? sharedFrames() : frameOf
     for (const sender of this.#unflushed) sender.flush(toFrame)
     this.#unflushed.clear()

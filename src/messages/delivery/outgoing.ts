@@ -1,4 +1,4 @@
-import { interval, Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
+import { Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
 import { isSameAddress } from '../../core/lib/address.js'
 import { Backoff } from '../../core/lib/pacing.js'
 import type { PeerName } from '../../index.js'
@@ -27,12 +27,14 @@ export interface Senders {
   /** The size of all queues. */
   bytes: number
   readonly events: Subject<DeliveryEvent>
+  /** Emits every `tickMs`, from one timer for all senders. */
+  readonly ticks$: Observable<unknown>
   /** Emits when a queue has shrunk, or its peer has changed. */
   readonly shrunk: Subject<void>
 }
 
 /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
-const tickMs = 1000
+export const tickMs = 1000
 /** Gossip spreads the endpoint of a new peer well within this time. */
 const endpointTimeoutMs = 3000
 const warnAfterMs = 10_000
@@ -41,9 +43,6 @@ const giveUpAfterMs = 45_000
 const idleTimeoutMs = 10_000
 /** A connection without confirmations is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
 const stallTimeoutMs = 2000
-/** The receiver confirms whole frames only, so a long frame gets the time that it needs at this rate. */
-const slowLinkBytesPerMs = 250
-const maxStallTimeoutMs = 35_000
 const firstRedialMs = 25
 const maxRedialMs = 1000
 
@@ -54,8 +53,8 @@ interface Connection {
   /** `greeting` lasts until the receiver has said where to resume. */
   state: 'greeting' | 'ready' | 'congested'
   silentMs: number
-  /** Of the frames that were written since the queue was last empty. */
-  longestFrameBytes: number
+  /** Whether the receiver has said since the last tick that a long frame is arriving. */
+  isArriving: boolean
 }
 
 /** Delivers one queue to one endpoint, over as many connections as that takes. It has no connection and no timer while it is idle. */
@@ -115,16 +114,15 @@ export class Outgoing {
   flush(toFrame = frameOf): void {
     if (this.queue.isSettled || this.isSuspended) return
     if (this.#ticks === undefined) {
-      this.#ticks = interval(tickMs, this.context.scheduler).subscribe(() => this.#tick())
+      this.#ticks = this.senders.ticks$.subscribe(() => this.#tick())
       return this.#dial()
     }
     const connection = this.#connection
     while (connection?.state === 'ready') {
       const envelopes = this.queue.nextFrame()
       if (envelopes.length === 0) return
-      const frame = toFrame(envelopes)
-      connection.longestFrameBytes = Math.max(connection.longestFrameBytes, frame.length)
-      if (!connection.channel.write(frame)) connection.state = 'congested'
+      const hasRoom = connection.channel.write(toFrame(envelopes))
+      if (!hasRoom) connection.state = 'congested'
     }
   }
 
@@ -160,7 +158,6 @@ export class Outgoing {
 
   #reportDisconnection(): void {
     this.senders.events.next({ kind: 'disconnected', peer: this.peer })
-    this.context.gossip.suspect(this.peer)
   }
 
   #stop(): void {
@@ -190,6 +187,7 @@ export class Outgoing {
         if (this.queue.isSettled && connection.state === 'greeting') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
+        gossip.suspect(this.peer)
       }
       const channel = this.senders.connector.connect(this.peer, address, {
         opened: () => {
@@ -215,7 +213,7 @@ export class Outgoing {
         },
         closed,
       })
-      const connection: Connection = { channel, close: closed, state: 'greeting', silentMs: 0, longestFrameBytes: 0 }
+      const connection: Connection = { channel, close: closed, state: 'greeting', silentMs: 0, isArriving: false }
       return () => {
         this.#connection = undefined
         channel.destroy()
@@ -224,14 +222,15 @@ export class Outgoing {
   }
 
   #confirm(connection: Connection, number: number): void {
-    if (this.queue.confirm(number)) {
+    const isNew = this.queue.confirm(number)
+    connection.isArriving = !isNew && connection.state !== 'greeting'
+    if (isNew) {
       this.#waitedMs = 0
       this.#idleMs = 0
       this.#backoff.succeeded()
       this.#lastFailure = undefined
     }
     connection.silentMs = 0
-    if (this.queue.isSettled) connection.longestFrameBytes = 0
     if (connection.state === 'greeting') {
       connection.state = 'ready'
       this.queue.rewind(number)
@@ -241,24 +240,36 @@ export class Outgoing {
   }
 
   #tick(): void {
-    if (this.queue.isSettled) {
-      this.#idleMs += tickMs
-      if (this.#idleMs >= idleTimeoutMs) this.#stop()
-      return
-    }
+    const connection = this.#connection
+    if (this.queue.isSettled) this.#countIdleTick()
+    else if (connection?.isArriving === true) connection.isArriving = false
+    else this.#countSilentTick()
+  }
+
+  #countIdleTick(): void {
+    this.#idleMs += tickMs
+    if (this.#idleMs >= idleTimeoutMs) this.#stop()
+  }
+
+  #countSilentTick(): void {
+    const { peer, endpoint, context } = this
+    const wasStalled = this.isStalled
     this.#waitedMs += tickMs
-    const { peer, endpoint } = this
     const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
     if (endpoint === undefined && this.#waitedMs >= endpointTimeoutMs)
       return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
-    if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
-    if (this.isStalled && this.#connection === undefined) this.#reportDisconnection()
-    const connection = this.#connection
-    if (connection === undefined) return
+    if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) context.losses.delayed(peer, detail)
+    if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection)
+    if (!this.isStalled) return
+    this.#reportDisconnection()
+    // One probe is enough for a slow dial. The peer may be overloaded, and each failed dial causes a further probe.
+    if (!wasStalled) context.gossip.suspect(peer)
+  }
+
+  /** Each further connection gets more time, because the peer may just be busy. */
+  #countSilenceOf(connection: Connection): void {
     connection.silentMs += tickMs
-    // Each further connection gets more time, because the link may just be slow.
-    const limitMs = Math.max(stallTimeoutMs + connection.longestFrameBytes / slowLinkBytesPerMs, this.#waitedMs / 2)
-    if (connection.silentMs > Math.min(maxStallTimeoutMs, limitMs)) connection.close('no reply')
+    if (connection.silentMs > Math.max(stallTimeoutMs, this.#waitedMs / 2)) connection.close('no reply')
   }
 }

@@ -22,6 +22,8 @@ export interface Channel {
 export interface ChannelEvents {
   /** The receiver may keep the frame. If this throws, the channel reports the error's message as a fault, and `closed` follows. */
   readonly received: (frame: Buffer) => void
+  /** A further part of a frame has arrived, and the frame is still incomplete. So the link is slow, and not dead. */
+  readonly receiving?: () => void
   /** There is room again after `write` has returned `false`. */
   readonly drained: () => void
   /** The channel could not be opened, has failed, or was closed by the peer. This is the last event. */
@@ -44,7 +46,7 @@ export interface ChannelOptions {
 export interface Channels {
   /** Rejects with a `BindError` if a custom transport has no TCP port, and the one of its number is in use. */
   readonly listening: Promise<void>
-  /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s, or more on slow links. */
+  /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s, or more on slow links and under load. */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
   /** Stops accepting, and ends the channels of this service without further events. */
   readonly close: () => void

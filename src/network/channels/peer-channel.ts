@@ -16,6 +16,7 @@ import {
   type Link,
   maxHandshakeBytes,
 } from './channel.js'
+import { patientTimer$ } from './patient-timer.js'
 import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
 
 /** The relay needs more of a channel than other services do. */
@@ -104,11 +105,14 @@ export class PeerChannel implements Channel, Link {
     const { channels, scheduler } = this.context
     channels.add(this)
     const timeoutMs = handshakeTimeoutMs(this.context)
-    this.#opening.add(scheduler.schedule(() => this.#fail(`no handshake in ${timeoutMs} ms`), timeoutMs))
+    this.#opening.add(
+      patientTimer$(timeoutMs, scheduler).subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`)),
+    )
     const next = ({ link: connection, frame: first }: Answered): void => {
       this.#connection = connection
       connection.events = {
         received: (record) => this.#guard(() => this.#receive(record, connection)),
+        receiving: () => this.#guard(() => this.events.receiving?.()),
         drained: () => this.#guard(() => this.events.drained()),
         closed: this.#fail,
       }

@@ -9,6 +9,7 @@ import {
   merge,
   mergeMap,
   type Observable,
+  of,
   repeat,
   ReplaySubject,
   retry,
@@ -26,6 +27,7 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
 import { Records } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
+import { patientTimer$ } from './patient-timer.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
@@ -70,6 +72,8 @@ interface Route {
   /** The `via` of the last tunnel that has worked. */
   readonly via: BehaviorSubject<PeerName | undefined>
   readonly ended: ReplaySubject<void>
+  /** Whether the peer's machine has accepted the last direct connection. Then the link works, unless a proxy is in between. */
+  isAccepted?: boolean
   /** Whether this node asks the peer to call back. */
   isListed?: boolean
   isReported?: boolean
@@ -103,7 +107,7 @@ export class Routes {
   /** Sends the salt to the address, and waits for the answer. If that is late, this node asks the peer to call back. */
   direct$(peer: PeerName, at: Address, salt: Buffer): Observable<Answered> {
     const route = this.#routeTo(peer)
-    return this.#answer$(at, salt).pipe(tap(() => route?.ended.next()))
+    return this.#answer$(at, salt, route).pipe(tap(() => route?.ended.next()))
   }
 
   /** Like `direct$`, by any way. */
@@ -165,7 +169,7 @@ export class Routes {
       ended: new ReplaySubject(1),
     }
     this.#routes.set(peer, route)
-    const listing$ = this.#headStart$().pipe(
+    const listing$ = this.#headStart$(route).pipe(
       tap(() => {
         route.isListed = true
         this.#askForCalls()
@@ -188,13 +192,18 @@ export class Routes {
     return route
   }
 
-  #headStart$(): Observable<unknown> {
+  /** Emits when the direct link has had its time. A peer that accepts connections is probably just busy, and a search would add to its load. */
+  #headStart$(route: Route): Observable<unknown> {
     const { scheduler, roundTripMs } = this.context
-    return defer(() => timer(Math.max(minHeadStartMs, Math.round(3 * roundTripMs())), scheduler))
+    return defer(() => {
+      const headStartMs = Math.max(minHeadStartMs, Math.round(3 * roundTripMs()))
+      const restOfHandshake$ = patientTimer$(handshakeTimeoutMs(this.context) - headStartMs, scheduler)
+      return patientTimer$(headStartMs, scheduler).pipe(mergeMap(() => (route.isAccepted ? restOfHandshake$ : of(0))))
+    })
   }
 
   #search$(route: Route): Observable<unknown> {
-    return this.#headStart$().pipe(
+    return this.#headStart$(route).pipe(
       filter(() => route.via.value === undefined),
       mergeMap(() => inTime$(this.context, this.#tunnels$(route))),
       tap((tunnel) => {
@@ -225,8 +234,15 @@ export class Routes {
     )
   }
 
-  #answer$(at: Address, salt: Buffer): Observable<Answered> {
-    return this.context.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
+  #answer$(at: Address, salt: Buffer, route?: Route): Observable<Answered> {
+    const record = (isAccepted: boolean): void => {
+      if (route !== undefined) route.isAccepted = isAccepted
+    }
+    return this.context.connections.dial$(at).pipe(
+      tap(() => record(true)),
+      mergeMap((connection) => answer$(connection, salt)),
+      tap({ error: () => record(false) }),
+    )
   }
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */

@@ -61,6 +61,7 @@ const handOver = (connection: Connection, take: (connection: FrameConnection) =>
       if (isBinary(frame)) link.events.received(frame.subarray(binaryHeaderBytes))
       else connection.drop('socket-error', 'a line of text on a connection for messages')
     },
+    receiving: () => link.events.receiving?.(),
     drained: () => link.events.drained(),
     ended: (lost) => {
       detail = lost ?? detail
@@ -152,8 +153,8 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
     return destroy
   })
 
-/** A relay holds a few chunks for each tunnel, however long the frames inside are. */
-export const maxChunkBytes = 64 * 1024
+/** A relay holds a few chunks for each tunnel, however long the frames inside are. It passes on whole chunks, so they must cross a slow link in a second or two. */
+export const maxChunkBytes = 16 * 1024
 
 /** Writes bytes of any length to a channel that carries a tunnel. Returns whether there is room for more. */
 export const writeChunks = (link: Link, bytes: Buffer): boolean => {
@@ -203,6 +204,7 @@ const framed = (bytes: Link, { remote, via, hold }: TunnelEnd): FrameConnection 
     received: (chunk) => {
       if (!reader.read(chunk, deliver)) throw new Error(`a tunnel carries a frame above ${reader.maxBytes} bytes`)
       hold(reader.pendingBytes)
+      if (reader.pendingBytes > 0) tunnel.events.receiving?.()
     },
     drained: () => tunnel.events.drained(),
     closed: (detail) => tunnel.events.closed(detail),

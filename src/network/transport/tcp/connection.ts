@@ -30,6 +30,8 @@ export interface Handler {
   readonly stop?: () => void
   /** If this throws, the connection reports the error and closes. */
   readonly received: (frame: Buffer) => void
+  /** Bytes have arrived, and leave a frame incomplete. */
+  readonly receiving?: () => void
   readonly drained?: () => void
   /** Called once, when the connection stops sending. `lost` is the reason, unless this side has closed it. */
   readonly ended?: (lost: string | undefined) => void
@@ -170,6 +172,7 @@ export class Connection {
     try {
       const fits = this.#reader.read(chunk, this.#deliver)
       if (!fits) this.drop('oversized', `a frame longer than ${this.#reader.maxBytes} bytes`)
+      else if (this.#reader.pendingBytes > 0) this.#handler.receiving?.()
     } catch (cause) {
       this.drop('socket-error', messageOf(cause))
     }

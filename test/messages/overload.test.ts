@@ -1,0 +1,138 @@
+// When work is late, the messages do less, and never more.
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
+import { attach, numbers, outcomeOf, startThree } from './simulated.js'
+
+/** Returns a function that counts the connections for messages and relays that all nodes have dialled since. */
+const watchDials = (cluster: SimulatedCluster): (() => number) => {
+  const spies = cluster.names.map((name) =>
+    jest.spyOn(cluster.network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
+  )
+  return () => spies.flatMap(({ mock }) => mock.calls).length
+}
+
+/** Nodes that have messages, and no connections for them. */
+const startQuiet = (size: number) => {
+  const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, inputCostMs: 0.001 })
+  const names = numbers(size).map((i) => `n${i}`)
+  cluster.startMany(names)
+  const members = names.map((name) => attach(cluster, name))
+  cluster.advanceBy(5000)
+  return { cluster, members, first: members[0]!, second: members[1]! }
+}
+
+/** How many more messages and timers the nodes handle in this time because of the action. */
+const costOf = (size: number, ms: number, act: (nodes: ReturnType<typeof startQuiet>) => void): number => {
+  const inputsOf = (action: typeof act): number => {
+    const nodes = startQuiet(size)
+    const { core } = nodes.cluster
+    const beforeMs = core.busyMs
+    action(nodes)
+    nodes.cluster.advanceBy(ms)
+    return (core.busyMs - beforeMs) / core.costMs
+  }
+  return Math.round(inputsOf(act) - inputsOf(() => undefined))
+}
+
+describe('a slow link', () => {
+  const text = 'x'.repeat(600_000)
+
+  test('carries a message that takes a minute, on one connection', () => {
+    const { cluster, a, b } = startThree()
+    cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
+    const dials = watchDials(cluster)
+    a.send(b.name, 'x', text)
+    cluster.advanceBy(70_000)
+    expect([b.received.length, a.lost, a.diagnostics, dials()]).toEqual([1, [], [], 0])
+  })
+
+  test('to a relay carries a long message, too', () => {
+    const { cluster, a, b } = startThree()
+    cluster.network.cut('a', 'b')
+    a.send(b.name, 'x', 'first')
+    cluster.runUntil(() => b.received.length === 1, 10_000)
+    cluster.network.setLink('a', 'c', { bytesPerSecond: 20_000 })
+    a.send(b.name, 'x', text)
+    cluster.advanceBy(35_000)
+    expect([b.received.length, a.lost]).toEqual([2, []])
+  })
+
+  test('that is cut within a message is replaced by a relay', () => {
+    const { cluster, a, b } = startThree()
+    cluster.network.setLink('a', 'b', { bytesPerSecond: 10_000 })
+    a.send(b.name, 'x', text)
+    cluster.advanceBy(3000)
+    cluster.network.cut('a', 'b')
+    cluster.advanceBy(10_000)
+    expect(b.received.length).toBe(1)
+  })
+})
+
+describe('a slow dial', () => {
+  test('to a busy peer starts no search for a relay, and causes one probe', () => {
+    const { cluster, first, second } = startQuiet(3)
+    const dials = watchDials(cluster)
+    const suspect = jest.spyOn(cluster.gossip('n0'), 'suspect')
+    cluster.pause('n1')
+    first.send(second.name, 'x', 1)
+    cluster.advanceBy(3100)
+    cluster.resume('n1')
+    cluster.advanceBy(100)
+    expect([second.received, dials(), suspect.mock.calls.length]).toEqual([[1], 1, 1])
+  })
+
+  test('of a busy node is not repeated', () => {
+    const { cluster, first, second } = startQuiet(3)
+    const dials = watchDials(cluster)
+    first.send(second.name, 'x', 1)
+    cluster.pause('n0')
+    cluster.advanceBy(5100)
+    cluster.resume('n0')
+    cluster.advanceBy(100)
+    expect([second.received, dials()]).toEqual([[1], 1])
+  })
+})
+
+describe('messages and timers', () => {
+  test('a request on open connections costs two messages, two confirmations and their timers', () => {
+    const requests = (count: number): number =>
+      costOf(2, 0, ({ cluster, first, second }) => {
+        second.answer('echo', (value) => value)
+        for (const i of numbers(20)) {
+          if (i < count) outcomeOf(first.request(second.name, 'echo', i))
+          cluster.advanceBy(100)
+        }
+      })
+    expect(requests(20) - requests(10)).toBe(10 * 6)
+  })
+
+  test('a further connection costs its handshake and its end, and no timer while it is idle', () => {
+    const sends = (peers: number): number =>
+      costOf(5, 12_000, ({ first, members }) =>
+        first.send(
+          members.slice(1, 1 + peers).map(({ name }) => name),
+          'x',
+        ),
+      )
+    expect(sends(4) - sends(1)).toBeLessThanOrEqual(3 * 11)
+  })
+
+  test('requests that wait for a node share a timer', () => {
+    const cost = costOf(2, 1000, ({ first }) => numbers(100).forEach(() => outcomeOf(first.requestAny('nobody'))))
+    expect(cost).toBeLessThanOrEqual(10)
+  })
+
+  test('a stream adds one check to the queue for a peer that is out of reach', () => {
+    const { cluster, a, b } = startThree()
+    b.answerStream('never', () => NEVER)
+    outcomeOf(a.stream(b.name, 'never'))
+    cluster.advanceBy(100)
+    const stringify = jest.spyOn(JSON, 'stringify')
+    cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
+    a.send(b.name, 'x', 'x'.repeat(6000))
+    cluster.advanceBy(21_000)
+    const checks = stringify.mock.calls.filter(([json]) => Array.isArray(json) && json[0] === 'check')
+    stringify.mockRestore()
+    expect(checks).toHaveLength(1)
+  })
+})
