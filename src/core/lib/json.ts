@@ -10,47 +10,61 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
  *
  * @param convert Gives the JSON for an instance of a class, or `undefined` to refuse it.
  */
-export const copyJson = (value: unknown, maxDepth: number, convert?: (instance: object) => Json | undefined): Json => {
-  const path: (string | number)[] = []
-  const fail = (fault: string): never => {
-    const place = path.slice(0, 20).map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`))
-    throw new Error(`the value${place.join('')} ${fault}`)
+export const copyJson = (value: unknown, maxDepth: number, convert?: Convert): Json => {
+  try {
+    return copyPart(value, 0, maxDepth, convert)
+  } catch (cause) {
+    if (!(cause instanceof Fault)) throw cause
+    const place = cause.path.slice(0, 20).map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`))
+    throw new Error(`the value${place.join('')} ${cause.message}`, { cause })
   }
-  const copyChild = (child: unknown, key: string | number): Json => {
-    if (typeof child === 'string') return child
-    path.push(key)
-    const copy = copyPart(child)
-    path.pop()
-    return copy
+}
+
+type Convert = (instance: object) => Json | undefined
+
+/** Says what is wrong with a part of a value. It collects its path on the way out, so that a valid value allocates nothing but its copy. */
+class Fault extends Error {
+  readonly path: (string | number)[] = []
+}
+
+const copyPart = (part: unknown, depth: number, maxDepth: number, convert?: Convert): Json => {
+  if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
+  if (part === 0) return 0 // JSON has no -0
+  if (typeof part === 'number' && Number.isFinite(part)) return part
+  if (typeof part === 'number') throw new Fault(`is ${part}, which JSON has no form for`)
+  if (typeof part !== 'object') throw new Fault(`is of type ${typeof part}, which JSON has no form for`)
+  if (depth === maxDepth) throw new Fault(`nests deeper than ${maxDepth} levels (or refers to itself)`)
+  if (!Array.isArray(part) && !isPlain(part)) {
+    const converted = convert?.(part)
+    if (converted === undefined) throw new Fault(notPlain)
+    return converted
   }
-  const copyPart = (part: unknown): Json => {
-    if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
-    if (part === 0) return 0 // JSON has no -0
-    if (typeof part === 'number') return Number.isFinite(part) ? part : fail(`is ${part}, which JSON has no form for`)
-    if (typeof part !== 'object') return fail(`is of type ${typeof part}, which JSON has no form for`)
-    if (path.length === maxDepth) return fail(`nests deeper than ${maxDepth} levels (or refers to itself)`)
-    if (!Array.isArray(part) && !isPlain(part)) {
-      const converted = convert?.(part)
-      return converted === undefined ? fail(notPlain) : converted
-    }
-    if ('toJSON' in part && typeof part.toJSON === 'function') return fail('has a toJSON method')
-    if (Array.isArray(part)) {
-      const items: Json[] = [] // `map` would skip holes, and `Array.from` is several times slower
-      for (let index = 0; index < part.length; index++) items.push(copyChild(part[index], index))
-      return items
-    }
-    const copy: Record<string, Json> = {}
-    for (const key of Object.keys(part)) {
-      const child: unknown = part[key as keyof object]
-      if (child === undefined) continue
-      const value = copyChild(child, key)
-      // an assignment to this key would set the prototype
-      if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
-      else copy[key] = value
-    }
-    return copy
+  if ('toJSON' in part && typeof part.toJSON === 'function') throw new Fault('has a toJSON method')
+  if (Array.isArray(part)) {
+    const items: Json[] = [] // `map` would skip holes, and `Array.from` is several times slower
+    for (let index = 0; index < part.length; index++)
+      items.push(copyChild(part[index], index, depth, maxDepth, convert))
+    return items
   }
-  return copyPart(value)
+  const copy: Record<string, Json> = {}
+  for (const key of Object.keys(part)) {
+    const child: unknown = part[key as keyof object]
+    if (child === undefined) continue
+    const value = copyChild(child, key, depth, maxDepth, convert)
+    // an assignment to this key would set the prototype
+    if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
+    else copy[key] = value
+  }
+  return copy
+}
+
+const copyChild = (child: unknown, key: string | number, depth: number, maxDepth: number, convert?: Convert): Json => {
+  try {
+    return copyPart(child, depth + 1, maxDepth, convert)
+  } catch (cause) {
+    if (cause instanceof Fault) cause.path.unshift(key)
+    throw cause
+  }
 }
 
 /** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
@@ -61,7 +75,7 @@ const notPlain =
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
 export const isPlain = (object: object): boolean => {
   const prototype = Object.getPrototypeOf(object) as object | null
-  return prototype === null || Object.getPrototypeOf(prototype) === null
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
 /** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
