@@ -15,14 +15,14 @@ export interface ReceivedMessage<T> {
 
 /** A message that was lost. With `gone` and `unreachable` it may have arrived, and only its confirmation is missing. */
 export interface LostMessage {
-  /** The receiver; with `invalid`, the sender. */
+  /** The receiver; for a message that fails validation, the sender. */
   readonly peer: PeerName
   readonly topic: string
   /**
    * - `gone`: the peer has left or restarted, takes no messages, or has failed and was `unreachable` before.
    * - `full`: the queue for the peer has reached its limit.
    * - `unreachable`: the peer has confirmed nothing for 45 s.
-   * - `invalid`: a message from the peer fails validation by the schema of this node.
+   * - `invalid`: a message from the peer fails validation by the schema of this node, or the peer's messages have another format.
    */
   readonly reason: 'gone' | 'full' | 'unreachable' | 'invalid'
   /** What happened, in words fit for a log. */

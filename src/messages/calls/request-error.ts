@@ -16,7 +16,7 @@ export class RequestError extends GossipError {
   /**
    * - `GONE`: the peer has left, failed or restarted, is unknown, or cannot be reached.
    * - `HANDLER_FAILED`: the handler has thrown `cause`.
-   * - `INVALID`: the request or the response fails validation or is too large, or the response cannot travel.
+   * - `INVALID`: the request or the response fails validation or is too large, the response cannot travel, or the peer's messages have another format.
    * - `NO_HANDLER`: the peer does not answer this topic, or `requestAny` has found no available node that does.
    * - `OVERFLOW`: a queue had no room for the request, the response or a value of the stream.
    * - `TIMEOUT`: there was no response in time.

@@ -104,7 +104,10 @@ export class Requests {
 
   /** Ends the calls to a peer up to an id. The peer is not told. */
   failAll(peer: PeerName, detail: string, lastId = Infinity): void {
-    for (const call of this.#open.of(peer)) if (call.id <= lastId) this.#refuse(call, 'GONE', detail)
+    // A peer with another format is not gone. The node may learn its format only after the call has begun.
+    const isOfOtherFormat = this.context.directory.formatFault(peer) !== undefined
+    for (const call of this.#open.of(peer))
+      if (call.id <= lastId) this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INVALID' : 'GONE', detail)
     this.#open.release(peer)
   }
 
@@ -169,6 +172,8 @@ export class Requests {
   #send(call: Call, peer: PeerName): void {
     if (this.context.directory.isDown(peer))
       return this.#refuse(call, 'GONE', 'the peer has left, failed or closed its messages')
+    const formatFault = this.context.directory.formatFault(peer)
+    if (formatFault !== undefined) return this.#refuse(call, 'INVALID', formatFault)
     if (this.outbox.isFull(peer)) return this.#refuse(call, 'OVERFLOW', causes.full.detail)
     this.#lastId += 1
     call.id = this.#lastId

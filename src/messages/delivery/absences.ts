@@ -2,13 +2,26 @@
  * The gaps that no sender can announce over a connection, because it has ended or is out of reach. The receiver derives them from
  * gossip. A sender that says goodbye publishes the number of its broadcasts, so a calm deploy causes no gap.
  */
-import { EMPTY, filter, merge, mergeMap, type Observable, startWith, take, takeUntil, timeInterval, timer } from 'rxjs'
+import {
+  EMPTY,
+  filter,
+  merge,
+  mergeMap,
+  type Observable,
+  of,
+  startWith,
+  take,
+  takeUntil,
+  timeInterval,
+  timer,
+} from 'rxjs'
 import { filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import type { MessagesContext } from '../context.js'
 import type { Gap } from '../types.js'
 import { hasSaidGoodbye, type SightingChange } from './directory.js'
 import type { Inbox } from './inbox.js'
+import { isSameListing } from './listing.js'
 
 /** Gossip may tell of a sender's end before its last frames arrive. If they take even longer, the gap is needless, and harms nothing. */
 const lastFramesMs = 3000
@@ -24,7 +37,7 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
   const afterGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
     if (now === undefined || !hasSaidGoodbye(now)) return EMPTY
     // Messages that were closed already are settled, or have ended before this node was ready.
-    if (now.listing?.isClosed === true && now.listing === before?.listing) return EMPTY
+    if (now.listing?.isClosed === true && isSameListing(now.listing, before?.listing)) return EMPTY
     // A node may hear only now of a sender that had left before the node was ready.
     if (directory.leftAgoMs(peer) > scheduler.now() - readyMs) return EMPTY
     return lastFrames$.pipe(
@@ -65,13 +78,21 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
     return longFailure$.pipe(mergeMap(() => atReturn$.pipe(startWith(possibleGap(peer)))))
   }
 
+  /** No broadcast of a peer with another format arrives. */
+  const ofOtherFormat$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
+    const isNew = now?.listing?.endpointId !== before?.listing?.endpointId
+    return isNew && directory.formatFault(peer) !== undefined ? of(possibleGap(peer)) : EMPTY
+  }
+
   const ownPauses$ = gossip.heartbeats$.pipe(
     timeInterval(scheduler),
     filterMap(({ interval }) => (interval >= longAbsenceMs ? possibleGap(undefined) : undefined)),
   )
-  const failedAlready = [...directory.sightings].map(([peer, now]) => duringFailure$({ peer, before: undefined, now }))
+  const known = [...directory.sightings].map(([peer, now]): SightingChange => ({ peer, before: undefined, now }))
   const changes$ = directory.sighted$.pipe(
-    mergeMap((change) => merge(afterGoodbye$(change), withoutGoodbye$(change), duringFailure$(change))),
+    mergeMap((change) =>
+      merge(afterGoodbye$(change), withoutGoodbye$(change), duringFailure$(change), ofOtherFormat$(change)),
+    ),
   )
-  return merge(ownPauses$, ...failedAlready, changes$)
+  return merge(ownPauses$, ...known.map(duringFailure$), ...known.map(ofOtherFormat$), changes$)
 }

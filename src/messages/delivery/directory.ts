@@ -4,8 +4,9 @@ import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
+import type { Unreadable } from '../../lib/format.js'
 import { messageOf, show } from '../../lib/show.js'
-import { isCount, isEndpointId } from './envelope.js'
+import { isSameListing, type Listing, listingKey, messagesFormat, readListing, topicKey } from './listing.js'
 
 /** The messages of one process, as its peers know them. */
 export interface Endpoint {
@@ -14,14 +15,8 @@ export interface Endpoint {
   readonly address: Address
   /** `false` while the peer counts as failed. It may still recover. */
   readonly isAlive: boolean
-}
-
-/** What an endpoint publishes through gossip. */
-type Listing = {
-  readonly endpointId: string
-  /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
-  readonly broadcasts: number | null
-  readonly isClosed: boolean
+  /** Set if its messages have a format that this release does not read. Such an endpoint is never dialled. */
+  readonly unreadable?: Unreadable | undefined
 }
 
 /** What gossip says about a peer. */
@@ -38,9 +33,6 @@ export interface SightingChange {
 
 /** Bounds what a node remembers of endpoints that may be gone. */
 export const maxRememberedEndpoints = 1000
-
-const listingKey = 'endpoint'
-const topicKey = (topic: string): string => `answers/${topic}`
 
 /** An endpoint is gone when neither gossip nor a connection has shown it for this long. */
 const unlistedTimeoutMs = 10_000
@@ -145,6 +137,12 @@ export class Directory {
     return endpoint === undefined ? hasSaidGoodbye(sighting) || sighting?.status === 'failed' : !endpoint.isAlive
   }
 
+  /** Why this node exchanges no messages with a peer that has them; `undefined` if their formats agree. */
+  formatFault(peer: PeerName): string | undefined {
+    const unreadable = this.find(peer)?.unreadable
+    return unreadable === undefined ? undefined : messagesFormat.explain(unreadable)
+  }
+
   /** The ready nodes that answer requests about a topic. If there is none, a node that starts or drains still answers itself. */
   answerers(topic: string): readonly PeerName[] {
     const cached = this.#answerersByTopic.get(topic)
@@ -152,7 +150,9 @@ export class Directory {
     const { gossip, keys } = this
     const { peers } = gossip
     const key = topicKey(topic)
-    const names = [...this.livePeers].filter((peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady)
+    const names = [...this.livePeers].filter(
+      (peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady && this.formatFault(peer) === undefined,
+    )
     if ((gossip.status.kind === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
@@ -197,7 +197,7 @@ export class Directory {
   }
 
   #writeListing(broadcasts: number | null, isClosed: boolean): void {
-    const listing: Listing = { endpointId: this.endpointId, broadcasts, isClosed }
+    const listing = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
     if (this.gossip.status.kind !== 'stopped') this.keys.set(listingKey, listing)
   }
 
@@ -237,12 +237,25 @@ export class Directory {
     } else if (endpointId !== undefined) {
       if (endpointId !== before?.endpointId) this.#introduced.delete(peer)
       if (before !== undefined && endpointId !== before.endpointId) this.#ended.set(before.endpointId, true)
-      this.#listed.set(peer, { endpointId, address: sighting.address, isAlive: sighting.status === 'alive' })
+      const unreadable = this.#unreadableOf(peer, sighting)
+      this.#listed.set(peer, {
+        endpointId,
+        address: sighting.address,
+        isAlive: sighting.status === 'alive',
+        unreadable,
+      })
+      if (unreadable !== undefined) this.keys.report(messagesFormat.diagnose(unreadable))
     } else if (before !== undefined) {
       // A new generation begins without values. Only its endpoint id will show whether the process is a new one.
       this.#listed.set(peer, { ...before, isAlive: false })
       this.#removeLater(this.#listed, peer)
     }
+  }
+
+  #unreadableOf(peer: PeerName, { listing }: Sighting): Unreadable | undefined {
+    if (listing?.isUnreadable !== true) return undefined
+    const subject = `the endpoint ${show(this.service)} of ${peer}`
+    return { subject, version: listing.format, consequence: 'the two nodes exchange no messages', peer }
   }
 
   /** Removes the current endpoint of a peer, unless another one takes its place in time. */
@@ -258,13 +271,8 @@ export class Directory {
   }
 }
 
-const readListing = (json: unknown): Listing | undefined => {
-  const { endpointId, broadcasts } = Object(json) as Partial<Listing>
-  return isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts)) ? (json as Listing) : undefined
-}
-
 const isSameSighting = (a: Sighting | undefined, b: Sighting | undefined): boolean => {
   if (a === undefined || b === undefined) return a === b
   const isSameState = a.status === b.status && a.generation === b.generation
-  return isSameState && a.listing === b.listing && isSameAddress(a.address, b.address)
+  return isSameState && isSameListing(a.listing, b.listing) && isSameAddress(a.address, b.address)
 }

@@ -98,7 +98,7 @@ export class Inbox {
     const { directory } = this.context
     const hasGreeted = (peer: PeerName): boolean => {
       const listing = directory.sightings.get(peer)?.listing
-      if (listing === undefined || listing.broadcasts === 0) return true
+      if (listing === undefined || listing.broadcasts === 0 || listing.isUnreadable) return true
       return (this.#progress.get(keyOf(peer, listing.endpointId))?.broadcasts ?? 0) > 0
     }
     return merge(directory.peers$, this.#skipped).pipe(filter(() => [...directory.livePeers].every(hasGreeted)))

@@ -149,12 +149,13 @@ export class Outbox {
     return entry
   }
 
-  /** The sender for a peer, unless the peer is gone. From now on, the outbox reports the events of this peer. */
+  /** The sender for a peer, unless the peer is gone or has another format. From now on, the outbox reports the events of this peer. */
   open(peer: PeerName): Outgoing | undefined {
     const known = this.#senders.byPeer.get(peer)
     if (known !== undefined) return known
     const { directory } = this.context
     if (this.#isClosed || (directory.find(peer) === undefined && directory.isDown(peer))) return undefined
+    if (directory.formatFault(peer) !== undefined) return undefined
     this.#lastQueueId += 1
     const sender = new Outgoing(peer, this.#lastQueueId, this.context, this.#senders)
     this.#senders.byPeer.set(peer, sender)
@@ -185,13 +186,19 @@ export class Outbox {
   #queueFor(peer: PeerName, { parcel, isPaced }: Posting): void {
     const { losses, gossip } = this.context
     const sender = this.open(peer)
-    if (sender === undefined) return losses.lost(peer, parcel, this.#isClosed ? causes.closed : causes.gone)
+    if (sender === undefined) return losses.lost(peer, parcel, this.#whyNoSender(peer))
     if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
     if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
       sender.queue.count(parcel)
       losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
     } else sender.queue.add(parcel)
     this.#unflushed.add(sender)
+  }
+
+  #whyNoSender(peer: PeerName): Cause {
+    if (this.#isClosed) return causes.closed
+    const detail = this.context.directory.formatFault(peer)
+    return detail === undefined ? causes.gone : { reason: 'invalid', detail }
   }
 
   #lose(posting: Posting, cause: Cause): void {

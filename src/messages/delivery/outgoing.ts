@@ -100,6 +100,8 @@ export class Outgoing {
     if (before !== undefined && before.endpointId !== now?.endpointId) return this.end(causes.gone)
     if (now === undefined && directory.isDown(this.peer)) return this.end(causes.gone)
     if (now === undefined) return
+    const formatFault = directory.formatFault(this.peer)
+    if (formatFault !== undefined) return this.end({ reason: 'invalid', detail: formatFault })
     if (now.isAlive) this.isSuspended = false
     else if (this.queue.isSettled) this.#stop()
     this.endpoint = now

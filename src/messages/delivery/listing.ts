@@ -1,0 +1,40 @@
+import { Format, versionOf } from '../../lib/format.js'
+import { isCount, isEndpointId } from './envelope.js'
+
+/** Covers the listing, the keys of topics, the frames and the envelopes. */
+export const messagesFormat = new Format('messages', 1)
+
+/** The gossip key of the listing. */
+export const listingKey = 'endpoint'
+
+export const topicKey = (topic: string): string => `answers/${topic}`
+
+/** What an endpoint publishes through gossip. All but `broadcasts` mean the same in every version. */
+export type Listing = {
+  readonly format: unknown
+  readonly endpointId: string
+  /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
+  readonly broadcasts: number | null
+  readonly isClosed: boolean
+  /** Set by the reader if it does not understand the messages of this endpoint. */
+  readonly isUnreadable?: true
+}
+
+/** Returns `undefined` only if the peer has published nothing. */
+export const readListing = (json: unknown): Listing | undefined => {
+  if (json === undefined) return undefined
+  const { endpointId, broadcasts, isClosed } = Object(json) as Partial<Listing>
+  const format = versionOf(json)
+  const isValid = isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts))
+  if (format === messagesFormat.version && isValid) return json as Listing
+  return {
+    format,
+    endpointId: isEndpointId(endpointId) ? endpointId : 'unreadable',
+    broadcasts: null,
+    isClosed: isClosed === true,
+    isUnreadable: true,
+  }
+}
+
+export const isSameListing = (a: Listing | undefined, b: Listing | undefined): boolean =>
+  a?.endpointId === b?.endpointId && a?.broadcasts === b?.broadcasts && a?.isClosed === b?.isClosed
