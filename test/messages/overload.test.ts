@@ -86,7 +86,7 @@ describe('a slow dial', () => {
     const dials = watchDials(cluster)
     first.send(second.name, 'x', 1)
     cluster.pause('n0')
-    cluster.advanceBy(5100)
+    cluster.advanceBy(5500)
     cluster.resume('n0')
     cluster.advanceBy(100)
     expect([second.received, dials()]).toEqual([[1], 1])
