@@ -57,6 +57,18 @@ test('a sender replaces a connection that silently drops everything, as after a 
   expect(b.received).toEqual([0, 1])
 })
 
+test('a message arrives within 6 s if the port of its receiver is blocked during the handshake', () => {
+  const { cluster, a } = startThree({}, { link: { latencyMs: 80 } })
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.advanceBy(15_000) // the first connections are closed again
+  a.send(d.name, 'x', 1)
+  cluster.advanceBy(300) // the answer to the salt is on its way
+  cluster.network.blockInbound('d')
+  cluster.advanceBy(6000)
+  expect(d.received).toEqual([1])
+})
+
 test('a connection closes after 10 s without traffic, and the next message opens another', () => {
   const { cluster, a, b } = startThree()
   const suspect = jest.spyOn(cluster.gossip('a'), 'suspect')

@@ -81,13 +81,13 @@ describe('a slow dial', () => {
     expect([second.received, dials(), suspect.mock.calls.length]).toEqual([[1], 1, 1])
   })
 
-  test('of a busy node is not repeated', () => {
+  test('on a busy machine is not repeated', () => {
     const { cluster, first, second } = startQuiet(3)
     const dials = watchDials(cluster)
     first.send(second.name, 'x', 1)
-    cluster.pause('n0')
+    for (const name of cluster.names) cluster.pause(name)
     cluster.advanceBy(5500)
-    cluster.resume('n0')
+    for (const name of cluster.names) cluster.resume(name)
     cluster.advanceBy(100)
     expect([second.received, dials()]).toEqual([[1], 1])
   })

@@ -50,6 +50,8 @@ const Hello = t.type({
 type Hello = t.TypeOf<typeof Hello>
 
 const maxHandshakeMs = 30_000
+/** The hello needs one more round trip on a connection that has just answered. It gets twice the time of that answer, or at least this. */
+const minHelloMs = 2000
 
 /** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. A relay and TLS need 15 round trips. */
 export const handshakeTimeoutMs = ({ roundTripMs }: ChannelContext): number =>
@@ -104,11 +106,13 @@ export class PeerChannel implements Channel, Link {
   open(connect$: (salt: Buffer) => Observable<Answered>): this {
     const { channels, scheduler } = this.context
     channels.add(this)
-    const timeoutMs = handshakeTimeoutMs(this.context)
-    this.#opening.add(
-      patientTimer$(timeoutMs, scheduler).subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`)),
-    )
+    const startMs = scheduler.now()
+    const firstTimeout = this.#limitHandshake(handshakeTimeoutMs(this.context))
     const next = ({ link: connection, frame: first }: Answered): void => {
+      if (this.dialled !== undefined) {
+        firstTimeout.unsubscribe()
+        this.#limitHandshake(Math.max(minHelloMs, Math.round(2 * (scheduler.now() - startMs))))
+      }
       this.#connection = connection
       connection.events = {
         received: (record) => this.#guard(() => this.#receive(record, connection)),
@@ -138,6 +142,13 @@ export class PeerChannel implements Channel, Link {
   readonly destroy = (): void => this.#close('destroy')
 
   readonly #fail = (detail: string): void => this.#close('destroy', detail)
+
+  #limitHandshake(timeoutMs: number): Subscription {
+    const timeout$ = patientTimer$(timeoutMs, this.context.scheduler)
+    const timeout = timeout$.subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`))
+    this.#opening.add(timeout)
+    return timeout
+  }
 
   #receive(record: Buffer, connection: FrameConnection): void {
     this.#count('received', record.length)

@@ -175,7 +175,7 @@ export class Routes {
         this.#askForCalls()
       }),
     )
-    const retests$ = timer(retestMs, this.context.scheduler).pipe(
+    const retests$ = patientTimer$(retestMs, this.context.scheduler).pipe(
       mergeMap(() => this.#retest$(route)),
       repeat(),
     )
