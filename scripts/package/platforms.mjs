@@ -58,7 +58,7 @@ export async function checkMissingPeers() {
     core: /^loads/,
     next: /^loads/,
     'rate-limit': /^loads/,
-    graphql: missing('graphql-subscriptions'),
+    graphql: missing('graphql'),
     inspector: missing('prom-client'),
     nestjs: missing('@nestjs/common'),
     'nestjs/inspector': missing('(@nestjs/|prom-client)'),

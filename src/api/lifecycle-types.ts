@@ -86,7 +86,7 @@ export interface GossipLifecycle {
    * Keeps the node from becoming ready until the work has succeeded. The node joins and communicates meanwhile. But it owns no keys,
    * runs no jobs, gets no `requestAny`, and fails its readiness check. An Observable is subscribed at once.
    *
-   * If the work fails, the node never becomes ready, and reports `start-failed`. After a wait of 45 s it reports `not-ready`.
+   * If the work fails, the node never becomes ready, and reports `start-failed`. After a wait of 15 s it reports `not-ready`.
    *
    * @param name Names the work in the status and in diagnostics.
    * @throws `LifecycleError` if the node runs already and waits for no other work, because its peers may have given it keys.

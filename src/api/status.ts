@@ -1,5 +1,5 @@
 import { distinctUntilChanged, filter, firstValueFrom, type Observable, take, takeUntil, takeWhile, timer } from 'rxjs'
-import { firstReportMs, reportIntervalMs } from '../core/joining/joining.js'
+import { reportIntervalMs } from '../core/joining/joining.js'
 import { formatDuration } from '../core/lib/clock.js'
 import { LifecycleError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
@@ -7,6 +7,9 @@ import { endOf$ } from './draining.js'
 import type { Driver } from './driver.js'
 import type { NodeStatus, Work } from './lifecycle-types.js'
 import { changes, type Streams } from './streams.js'
+
+/** Earlier than the first `not-joined`, which allows for the caches of DNS. */
+const firstReportMs = 15_000
 
 /** A node may skip a status, but never returns to one. */
 const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']

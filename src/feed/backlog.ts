@@ -5,7 +5,7 @@ import type { MembershipEvent } from '../core/state/events.js'
 import { entriesPerTurn } from '../core/state/tuning.js'
 import { hasMethod } from '../lib/arguments.js'
 import { inContextOfSubscriber } from '../lib/async-context.js'
-import type { ClusterFeedMessage, MemberView } from './message.js'
+import { type ClusterFeedMessage, feedVersion, type MemberView } from './message.js'
 
 /** The values of a member, a shared map, or the list of a presence topic, as one subscriber may see it. */
 export interface FeedMap {
@@ -49,7 +49,7 @@ export class Backlog {
   take$(kind: ClusterFeedMessage['kind'], scheduler: SchedulerLike): Observable<ClusterFeedMessage> {
     const lists = { ...this.#takeMembers(), events: this.events.splice(0), refusedTopics: this.refusedTopics.splice(0) }
     const head = Object.fromEntries(Object.entries(lists).filter(([, list]) => list.length > 0))
-    const pages = pagesOf({ kind, ...head }, [...this.#maps.values()])
+    const pages = pagesOf({ ...(kind === 'all' && { format: feedVersion }), kind, ...head }, [...this.#maps.values()])
     this.#maps.clear()
     const nextPage$ = defer(() => of(pages.next().value))
     return concat(of(0), interval(0, scheduler)).pipe(

@@ -31,6 +31,8 @@ export interface MapChanges {
 
 /** One message of a feed. A list that would be empty is left out. */
 export interface ClusterFeedMessage {
+  /** The version of the feed's format. Only in the first message. A browser must not use a feed of another version. */
+  readonly format?: number
   /** `all`: the message replaces everything known before. `changes`: it has what has changed since the previous message. */
   readonly kind: 'all' | 'changes'
   /**
@@ -54,6 +56,9 @@ export interface ClusterFeedMessage {
   /** The requested topics that this browser may not see. Only in the first message. */
   readonly refusedTopics?: readonly string[]
 }
+
+/** A page may stay open through many deploys, so it compares this with the `format` of each new connection. */
+export const feedVersion = 1
 
 /** The query parameter with which a browser asks for a presence topic. It may occur several times. */
 export const topicParameter = 'topic'

@@ -36,6 +36,7 @@ const peerDependencies = {
     marker: 'metrics',
     install: '@opentelemetry/api@latest',
   },
+  graphql: { entryPoint: 'graphql', version: '16.3 or later', marker: 'OperationTypeNode', install: 'graphql@latest' },
   'graphql-subscriptions': { entryPoint: 'graphql', version: '3 or later', install: 'graphql-subscriptions@latest' },
   'prom-client': {
     entryPoint: 'inspector',

@@ -68,11 +68,11 @@ describe('delayReady', () => {
     expect([a.status.kind, a.owner('key')]).toEqual(['starting', undefined])
     expect(diagnostics).toEqual([
       expect.stringMatching(/^start-failed: the start of "database" failed: .*no database; /),
-      expect.stringMatching(/^not-ready: .* after 45 s: the start of "database" failed/),
+      expect.stringMatching(/^not-ready: .* after 15 s: the start of "database" failed/),
     ])
   })
 
-  test('names the work after 45 s and then each minute, until the node is ready', async () => {
+  test('names the work after 15 s and then each minute, until the node is ready', async () => {
     const a = cluster.make('a')
     const messages = record(a.diagnostics$, ({ message }) => message)
     const cache = new Subject<void>()

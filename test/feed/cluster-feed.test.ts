@@ -43,6 +43,7 @@ describe('the feed of members', () => {
   it('begins with all members and the values of the chosen keys', () => {
     expect(follow(twoNodes().a, { keys: ['load'] }).messages).toMatchObject([
       {
+        format: 1,
         kind: 'all',
         members: [{ name: 'a:7000', status: 'alive' }, { name: 'b:7000' }],
         values: [whole('a:7000', { load: 1 }), whole('b:7000', { load: 2 })],
@@ -126,7 +127,7 @@ describe('a feed', () => {
 
   it.each<ClusterFeedOptions<AnyValues>>([{}, { keys: undefined }, { maps: {} }, { presence: undefined }])(
     'reveals no member with the options %p',
-    (options) => expect(follow(twoNodes().a, options).messages).toEqual([{ kind: 'all' }]),
+    (options) => expect(follow(twoNodes().a, options).messages).toEqual([{ format: 1, kind: 'all' }]),
   )
 })
 
@@ -185,7 +186,7 @@ describe('the feed of a shared map', () => {
     from.delete('beta')
     cluster.advanceBy(1000)
     expect(messages).toEqual([
-      { kind: 'all', maps: [whole('features', { beta: true })] },
+      { format: 1, kind: 'all', maps: [whole('features', { beta: true })] },
       { kind: 'changes', maps: [changed('features', { dark: true }, 'beta')] },
     ])
   })
@@ -218,7 +219,7 @@ describe('the feed of presence', () => {
     cluster.leave('b')
     cluster.advanceBy(1000)
     expect(messages).toEqual([
-      { kind: 'all', presence: [whole('a&b', { ada: [{}], bob: [{}] })], refusedTopics: ['staff'] },
+      { format: 1, kind: 'all', presence: [whole('a&b', { ada: [{}], bob: [{}] })], refusedTopics: ['staff'] },
       { kind: 'changes', presence: [changed('a&b', {}, 'bob')] },
     ])
   })
@@ -235,7 +236,7 @@ describe('the feed of presence', () => {
     ada.update({ isHidden: true })
     cluster.advanceBy(1000)
     expect(messages).toEqual([
-      { kind: 'all', presence: [whole('lobby', { ada: [{ typing: false }] })] },
+      { format: 1, kind: 'all', presence: [whole('lobby', { ada: [{ typing: false }] })] },
       { kind: 'changes', presence: [changed('lobby', {}, 'ada')] },
     ])
   })
@@ -244,7 +245,7 @@ describe('the feed of presence', () => {
     const { a, options } = withPresence()
     const allow = (topic: string) => Promise.resolve(topic === 'lobby' || ({ isBanned: true } as never))
     const first = await firstValueFrom(clusterFeed(a, options({ url: '/?topic=lobby&topic=staff', allow })))
-    expect(first).toEqual({ kind: 'all', presence: [whole('lobby', {})], refusedTopics: ['staff'] })
+    expect(first).toEqual({ format: 1, kind: 'all', presence: [whole('lobby', {})], refusedTopics: ['staff'] })
   })
 
   it('errors without a message if allow rejects', async () => {

@@ -1,4 +1,4 @@
-import type { ClusterFeedMessage, MapChanges, MemberView } from '../../feed/message.js'
+import { type ClusterFeedMessage, feedVersion, type MapChanges, type MemberView } from '../../feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 
 type Maps = SortedMap<SortedMap<unknown>>
@@ -13,6 +13,15 @@ export const emptyState = {
   maps: noMaps,
   presence: noMaps,
   refusedTopics: [] as readonly string[],
+}
+
+/** Why this browser cannot read the feed that begins with this message. `undefined` if it can. */
+export const versionError = ({ format }: ClusterFeedMessage): Error | undefined => {
+  if (format === feedVersion) return undefined
+  const theirs = format === undefined ? 'no version' : `version ${format}`
+  return new Error(
+    `the server has ${theirs} of the format "feed", but this page reads only version ${feedVersion}: reload the page`,
+  )
 }
 
 /** The state after a message. Nothing is copied, so the time depends on the size of the message. */

@@ -8,7 +8,9 @@ import { concatMap, map, Observable, retry, scan, timeout, timer } from 'rxjs'
  */
 export type ConnectionState = 'connecting' | 'open' | 'lost' | 'denied'
 
-interface EventStreamOptions {
+interface EventStreamOptions<T> {
+  /** Gets the first message of each connection. If it throws, the connection counts as lost. */
+  readonly checkFirst?: (message: T) => void
   /** Makes the options of `fetch` for each attempt. */
   readonly request?: () => Promise<RequestInit>
   /** Without data for this long, the connection counts as dead. */
@@ -32,12 +34,18 @@ declare const document: { readonly baseURI: string }
  * It uses `fetch`, because `EventSource` cannot send headers, hides the status, gives up after an HTTP error of a proxy, and does
  * not notice a connection that is silently dead.
  */
-export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
+export function serverSentEvents<T>(url: string, options: EventStreamOptions<T>): Observable<T> {
+  const { request, silenceMs, onEnd, checkFirst } = options
   const delay$ = (error: unknown, failures: number): Observable<unknown> => {
     onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
     // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
     const share = 0.5 + Math.random() / 2
     return timer(share * Math.min(longestRetryMs, firstRetryMs * 2 ** (failures - 1)))
+  }
+  const parse = (line: string, isFirst: boolean): T => {
+    const message = JSON.parse(line.slice('data:'.length)) as T
+    if (isFirst) checkFirst?.(message)
+    return message
   }
   // JSON has no line breaks, so each message is one line. The last line of the text so far is not finished yet.
   return bodyOf$(url, request).pipe(
@@ -45,13 +53,13 @@ export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: 
     map((text) => text.split('\n')),
     scan((lines, [first = '', ...others]) => [(lines.at(-1) ?? '') + first, ...others]),
     concatMap((lines) => lines.slice(0, -1).filter((line) => line.startsWith('data:'))),
-    map((line) => JSON.parse(line.slice('data:'.length)) as T),
+    map((line, index) => parse(line, index === 0)),
     retry({ delay: delay$, resetOnSuccess: true }),
   )
 }
 
 /** The text of a response, piece by piece. Its end is an error, too. */
-const bodyOf$ = (url: string, request: EventStreamOptions['request']): Observable<string> =>
+const bodyOf$ = (url: string, request: EventStreamOptions<unknown>['request']): Observable<string> =>
   new Observable((subscriber) => {
     const abort = new AbortController()
     const read = async (): Promise<never> => {

@@ -1,9 +1,15 @@
+import { GraphQLError } from 'graphql'
 import { PubSubEngine } from 'graphql-subscriptions'
-import { endWith, filter, map, type Observable, type Subscription } from 'rxjs'
+import { merge, noop, Subject, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
-import { type Gossip, GossipError, LifecycleError } from '../../index.js'
-import { checkNode, checkOptions, textLike } from '../../lib/arguments.js'
+import type { Gossip, Namespace, PeerName } from '../../index.js'
+import { aFunction, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
+import { Format, versionOf } from '../../lib/format.js'
+import { messageOf } from '../../lib/show.js'
 import { createMessages, type TypedMessages } from '../../messages/index.js'
+import { introduce$ } from '../introduction.js'
+import { EventIterator } from './event-iterator.js'
+import { decodePayload, encodePayload } from './payload.js'
 
 /** How subscriptions behave. */
 export interface PubSubOptions {
@@ -12,24 +18,50 @@ export interface PubSubOptions {
    * events. With `'possible-loss'`, they also end after each crash of a peer, which may have held an event. Default `'loss'`.
    */
   readonly failsOn?: 'loss' | 'possible-loss' | 'never' | undefined
+  /**
+   * Restores types that JSON lacks, like the second argument of `JSON.parse`. A `Date` needs none. If it throws, the event counts as
+   * missed.
+   *
+   * @example (key, value) => (key === 'homepage' ? new URL(value as string) : value)
+   */
+  readonly reviver?: ((key: string, value: unknown) => unknown) | undefined
 }
 
-/** Ends a subscription whose process may have missed events. Clients see the message, so it names no peer. */
-export class MissedEventsError extends GossipError {
-  readonly code = 'MISSED_EVENTS'
+/** Ends a subscription whose process may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. */
+export class MissedEventsError extends GraphQLError {
+  constructor() {
+    super('this subscription may have missed events: subscribe again, and reload', {
+      extensions: { code: 'MISSED_EVENTS' },
+    })
+  }
 }
 
-type EventIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
-type Event = { readonly trigger: string; readonly payload?: unknown }
+const closedError = (): GraphQLError =>
+  new GraphQLError('this server has ended its subscriptions: subscribe again, and reload', {
+    extensions: { code: 'LIFECYCLE' },
+  })
 
-/** Each iterator also subscribes to this trigger, whose payload is the error that ends it. */
-const failure = '\0failure'
+/** Each event names it. */
+export const graphqlFormat = new Format('graphql', 1)
+
+interface Event {
+  readonly format: number
+  readonly trigger: string
+  /** See `encodePayload`. */
+  readonly json?: string | undefined
+}
+
+type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
 
 /** The events of one publisher reach the subscribers of all processes once and in order. `E` has the payload of each trigger. */
 export class GossipPubSub<E extends object = Record<string, unknown>> extends PubSubEngine implements AsyncDisposable {
+  readonly #options: PubSubOptions
+  readonly #keys: Namespace
   readonly #messages: TypedMessages<{ event: Event }>
+  readonly #introduced: Promise<void>
   readonly #payloads = new KeyedSubject<unknown>()
-  readonly #failures$: Observable<GossipError>
+  /** Emits when the iterators must end because of missed events, and completes at the close. */
+  readonly #losses = new Subject<void>()
   readonly #subscriptions = new Map<number, Subscription>()
   #lastId = 0
 
@@ -39,21 +71,26 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     checkNode('createPubSub', gossip)
     checkOptions('createPubSub', options, {
       failsOn: textLike('"loss", "possible-loss" or "never"', /^(loss|possible-loss|never)$/),
+      reviver: aFunction,
     })
-    const { failsOn = 'loss' } = options
+    this.#options = options
+    this.#keys = gossip.namespace('graphql')
     this.#messages = createMessages<{ event: Event }>(gossip, { namespace: 'graphql' })
-    this.#messages.of$('event').subscribe(({ value }) => this.#payloads.next(value.trigger, value.payload))
-    this.#failures$ = this.#messages.gaps$.pipe(
-      filter(({ count }) => failsOn === 'possible-loss' || (failsOn === 'loss' && count !== undefined)),
-      map(() => new MissedEventsError('this subscription may have missed events: subscribe again, and reload')),
-      endWith(new LifecycleError('this server has ended its subscriptions: subscribe again, and reload')),
-    )
+    this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
+    this.#messages.gaps$.subscribe({
+      next: ({ count }) => this.#miss(count === undefined ? 'possible-loss' : 'loss'),
+      complete: () => this.#losses.complete(),
+    })
+    this.#introduced = introduce$(gossip, this.#keys).forEach(noop)
   }
 
-  /** Resolves when the event is queued. The payload travels as `JSON.stringify` writes it, in at most 8 MiB, also to this process. */
+  /**
+   * Resolves when the event is queued. The payload travels as `JSON.stringify` writes it, in at most 8 MiB, also to this process. Each
+   * `Date` in it arrives as a `Date`.
+   */
   publish<K extends keyof E & string>(trigger: K, payload: E[K]): Promise<void> {
     return new Promise((resolve) => {
-      const event = JSON.parse(JSON.stringify({ trigger, payload })) as Event
+      const event: Event = { format: graphqlFormat.version, trigger, json: encodePayload(payload) }
       this.#messages.broadcast('event', event, { includeSelf: true })
       resolve()
     })
@@ -61,12 +98,10 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
 
   /** Calls a function for each event. Unlike an iterator, it does not learn of missed events. Resolves with the id for `unsubscribe`. */
   subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => void): Promise<number> {
-    const payloads$: Observable<unknown> = trigger === failure ? this.#failures$ : this.#payloads.of$(trigger)
+    const subscription = this.#payloads.of$(trigger).subscribe((payload) => onMessage(payload as E[K]))
     this.#lastId += 1
-    const id = this.#lastId
-    const subscription = payloads$.subscribe((payload) => onMessage(payload as E[K]))
-    this.#subscriptions.set(id, subscription)
-    return Promise.resolve(id)
+    this.#subscriptions.set(this.#lastId, subscription)
+    return Promise.resolve(this.#lastId)
   }
 
   unsubscribe(id: number): void {
@@ -74,22 +109,47 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     this.#subscriptions.delete(id)
   }
 
-  /** The events from the first `next()` on. It throws a {@link MissedEventsError} as `failsOn` says, and a `LifecycleError` at `close`. */
-  override asyncIterableIterator<T>(triggers: string | readonly string[]): EventIterator<T> {
-    const iterator = super.asyncIterableIterator<T>([triggers, failure].flat())
-    const next = iterator.next.bind(iterator)
-    iterator.next = async () => {
-      const result = await next()
-      return result.value instanceof GossipError ? iterator.throw(result.value) : result
-    }
-    return iterator
+  /**
+   * The events from the first `next()` on. They end with a {@link MissedEventsError} as `failsOn` says, and at `close` with a
+   * `GraphQLError` whose code is `LIFECYCLE`. The last event throws that error when it is read, so that it reaches the client as a result.
+   */
+  override asyncIterableIterator<T>(triggers: string | readonly string[]): LibraryIterator<T> {
+    const payloads$ = merge(...[triggers].flat().map((trigger) => this.#payloads.of$(trigger)))
+    const iterator = new EventIterator((next, fail) => {
+      const subscription = payloads$.subscribe(next)
+      const end = { next: () => fail(new MissedEventsError()), complete: () => fail(closedError()) }
+      subscription.add(this.#losses.subscribe(end))
+      return subscription
+    })
+    return iterator as unknown as LibraryIterator<T> // the library's type has private members
   }
 
-  /** Resolves when the node has joined. Earlier events wait for that. */
-  readonly ready = (): Promise<void> => this.#messages.ready()
+  /** Resolves when the node has joined, and this PubSub and the others know each other. A peer reports an earlier event that it misses. */
+  readonly ready = (): Promise<void> => this.#messages.ready().then(() => this.#introduced)
   /** Ends all subscriptions of this process. The end of the node does it, too. Idempotent. */
   readonly close = (): Promise<void> => this.#messages.close()
   readonly [Symbol.asyncDispose] = this.close
+
+  #receive(peer: PeerName, event: Event): void {
+    const version = versionOf(event)
+    if (version !== graphqlFormat.version) {
+      const unreadable = { subject: `a GraphQL event of ${peer}`, version, consequence: 'it counts as missed', peer }
+      this.#keys.report(graphqlFormat.diagnose(unreadable))
+      return this.#miss('loss')
+    }
+    if (!this.#payloads.isObserved(event.trigger)) return
+    try {
+      this.#payloads.next(event.trigger, decodePayload(event.json, this.#options.reviver))
+    } catch (cause) {
+      this.#keys.report({ kind: 'handler-failed', peer, message: `cannot read a GraphQL event: ${messageOf(cause)}` })
+      this.#miss('loss')
+    }
+  }
+
+  #miss(kind: 'loss' | 'possible-loss'): void {
+    const { failsOn = 'loss' } = this.#options
+    if (failsOn === 'possible-loss' || failsOn === kind) this.#losses.next()
+  }
 }
 
 /**

@@ -39,6 +39,8 @@ export class Startup {
   readonly closed = new Subscription()
   /** Whether `GossipModule` has created the node. Any other one comes from a test, whose virtual time may stand still. */
   hasRealNode = false
+  /** Whether the time of the node passes by itself, so that the application may wait for its peers. */
+  isTimeRunning = false
   /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
   simulation: { settle(work: Promise<void>): Promise<void> } | undefined
   /** Updates and membership events in their common order, beginning with the earlier ones. */

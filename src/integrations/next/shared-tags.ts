@@ -1,7 +1,8 @@
-import { createHash, randomUUID } from 'node:crypto'
+import { createHash, randomBytes } from 'node:crypto'
 import * as t from 'io-ts'
 import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../index.js'
+import { Format, versionOf } from '../../lib/format.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { show } from '../../lib/show.js'
 import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
@@ -26,6 +27,9 @@ const replicationTimeoutMs = 1000
 /** How far the clock of the build machine may be ahead of the clocks of the instances. */
 const maxClockErrorMs = 10_000
 
+/** Each entry of the map names it. */
+export const nextFormat = new Format('next', 1)
+
 /** The latest revalidation of a tag by one instance. `at` is Unix ms. Without `durations`, the entries of the tag expire at once. */
 const revalidationCodec = t.intersection([
   t.type({ tag: t.string, at: t.number }),
@@ -37,13 +41,19 @@ type Revalidation = t.TypeOf<typeof revalidationCodec>
 const horizonCodec = t.type({ at: t.number, checksum: t.number })
 type Horizon = t.TypeOf<typeof horizonCodec>
 
+const entryCodec = t.union([revalidationCodec, horizonCodec])
+type Entry = Revalidation | Horizon
+
+const isReadable = (json: unknown): json is Entry => versionOf(json) === nextFormat.version && entryCodec.is(json)
+
 /** What this instance asks of its cache handlers. */
 interface TagUpdate {
   readonly tags: string[]
   readonly durations?: Durations
 }
 
-const horizonKey = 'horizon'
+/** Each version of the format has a horizon of its own, so none replaces that of another. */
+const horizonKey = `horizon-${nextFormat.version}`
 /** No instance computes this checksum, so all of them expire everything. */
 const noChecksum = -1
 
@@ -54,9 +64,10 @@ const noChecksum = -1
  * winner, which may have cached the tag again in between.
  */
 export class SharedTags {
-  readonly #map: SharedMap<Record<string, Revalidation | Horizon>>
+  readonly #map: SharedMap<Record<string, unknown>>
   readonly #space: Namespace
-  readonly #writerId = randomUUID()
+  /** No `randomUUID`, whose cache a startup snapshot would give to each process. */
+  readonly #writerId = randomBytes(16).toString('hex')
   readonly #received = new Subject<TagUpdate>()
   /** The time of each key that this instance has applied, since the horizon. Deletions in the map do not change it. */
   readonly #applied = new Map<string, number>()
@@ -72,12 +83,13 @@ export class SharedTags {
     private readonly maxTags = 10_000,
   ) {
     this.#space = gossip.namespace('next')
-    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.union([revalidationCodec, horizonCodec]) })
+    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
       // A concurrent write has replaced a later horizon, or has deleted a later revalidation.
+      if (!isReadable(previous) || (value !== undefined && !isReadable(value))) return
       const keptAt = value?.at ?? this.#horizon?.at ?? 0
-      if (previous !== undefined && previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
+      if (previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
     })
     gossip.membership$.subscribe(({ kind }) => {
       if (kind !== 'joined') this.#hasLostPeer = true
@@ -114,9 +126,9 @@ export class SharedTags {
     const content = { at: this.#takeTime(), ...(durations && { durations: asJson(durations) }) }
     try {
       for (const tag of tags) {
-        const key = createHash('sha256').update(this.#writerId).update(tag).digest('base64url').slice(0, 22)
+        const key = keyOf(this.#writerId, tag)
         this.#applied.set(key, content.at)
-        this.#map.set(key, { tag, ...content })
+        this.#map.set(key, { format: nextFormat.version, tag, ...content })
       }
       if (this.#applied.size > this.maxTags) this.#forgetUpTo(this.#medianTime())
     } catch (cause) {
@@ -139,16 +151,25 @@ export class SharedTags {
   #revalidatedSince(sinceMs: number): string[] {
     if (!this.#map.isReady || (this.#horizon?.at ?? Infinity) >= sinceMs) return [everything]
     const values = [...this.#map.entries().values()]
+    if (!values.every(isReadable)) return [everything]
     return [...new Set(values.flatMap((value) => ('tag' in value && value.at >= sinceMs ? value.tag : [])))]
   }
 
-  #receive(key: string, value: Revalidation | Horizon): void {
+  #receive(key: string, value: unknown): void {
+    if (!isReadable(value)) return this.#receiveUnreadable(value)
     if (!('tag' in value)) return this.#receiveHorizon(value)
     const { tag, at, durations } = value
     if (this.#applied.get(key) === at) return
     this.#applied.set(key, at)
     const ageMs = Math.max(0, this.#space.clock().wallMs - at)
     this.#received.next({ tags: [tag], ...(durations && { durations: remainingAfter(durations, ageMs) }) })
+  }
+
+  /** The entry may revalidate any tag. */
+  #receiveUnreadable(value: unknown): void {
+    const consequence = 'this instance expires its whole cache'
+    this.#space.report(nextFormat.diagnose({ subject: 'a revalidation', version: versionOf(value), consequence }))
+    this.#received.next({ tags: [everything] })
   }
 
   /** An instance that has applied all removed revalidations keeps its cache. */
@@ -165,8 +186,10 @@ export class SharedTags {
   }
 
   #forgetUpTo(at: number, checksum = checksumOf(this.#appliedUpTo(at))): void {
-    this.#map.set(horizonKey, { at, checksum })
-    for (const [key, value] of this.#map.entries()) if (key !== horizonKey && value.at <= at) this.#map.delete(key)
+    this.#map.set(horizonKey, { format: nextFormat.version, at, checksum })
+    for (const [key, value] of this.#map.entries()) {
+      if (key !== horizonKey && isReadable(value) && value.at <= at) this.#map.delete(key)
+    }
   }
 
   #appliedUpTo(upTo: number): ReadonlyMap<string, number> {
@@ -200,5 +223,8 @@ const asJson = ({ expire = Infinity }: Durations): { expire?: number } => (expir
 const remainingAfter = ({ expire }: Durations, ageMs: number): Durations =>
   expire === undefined ? {} : { expire: Math.max(0, expire - ageMs / 1000) }
 
-const checksumOf = (applied: ReadonlyMap<string, number>): number =>
+export const keyOf = (writerId: string, tag: string): string =>
+  createHash('sha256').update(writerId).update(tag).digest('base64url').slice(0, 22)
+
+export const checksumOf = (applied: ReadonlyMap<string, number>): number =>
   [...applied].reduce((sum, [key, at]) => (sum + mixed(fnv(`${at}${key}`))) >>> 0, 0)

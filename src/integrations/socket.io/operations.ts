@@ -3,7 +3,7 @@ import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import type { Command, Namespaces, Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
-import { type Call, codeOf, isGone, type Servers } from './servers.js'
+import { type Call, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
 import type { Sessions } from './sessions.js'
 import { asJson, type Data, defaultTimeoutMs, type IoSocket, isSmall } from './socket-io.js'
 
@@ -40,7 +40,7 @@ interface ServerEvent {
   readonly data: Data
 }
 
-/** All other messages. A later version may add kinds, which this one ignores. */
+/** All other messages. */
 type Notice =
   | { readonly kind: 'command'; readonly selection: Selection; readonly command: Command }
   | ({ readonly kind: 'server-event' } & ServerEvent)
@@ -65,8 +65,12 @@ export class Operations {
     private readonly sessions: Sessions,
   ) {
     const { messages } = servers
-    messages.of$<PackedEvent>('event').subscribe(({ value }) => servers.guard(() => this.#receiveEvent(unpack(value))))
-    messages.of$<Notice>('notice').subscribe(({ value }) => servers.guard(() => this.#receiveNotice(value)))
+    messages
+      .of$<PackedEvent>('event')
+      .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveEvent(unpack(value))))
+    messages
+      .of$<Notice>('notice')
+      .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveNotice(peer, value)))
     this.#fetch$ = servers.defineRequest('fetch', async (selection) => (await this.#find(selection)).map(describe))
     this.#askServer$ = servers.defineRequest('ask-server', ({ namespace, data }) => {
       const local = namespaces.get(namespace).at(-1)
@@ -115,12 +119,18 @@ export class Operations {
     return [...own, ...answers]
   }
 
+  /** A message that this server cannot read is a loss for its sessions. */
+  #read(peer: PeerName, receive: () => void): void {
+    if (this.servers.canRead(peer)) this.servers.guard(receive)
+    else this.sessions.removeAll()
+  }
+
   #receiveEvent(event: Event): void {
     this.servers.positions.advance(event.id)
     this.#deliver(event)
   }
 
-  #receiveNotice(notice: Notice): void {
+  #receiveNotice(peer: PeerName, notice: Notice): void {
     switch (notice.kind) {
       case 'command': {
         const { selection, command } = notice
@@ -132,6 +142,14 @@ export class Operations {
         return this.namespaces.get(notice.namespace).at(-1)?.nsp._onServerSideEmit(notice.data)
       case 'lost':
         for (const session of this.sessions.select(notice.selection)) this.sessions.remove(session)
+        return
+      default: {
+        const unreadable = { subject: `a Socket.IO packet of ${peer}`, version: socketIoFormat.version, peer }
+        this.servers.keys.report(
+          socketIoFormat.diagnose({ ...unreadable, consequence: 'this server ends its sessions' }),
+        )
+        this.sessions.removeAll()
+      }
     }
   }
 

@@ -44,6 +44,11 @@ export class Positions {
     this.#bySender.set(sender, { number: Math.max(known?.number ?? 0, numberOf(id)), heardMs: this.nowMs() })
   }
 
+  /** A sender has ended, and none of its events is still on its way. */
+  forget(sender: string): void {
+    this.#bySender.delete(sender)
+  }
+
   #forgetSilent(): void {
     const sinceMs = this.nowMs() - memoryMs
     for (const [sender, { heardMs }] of this.#bySender) if (heardMs < sinceMs) this.#bySender.delete(sender)

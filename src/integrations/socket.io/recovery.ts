@@ -3,7 +3,7 @@ import type { PeerName } from '../../index.js'
 import type { Namespaces } from './namespaces.js'
 import type { Call, Servers } from './servers.js'
 import type { Session, Sessions } from './sessions.js'
-import { canMove, type Offer, offerOf, type Transfers } from './transfers.js'
+import { canMove, type Offer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
 
 /** What a returning client presents. */
 type Claim = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }
@@ -42,7 +42,7 @@ export class Recovery {
     const { servers, sessions, namespaces } = this
     this.#claims.set(claim.pid, claim)
     await servers.started
-    const isComplete = await servers.sync()
+    const isComplete = await servers.syncWithAll()
     const isLatest = (): boolean => this.#claims.get(claim.pid) === claim
     // After `io.close()` there is no namespace, and the client is trying another server.
     const isWanted = (): boolean => isComplete && isLatest() && !servers.isLeaving && !namespaces.isEmpty
@@ -86,7 +86,7 @@ export class Recovery {
   /** Also finds a session that is moving: the old server syncs with this one before it lets go, and the new server has it by then. */
   #search(claim: Claim): Promise<{ peer: PeerName; offer: Offer } | undefined> {
     const answers = this.servers.live.map((peer) =>
-      this.#find$(peer, claim).pipe(
+      this.#find$(peer, claim, transferTimeoutMs).pipe(
         filter((offer) => offer !== undefined),
         map((offer) => ({ peer, offer })),
         catchError(() => EMPTY),
@@ -102,7 +102,7 @@ export class Recovery {
       const batch = remaining.splice(0, sessionsPerHandover).filter((session) => this.sessions.has(session))
       if (batch.length === 0) continue
       const given$ = this.transfers.given$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
-      const done$ = this.#handOver$(peer, batch.map(offerOf)).pipe(catchError(() => of(false)))
+      const done$ = this.#handOver$(peer, batch.map(offerOf), transferTimeoutMs).pipe(catchError(() => of(false)))
       await firstValueFrom(merge(given$, done$), { defaultValue: undefined })
       if (batch.every((session) => this.sessions.has(session))) return
     }

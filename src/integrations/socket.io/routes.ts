@@ -78,7 +78,7 @@ export class Routes {
     const { nowMs, isLeaving, roster } = this.servers
     const areTablesCurrent = nowMs < this.#leaseEndMs && this.#suspensions === 0
     // `messages` counts the broadcasts that a server misses, also after this one has left.
-    if (!areTablesCurrent || isLeaving || roster.absences.length > 0) return 'all'
+    if (!areTablesCurrent || isLeaving || !roster.isComplete) return 'all'
     const hashes = rooms.map((room) => hashOf(namespace, room))
     return this.servers.live.filter((peer) => {
       const table = this.#tables.get(peer)
@@ -151,4 +151,4 @@ export class Routes {
 }
 
 /** A collision costs only a needless packet. All versions of this package must compute the same hash. */
-const hashOf = (namespace: string, room: Room): number => fnv(`${namespace}\0${room}`) >>> 2
+export const hashOf = (namespace: string, room: Room): number => fnv(`${namespace}\0${room}`) >>> 2

@@ -1,15 +1,40 @@
-import { defer, endWith, ignoreElements, type Observable, race, timer } from 'rxjs'
+import {
+  defer,
+  delay,
+  endWith,
+  firstValueFrom,
+  ignoreElements,
+  noop,
+  type Observable,
+  race,
+  share,
+  takeUntil,
+  timer,
+} from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
+import { Format, type Unreadable, versionOf } from '../../lib/format.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { messageOf } from '../../lib/show.js'
-import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
+import {
+  type Caller,
+  type Messages,
+  RequestError,
+  type RequestHandler,
+  type StreamHandler,
+} from '../../messages/index.js'
 import { Gate } from '../gate.js'
+import { introduce$, startTimeoutMs } from '../introduction.js'
 import { Positions, senderOf } from './positions.js'
-import { type Absence, Roster } from './roster.js'
+import { type Absence, lastEventsMs, returnMs, Roster, type ServerProcess } from './roster.js'
 import { asJson } from './socket-io.js'
+
+/** Covers all messages between the servers. They name it in each sync, which precedes all else that they send. */
+export const socketIoFormat = new Format('socket.io', 1)
 
 /** What two servers tell each other in a sync. */
 interface Report {
+  readonly format: number
+  readonly generation: number
   /** The id of the last event that the server has sent. */
   readonly lastId: string
   readonly isLeaving: boolean
@@ -21,13 +46,15 @@ interface SyncResponse extends Report {
   /** The live servers. Empty if the digests are equal. */
   readonly live: readonly PeerName[]
   readonly absences: readonly Absence[]
+  readonly departures: readonly ServerProcess[]
 }
 
 /** Calls a handler on another server. */
 export type Call<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
 
-/** Clients and operations wait at most this long for the start, so a cluster that cannot be reached does not block them. */
-const startTimeoutMs = 5000
+/** The longest wait for a complete sync: the time to report a silent server as failed, and the time for its return. */
+export const maxSyncWaitMs = 5000 + returnMs
+const syncRetryMs = 250
 
 /** The other Socket.IO servers of one name, and whether this server has all their events. */
 export class Servers {
@@ -42,8 +69,10 @@ export class Servers {
   /** Opens when this server and the others know each other. Its operations wait here, and keep their order. */
   readonly start = new Gate()
   readonly started = new Promise<void>((resolve) => this.start.whenOpen(resolve))
-  readonly #sync$: Call<Report, SyncResponse>
   #nextSync: Promise<boolean> | undefined
+  readonly #retry$: Observable<unknown>
+  /** The live servers that name another version of the format. */
+  readonly #otherVersions = new Map<PeerName, unknown>()
   #isConnected = false
 
   constructor(
@@ -56,16 +85,17 @@ export class Servers {
       this.#isConnected = false
     })
     messages.peers$.subscribe((live) => this.#follow(live))
-    this.#sync$ = this.defineRequest('sync', (theirs: Report, { peer }): SyncResponse => {
-      this.#note(peer, theirs)
-      const own = this.#report
-      return { ...own, live: own.digest === theirs.digest ? [] : this.live, absences: this.roster.absences }
+    this.keys.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
+      if (event.kind === 'left') this.roster.left(event)
     })
-    this.ready = messages.ready().then(async () => {
-      this.#isConnected = true
-      this.roster.synced(gossip.name, senderOf(this.positions.idOf()), false) // another server may report this one as absent
-      await this.sync()
-    })
+    const settledSenders$ = this.roster.missedGoodbyes$.pipe(
+      delay(lastEventsMs, this.keys.scheduler),
+      takeUntil(this.closed$),
+    )
+    settledSenders$.subscribe((sender) => this.positions.forget(sender))
+    this.#retry$ = timer(syncRetryMs, this.keys.scheduler).pipe(share())
+    messages.answer('sync', (theirs: Report, { peer }) => this.#answerSync(peer, theirs))
+    this.ready = messages.ready().then(() => this.#introduce())
     const settled = this.ready.catch(() => undefined)
     race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.start.open())
   }
@@ -76,13 +106,13 @@ export class Servers {
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
   defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): Call<Q, A> {
-    this.messages.answer(topic, handler)
+    this.messages.answer(topic, this.#refusingOtherVersions(handler))
     return (peer, value, timeoutMs) => defer(() => this.messages.request<A>(peer, topic, asJson(value), { timeoutMs }))
   }
 
   /** Like `defineRequest`, for any number of responses. */
   defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): Call<Q, A> {
-    this.messages.answerStream(topic, handler)
+    this.messages.answerStream(topic, this.#refusingOtherVersions(handler))
     return (peer, value) => defer(() => this.messages.stream<A>(peer, topic, asJson(value)))
   }
 
@@ -99,6 +129,24 @@ export class Servers {
       })
     })
     return this.#nextSync
+  }
+
+  /** Like `sync`, but it waits for a server that may be back soon, such as one whose process is paused. */
+  async syncWithAll(): Promise<boolean> {
+    const endMs = this.nowMs + maxSyncWaitMs
+    while (!(await this.sync())) {
+      const isHopeless = this.#otherVersions.size > 0 || this.roster.absences.some(({ waitMs }) => waitMs === 0)
+      if (isHopeless || !this.#isConnected || this.nowMs >= endMs) return false
+      await firstValueFrom(this.#retry$, { defaultValue: undefined })
+    }
+    return true
+  }
+
+  /** Whether this server can read the messages of another one. If not, it reports that. */
+  canRead(peer: PeerName): boolean {
+    if (!this.#otherVersions.has(peer)) return true
+    this.keys.report(socketIoFormat.diagnose(this.#unreadable(peer)))
+    return false
   }
 
   /** Tells the other servers that they have all events of this one so far, so that its end does not count as an absence. */
@@ -124,19 +172,58 @@ export class Servers {
   }
 
   get #report(): Report {
-    const digest = [this.gossip.name, ...this.live].reduce((sum, peer) => sum ^ mixed(fnv(peer)), 0)
+    const digest = digestOf([this.gossip.name, ...this.live])
     const lastId = this.start.isOpen ? this.positions.idOf() : this.positions.idOf(0) // events wait for the start
-    return { lastId, isLeaving: this.isLeaving, digest }
+    const { generation } = this.#processOf(this.gossip.name)
+    return { format: socketIoFormat.version, generation, lastId, isLeaving: this.isLeaving, digest }
   }
 
-  #note(peer: PeerName, { lastId, isLeaving }: Report): void {
+  #processOf(peer: PeerName): ServerProcess {
+    return { peer, generation: this.gossip.members.get(peer)?.generation ?? 0 }
+  }
+
+  async #introduce(): Promise<void> {
+    this.#isConnected = true
+    // Another server may report this one as absent.
+    this.roster.synced(this.#processOf(this.gossip.name), senderOf(this.positions.idOf()), false)
+    await introduce$(this.gossip, this.keys, (peer) => this.live.includes(peer)).forEach(noop)
+    await this.sync()
+  }
+
+  #answerSync(peer: PeerName, theirs: Report): SyncResponse {
+    if (this.#checkVersion(peer, theirs)) this.#note(peer, theirs)
+    const own = this.#report
+    const { sharedAbsences: absences, departures } = this.roster
+    return { ...own, live: own.digest === theirs.digest ? [] : this.live, absences, departures }
+  }
+
+  /** Remembers the version that a server names, and returns whether it is that of this one. */
+  #checkVersion(peer: PeerName, report: Report): boolean {
+    if (versionOf(report) === socketIoFormat.version) this.#otherVersions.delete(peer)
+    else this.#otherVersions.set(peer, versionOf(report))
+    return this.canRead(peer)
+  }
+
+  #unreadable(peer: PeerName): Unreadable {
+    const consequence = 'this server takes none of its packets, and recovers no client'
+    return { subject: `the Socket.IO server of ${peer}`, version: this.#otherVersions.get(peer), consequence, peer }
+  }
+
+  #refusingOtherVersions<Q, R>(handler: (value: Q, caller: Caller) => R): typeof handler {
+    return (value, caller) => {
+      if (!this.canRead(caller.peer)) throw new Error(socketIoFormat.explain(this.#unreadable(caller.peer)))
+      return handler(value, caller)
+    }
+  }
+
+  #note(peer: PeerName, { generation, lastId, isLeaving }: Report): void {
     this.positions.advance(lastId)
-    this.roster.synced(peer, senderOf(lastId), isLeaving)
+    this.roster.synced({ peer, generation }, senderOf(lastId), isLeaving)
   }
 
   async #syncNow(): Promise<boolean> {
     const haveAnswered = this.live.length === 0 || (await this.#syncWith(this.live, new Set([this.gossip.name])))
-    return haveAnswered && this.#isConnected && this.roster.absences.length === 0
+    return haveAnswered && this.#isConnected && this.#otherVersions.size === 0 && this.roster.isComplete
   }
 
   /** Also asks the servers that only the responses name, such as one that has just started. */
@@ -146,8 +233,10 @@ export class Servers {
       asked.add(peer)
       try {
         let others: readonly PeerName[] = []
-        await this.#sync$(peer, own).forEach((response) => {
+        await this.messages.request<SyncResponse>(peer, 'sync', own).forEach((response) => {
+          if (!this.#checkVersion(peer, response)) return
           this.#note(peer, response)
+          for (const process of response.departures) this.roster.left(process)
           for (const absence of response.absences) this.roster.add(absence)
           others = response.live
         })
@@ -165,11 +254,26 @@ export class Servers {
   #follow(live: ReadonlySet<PeerName>): void {
     // A server that leaves during the start has no events for this one.
     const matters = (peer: PeerName): boolean => this.start.isOpen || this.gossip.peers.get(peer)?.status !== 'left'
-    for (const peer of this.live) if (!live.has(peer) && matters(peer)) this.roster.gone(peer)
+    for (const peer of this.live) {
+      if (live.has(peer)) continue
+      this.#otherVersions.delete(peer)
+      if (matters(peer)) this.roster.gone(this.#processOf(peer), this.#mayReturn(peer) ? returnMs : 0)
+    }
     this.live = [...live]
     if (this.roster.absences.some(({ peer }) => live.has(peer))) void this.sync() // its answer ends the absence
   }
+
+  /** The machine of a paused process still accepts connections. After a crash it does not, and clients should not wait in vain. */
+  #mayReturn(peer: PeerName): boolean {
+    const { status, lastFailure } = this.gossip.peers.get(peer) ?? {}
+    if (status !== 'failed' || lastFailure === undefined) return true
+    return lastFailure.evidence.refused === 0 && lastFailure.evidence.unreachableFrom.length === 0
+  }
 }
+
+/** Equal for equal sets of servers, in any order. */
+export const digestOf = (servers: readonly PeerName[]): number =>
+  servers.reduce((sum, peer) => sum ^ mixed(fnv(peer)), 0)
 
 export const codeOf = (error: unknown): RequestError['code'] | undefined =>
   error instanceof RequestError ? error.code : undefined

@@ -1,4 +1,4 @@
-import { catchError, EMPTY, filter, from, map, merge, type Observable, Subject, takeUntil, tap } from 'rxjs'
+import { catchError, EMPTY, from, map, merge, type Observable, Subject, takeUntil, tap } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { paced } from '../../core/lib/operators.js'
@@ -106,6 +106,11 @@ export class Sessions {
     return this.#byPid.get(session.pid) === session
   }
 
+  /** This server has missed an event, and cannot tell which sessions lack it. */
+  removeAll(): void {
+    for (const session of this.all) this.remove(session)
+  }
+
   /** Ends a session on this server. A connected client connects again, and so learns of it. */
   remove(session: Session): void {
     if (!this.has(session)) return
@@ -196,7 +201,7 @@ type Loss = 'certain' | 'possible'
  * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
  * which was failed for long, or those that are on their way when it leaves.
  */
-const losses$ = ({ messages, gossip, keys, roster, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
+const losses$ = ({ messages, gossip, roster, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation in which a peer was failed for so long that `messages` reported a gap. */
   const longFailed = new BoundedMap<PeerName, number>(1000)
   const noteLongFailure = ({ peer, count }: Gap): void => {
@@ -210,9 +215,7 @@ const losses$ = ({ messages, gossip, keys, roster, closed$ }: Servers, isRouted:
     return isRouted && hasReturned ? 'certain' : 'possible'
   }
   const gaps$ = messages.gaps$.pipe(tap(noteLongFailure), map(lossOf))
-  const withoutGoodbye$ = keys.membership$.pipe(
-    filter(({ kind, peer }) => isRouted && kind === 'left' && roster.isAbsent(peer)),
-  )
+  const withoutGoodbye$ = isRouted ? roster.missedGoodbyes$ : EMPTY
   // A client may have connected before the node has joined, and `messages` reports no gap for that time.
   const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
   const others$ = merge(withoutGoodbye$, joined$).pipe(map((): Loss => 'certain'))

@@ -4,7 +4,7 @@ import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import { isAfter, isBehind, type Vector } from './positions.js'
 import type { Routes } from './routes.js'
-import { type Call, isGone, type Servers } from './servers.js'
+import { type Call, isGone, maxSyncWaitMs, type Servers } from './servers.js'
 import type { Session, Sessions, StoredEvent } from './sessions.js'
 import { asJson, isSmall } from './socket-io.js'
 
@@ -27,8 +27,8 @@ type Part =
       'pid' | 'data' | 'offset' | 'lifetimeMs'
     >)
 
-/** Longer than a sync can take. */
-const transferTimeoutMs = 15_000
+/** Longer than a sync can take, with its wait for a silent server. */
+export const transferTimeoutMs = maxSyncWaitMs + 15_000
 
 /**
  * Moves sessions from one server to another.
@@ -90,7 +90,7 @@ export class Transfers {
   /** Steps 2 and 3 on the new server. A sender that ends meanwhile answers no sync, so it also compares the positions. */
   async #receive(peer: PeerName, offers: readonly Offer[]): Promise<Delivery | 'incomplete'> {
     const { servers, routes } = this
-    if (routes.isEnabled && !(await servers.sync())) return 'incomplete' // announces the rooms
+    if (routes.isEnabled && !(await servers.syncWithAll())) return 'incomplete' // announces the rooms
     const start = servers.positions.vector
     const delivery = new Delivery()
     await this.#take$(peer, offers)
@@ -102,7 +102,7 @@ export class Transfers {
         delivery.end ??= {} // it may have handed the sessions to a third server
       })
     const { end } = delivery
-    if (end === undefined || !(await servers.sync())) return 'incomplete'
+    if (end === undefined || !(await servers.syncWithAll())) return 'incomplete'
     return isBehind(end, start) || isBehind(servers.positions.vector, end) ? 'incomplete' : delivery
   }
 
@@ -110,7 +110,7 @@ export class Transfers {
   async *#give(offers: readonly Offer[]): AsyncGenerator<Part> {
     const { servers, sessions } = this
     for (const session of this.#offered(offers)) sessions.disconnect(session)
-    if (!(await servers.sync())) return
+    if (!(await servers.syncWithAll())) return
     // Events that arrive while the stream waits for its reader come after these positions, so the copies must not get them.
     const copies = this.#offered(offers).map((session) => ({ ...session, session, events: [...session.events] }))
     yield { kind: 'positions', vector: servers.positions.vector }

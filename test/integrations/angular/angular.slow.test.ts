@@ -266,7 +266,7 @@ it('a page sends its cookies to a feed of another origin only with withCredentia
   const feed = createServer(({ headers: { origin = '', cookie = 'none' } }, response) => {
     const events = Array.from({ length: 101 }, (_, i) => `${i}: ${cookie}`)
     response.writeHead(200, { 'access-control-allow-origin': origin, 'access-control-allow-credentials': 'true' })
-    response.write(`data: ${JSON.stringify({ kind: 'all', events })}\n\n`)
+    response.write(`data: ${JSON.stringify({ format: 1, kind: 'all', events })}\n\n`)
   })
   await once(feed.listen(0, '127.0.0.1'), 'listening')
   const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/`

@@ -1,6 +1,7 @@
 import { ConfigError, LifecycleError } from 'grapevine-rx'
 import { createPubSub, type PubSubOptions } from 'grapevine-rx/graphql'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import type { GraphQLError } from 'graphql'
 import { PubSub, type PubSubEngine, withFilter } from 'graphql-subscriptions'
 
 const startTwo = (options: PubSubOptions = {}) => {
@@ -10,13 +11,13 @@ const startTwo = (options: PubSubOptions = {}) => {
   return { cluster, a: a!, b: b! }
 }
 
-/** The values of an iterator, and the code of its error. */
+/** Reads the values of an iterator, as a resolver would. The list ends with the code of its error. */
 const collect = (iterator: AsyncIterable<unknown>): unknown[] => {
   const seen: unknown[] = []
   const read = async (): Promise<void> => {
-    for await (const value of iterator) seen.push(value)
+    for await (const value of iterator) seen.push(typeof value === 'object' ? { ...value } : value)
   }
-  read().catch((error: unknown) => seen.push((error as { code: string }).code))
+  read().catch((error: unknown) => seen.push((error as GraphQLError).extensions.code))
   return seen
 }
 
@@ -47,13 +48,53 @@ test("subscribers of all processes see what those of the library's own PubSub se
   expect(await play(a, b)).toEqual(expected)
 })
 
-test('a payload arrives as JSON, also in its own process, and one without a JSON form is refused', async () => {
+test('a payload arrives as JSON with its dates, also in its own process, and one without a JSON form is refused', async () => {
   const { cluster, a, b } = startTwo()
   const seen = [a, b].map((pubsub) => collect(pubsub.asyncIterableIterator('x')))
   await expect(a.publish('x', 1n)).rejects.toThrow('BigInt')
-  await a.publish('x', { at: new Date(0), absent: undefined })
+  await a.publish('x', { at: [new Date(0)], text: '\0' + new Date(0).toJSON(), absent: undefined })
   await cluster.advanceByAsync(100)
-  expect(seen).toEqual(Array(2).fill([{ at: '1970-01-01T00:00:00.000Z' }]))
+  expect(seen).toEqual(Array(2).fill([{ at: [new Date(0)], text: '\u00001970-01-01T00:00:00.000Z' }]))
+})
+
+test('a reviver restores other types, and an event for which it throws counts as missed', async () => {
+  const { cluster, a, b } = startTwo({ reviver: (key, value) => (key === 'link' ? new URL(value as string) : value) })
+  const seen = collect(b.asyncIterableIterator('x'))
+  await a.publish('x', { link: new URL('http://a/'), at: new Date(0) })
+  await a.publish('x', { link: 'no URL' })
+  await cluster.advanceByAsync(100)
+  expect(seen).toEqual([{ link: new URL('http://a/'), at: new Date(0) }, 'MISSED_EVENTS'])
+})
+
+test('calls of next() that precede the first event get the events in order', async () => {
+  const { cluster, a, b } = startTwo()
+  const iterator = b.asyncIterableIterator<number>('x')
+  const results = Promise.all([iterator.next(), iterator.next(), iterator.next()])
+  for (const n of [1, 2, 3]) await a.publish('x', n)
+  expect((await cluster.settle(results)).map(({ value }) => value as unknown)).toEqual([1, 2, 3])
+})
+
+test('an iterator throws its error if a filter has dropped the last event', async () => {
+  const { cluster, a } = startTwo()
+  const filtered = withFilter(
+    () => a.asyncIterableIterator('x'),
+    () => false,
+  )
+  const seen = collect(await filtered())
+  void a.close()
+  await cluster.advanceByAsync(1000)
+  expect(seen).toEqual(['LIFECYCLE'])
+})
+
+test('PubSubs that are created together reach each other once they are ready', async () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+  const nodes = cluster.startMany(['a', 'b', 'c'])
+  cluster.advanceBy(2000)
+  const [first, ...others] = nodes.map((gossip) => createPubSub(gossip))
+  const seen = others.map((pubsub) => collect(pubsub.asyncIterableIterator('x')))
+  await cluster.settle(first!.ready().then(() => first!.publish('x', 1)))
+  await cluster.advanceByAsync(100)
+  expect(seen).toEqual([[1], [1]])
 })
 
 test.each([

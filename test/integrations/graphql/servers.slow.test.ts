@@ -29,7 +29,7 @@ const until = async (holds: () => boolean): Promise<void> => {
 /** A server on a node, and a client that has subscribed there. `seen` has its events and errors. */
 const serve = async (gossip: Gossip, options?: PubSubOptions) => {
   const pubsub = createPubSub<{ posted: { posted: string } }>(gossip, options)
-  const subscribe = jest.spyOn(pubsub, 'subscribe')
+  const subscribe = jest.spyOn(pubsub, 'asyncIterableIterator')
   const roots = {
     mutation: { post: ({ text }: { text: string }) => pubsub.publish('posted', { posted: text }) },
     subscription: { posted: () => pubsub.asyncIterableIterator('posted') },
@@ -46,7 +46,11 @@ const serve = async (gossip: Gossip, options?: PubSubOptions) => {
     subscribe.mockClear()
     client.subscribe(
       { query: 'subscription { posted }' },
-      { next: ({ data }) => seen.push(data?.posted), error: (error) => seen.push(error), complete: () => undefined },
+      {
+        next: ({ data, errors }) => seen.push(errors ?? data?.posted),
+        error: (error) => seen.push(error),
+        complete: () => undefined,
+      },
     )
     await until(() => subscribe.mock.calls.length > 0)
   }
@@ -63,11 +67,6 @@ test('a mutation on one server reaches the subscribers of both, over real connec
   await second.start()
   const [a, b] = [await serve(first), await serve(second)]
   await Promise.all([a.pubsub.ready(), b.pubsub.ready()])
-  // Until a node has heard of the other's PubSub, its events cause a gap there.
-  await second
-    .namespace('test')
-    .exchange$('a')
-    .forEach(() => undefined)
   await a.post('hello')
   await until(() => b.seen.length === 1)
   await b.post('again')
@@ -121,6 +120,11 @@ describe('while the publishers are replaced, and any possible loss ends a subscr
     cluster.advanceBy(1000)
     await until(() => reader.seen.length >= 4)
     const message = 'this subscription may have missed events: subscribe again, and reload'
-    expect(reader.seen).toEqual(['1', '3', [{ message }], '4'])
+    expect(reader.seen).toEqual([
+      '1',
+      '3',
+      [expect.objectContaining({ message, extensions: { code: 'MISSED_EVENTS' } })],
+      '4',
+    ])
   })
 })

@@ -52,6 +52,7 @@ const nest11 = [
   '@nestjs/platform-fastify@11.2.8',
   '@nestjs/terminus@11.1.1',
   '@nestjs/throttler@6.8.0',
+  'graphql@16.15.0',
   'graphql-subscriptions@3.1.0',
   'nssocket@0.6.0',
   'prom-client@15.1.3',
@@ -115,6 +116,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
       seen: ['a', 'b', 'left'],
       logged: [expect.stringContaining('PerRequest.handle is never called')],
     })
+  })
+
+  it('gives a new worker an event that is emitted right after its listen()', async () => {
+    expect(await observe('firstEvents')).toEqual([0, 1, 2, 3, 4, 5])
   })
 
   it('injects a shared map whose values a hook can wait for, and becomes healthy', async () => {

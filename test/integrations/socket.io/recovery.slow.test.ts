@@ -162,6 +162,41 @@ describe.each([
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
   })
 
+  test('a server that has missed a goodbye during its pause does not keep the clients of others from recovering', async () => {
+    const { client, a, b } = await start({ routeByRoom })
+    site.cluster.pause('c')
+    await site.advance(8000)
+    site.cluster.leave(b.name)
+    await site.advance(2000)
+    site.cluster.resume('c')
+    await site.advance(5000)
+    client.drop()
+    a.to('room').emit('x', 1)
+    expect([await site.reconnect(client, a), client.heard]).toEqual([true, [1]])
+  })
+
+  test.each(['a', 'c'])(
+    'a client of a that returns to b while %s is paused for 15 s waits, and recovers',
+    async (paused) => {
+      const { client, b } = await start({ routeByRoom })
+      client.drop()
+      site.cluster.pause(paused)
+      site.cluster.scheduler.schedule(() => site.cluster.resume(paused), 15_000)
+      await site.advance(8000)
+      b.to('room').emit('x', 1)
+      expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
+    },
+  )
+
+  test('a client does not wait for a server whose process has crashed', async () => {
+    const { client, b } = await start({ routeByRoom })
+    site.cluster.crash('a')
+    client.drop()
+    const startMs = site.cluster.scheduler.now()
+    expect(await site.reconnect(client, b)).toBe(false)
+    expect(site.cluster.scheduler.now() - startMs).toBeLessThan(3000)
+  })
+
   test('a connected client learns of an event that was lost after a partition of a minute', async () => {
     const { client, c } = await start({ routeByRoom })
     site.cluster.network.partition(['a'])

@@ -40,6 +40,19 @@ describe('servers that come and go', () => {
     expect(clients.map(({ heard }) => heard.sort().join())).toEqual(['d,e', 'd,e'])
   })
 
+  test.each([0, 5000])('servers that are created together %i ms after the join get their first events', async (ms) => {
+    site = new Site()
+    const nodes = site.cluster.startMany(['a', 'b', 'c'])
+    await site.until(() => nodes.every(({ status, peers }) => status.kind === 'ready' && peers.size === 2))
+    await site.advance(ms)
+    const servers = ['a', 'b', 'c'].map((name) => site.start(name))
+    const heard: string[] = []
+    for (const server of servers) server.on('hello', (from: string) => heard.push(from + server.name))
+    for (const server of servers) server.serverSideEmit('hello', server.name)
+    await site.advance(1000)
+    expect([heard.sort(), site.diagnostics]).toEqual([['ab', 'ac', 'ba', 'bc', 'ca', 'cb'], []])
+  })
+
   test('a new server accepts clients after 5 s if it cannot reach the cluster', async () => {
     await start()
     site.cluster.network.partition(['a', 'b', 'c'], ['d'])

@@ -7,7 +7,7 @@ import { messageOf } from '../../../lib/show.js'
 import { type Messages, RequestError } from '../../../messages/index.js'
 import { type GossipFeatureOptions, optionsToken } from '../options.js'
 import { GossipService } from '../services.js'
-import { type GossipStatus, type Link, linkOf, type Packet, queueTopic, rpcErrorCode } from './link.js'
+import { type GossipStatus, type Link, linkOf, queueTopic, rpcErrorCode, writePacket } from './link.js'
 
 type Pattern = Parameters<ClientProxy['normalizePattern']>[0]
 
@@ -110,7 +110,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
 
   #encode({ pattern, data }: ReadPacket<unknown>): { subject: string; json: string } {
     const subject = this.normalizePattern(pattern as Pattern)
-    return { subject, json: JSON.stringify({ pattern: subject, data } satisfies Packet) }
+    return { subject, json: writePacket(subject, data) }
   }
 
   /**

@@ -5,20 +5,29 @@
  * event is a broadcast, and a request for each queue. Values are JSON texts: Nest converts dates and class instances, which messages
  * would refuse. A packet's metadata are the headers.
  */
-import { identity, Subject } from 'rxjs'
+import { identity, type Observable, Subject } from 'rxjs'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
-import type { Gossip, Json, Namespace } from '../../../index.js'
+import type { Gossip, Json, Namespace, PeerName } from '../../../index.js'
+import { Format, versionOf } from '../../../lib/format.js'
 import { createMessages, type Messages } from '../../../messages/index.js'
+import { introduce$ } from '../../introduction.js'
 import type { GossipFeatureOptions } from '../options.js'
 
 /** The values of `status` of the client and the server, and the events of their `on`. */
 export type GossipStatus = 'connected' | 'disconnected'
 
+/** Covers routes, packets and replies. Each route and each packet names it. */
+export const nestjsFormat = new Format('nestjs', 1)
+
 /** A call or an event. Its pattern differs from the topic if the handler's has wildcards. */
 export interface Packet {
+  readonly format: number
   readonly pattern: string
   readonly data: unknown
 }
+
+export const writePacket = (pattern: string, data: unknown): string =>
+  JSON.stringify({ format: nestjsFormat.version, pattern, data } satisfies Packet)
 
 /** The `code` of the error that ends a call when its handler fails. The error's `data` is the JSON of what Nest's filters made. */
 export const rpcErrorCode = 'RPC_EXCEPTION'
@@ -44,12 +53,6 @@ const matches = (pattern: string, subject: string): boolean => {
 }
 
 const hasWildcard = (pattern: string): boolean => /(^|\.)(\*(\.|$)|>$)/.test(pattern)
-
-/** Another version of this library may publish something else. */
-const routeOf = (pattern: string, published: Json): Route => {
-  const { takesCalls, queue } = Object(published) as Record<string, unknown>
-  return { pattern, takesCalls: takesCalls === true, ...(typeof queue === 'string' && { queue }) }
-}
 
 const links = new WeakMap<Gossip, Link>()
 
@@ -85,12 +88,27 @@ export class Link {
 
   /** Tells all processes of a handler, until the returned function is called. */
   publish({ pattern, ...rest }: Route): () => void {
-    this.keys.set(pattern, rest)
+    this.keys.set(pattern, { format: nestjsFormat.version, ...rest })
     this.#changed(pattern)
     return () => {
       if (this.gossip.status.kind !== 'stopped') this.keys.delete(pattern)
       this.#changed(pattern)
     }
+  }
+
+  /** Completes when all live peers have the routes that this process has published. */
+  announce$(): Observable<never> {
+    return introduce$(this.gossip, this.keys)
+  }
+
+  /** Reports a packet of another version, and throws. A caller gets that error. */
+  readPacket(peer: PeerName, json: string): Packet {
+    const packet = JSON.parse(json) as Packet
+    const version = versionOf(packet)
+    if (version === nestjsFormat.version) return packet
+    const unreadable = { subject: `a NestJS packet of ${peer}`, version, consequence: 'no handler gets it', peer }
+    this.keys.report(nestjsFormat.diagnose(unreadable))
+    throw new Error(nestjsFormat.explain(unreadable))
   }
 
   /** The distinct routes for the pattern of a caller: first the exact ones, then those with wildcards in alphabetical order. */
@@ -109,10 +127,22 @@ export class Link {
       const published = this.keys.value(name, pattern)
       if (published === undefined || status === 'left') continue
       // A failed peer takes no calls, but it gets its events if it recovers in time.
-      const route = { ...routeOf(pattern, published), ...(status === 'failed' && { takesCalls: false }) }
+      const route = { ...this.#read(name, pattern, published), ...(status === 'failed' && { takesCalls: false }) }
       distinct.set(JSON.stringify(route), route)
     }
     return [...distinct.values()]
+  }
+
+  /** A route of another version still has a handler. Its process gets the packets, and either reads them or refuses them. */
+  #read(peer: PeerName, pattern: string, published: Json): Route {
+    const version = versionOf(published)
+    if (version === nestjsFormat.version) {
+      const { takesCalls, queue } = published as Record<string, unknown>
+      return { pattern, takesCalls: takesCalls === true, ...(typeof queue === 'string' && { queue }) }
+    }
+    const consequence = 'this node sends it all calls and events of its pattern, which it may refuse'
+    this.keys.report(nestjsFormat.diagnose({ subject: `a NestJS handler of ${peer}`, version, consequence, peer }))
+    return { pattern, takesCalls: true }
   }
 
   #changed(pattern: string): void {

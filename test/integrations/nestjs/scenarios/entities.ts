@@ -4,7 +4,7 @@ import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
 import type { Entities, Saved } from 'grapevine-rx/entities'
-import { createPubSub } from 'grapevine-rx/graphql'
+import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
 import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { PubSubEngine } from 'graphql-subscriptions'
@@ -110,12 +110,7 @@ export const pubSub = async () => {
   const publisher = createPubSub(seed)
   const providers = [{ provide: PubSubEngine, inject: [GossipService], useFactory: createPubSub }]
   const app = await listen(seed, 'app', { providers })
-  // Until a node has heard of the other's PubSub, its events cause a gap there.
-  await app
-    .get(GossipService)
-    .namespace('test')
-    .exchange$('seed')
-    .forEach(() => undefined)
+  await app.get<GossipPubSub>(PubSubEngine).ready()
   const next = app.get(PubSubEngine).asyncIterableIterator('greeted').next()
   await publisher.publish('greeted', 'hello')
   const result = await next

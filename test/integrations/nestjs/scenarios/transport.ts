@@ -163,6 +163,42 @@ export const hybridStart = async () => {
   return result
 }
 
+/** The events that a running client emits, each right after the `listen()` of a new worker, and that the worker gets. */
+export const firstEvents = async () => {
+  const seed = await startSeed()
+  const caller = await NestFactory.createApplicationContext(
+    moduleOf({ imports: [nodeBeside(seed, 'caller')], providers: [GossipClient] }),
+    quiet,
+  )
+  const client = caller.get(GossipClient)
+  await client.connect()
+  const heard: number[] = []
+
+  @Controller()
+  class Worker {
+    @EventPattern('first')
+    first(@Payload() round: number): void {
+      heard.push(round)
+    }
+
+    @MessagePattern('heard')
+    count(): number {
+      return heard.length
+    }
+  }
+
+  for (let round = 0; round < 6; round++) {
+    const module = moduleOf({ imports: [nodeBeside(seed, `worker-${round}`)], controllers: [Worker] })
+    const worker = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
+    await worker.listen()
+    client.emit('first', round)
+    await firstValueFrom(client.send('heard', {})) // follows the event on the same connection
+    await worker.close()
+  }
+  await Promise.all([caller.close(), seed.leave()])
+  return heard
+}
+
 /** The status of the node when it reports its long wait, and after `listen`. */
 export const slowHybridStart = async () => {
   const cluster = new SimulatedCluster()
@@ -171,7 +207,7 @@ export const slowHybridStart = async () => {
   const gossip = app.get<GossipService>(GossipService)
   app.connectMicroservice(gossipTransport())
   await app.startAllMicroservices()
-  await cluster.advanceByAsync(45_000)
+  await cluster.advanceByAsync(20_000)
   const before = { status: gossip.status.kind, logged: logged.filter((line) => line.startsWith('not-ready')) }
   await app.listen(0, '127.0.0.1')
   const after = gossip.status.kind

@@ -1,0 +1,100 @@
+import type { GraphQLError } from 'graphql'
+import type { Unsubscribable } from 'rxjs'
+
+/** Begins to deliver payloads, and at most one error, which ends them. */
+export type Connect = (next: (payload: unknown) => void, fail: (error: GraphQLError) => void) => Unsubscribable
+
+const done = { done: true, value: undefined } as const
+
+/**
+ * The events of one subscription, from the first `next()` on. Concurrent calls of `next()` get them in the order of the calls.
+ *
+ * GraphQL has no way for the source of a subscription to fail: if the iterator throws, graphql-sse rejects the promise of its handler,
+ * which ends most servers. So the error comes as a last event that throws when a resolver reads it, and the client gets it as a result.
+ * Only if that event has not become a result, for example because a filter has dropped it, does the iterator throw.
+ */
+export class EventIterator implements AsyncIterableIterator<unknown> {
+  readonly #payloads: unknown[] = []
+  readonly #readers: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void }[] = []
+  #subscription: Unsubscribable | undefined
+  /** Set when no further payload follows. It has an error that the client has not been told of. */
+  #end: { error?: GraphQLError } | undefined
+
+  constructor(private readonly connect: Connect) {}
+
+  next(): Promise<IteratorResult<unknown>> {
+    const result = new Promise<IteratorResult<unknown>>((resolve, reject) => this.#readers.push({ resolve, reject }))
+    if (this.#end === undefined) {
+      this.#subscription ??= this.connect(
+        (payload) => this.#add(payload),
+        (error) => this.#fail(error),
+      )
+    }
+    this.#serveReaders()
+    return result
+  }
+
+  return(): Promise<IteratorResult<unknown>> {
+    this.#subscription?.unsubscribe()
+    this.#payloads.length = 0
+    this.#end = {}
+    this.#serveReaders()
+    return Promise.resolve(done)
+  }
+
+  async throw(error: unknown): Promise<never> {
+    await this.return()
+    throw error
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  #add(payload: unknown): void {
+    if (this.#end !== undefined) return
+    this.#payloads.push(payload)
+    this.#serveReaders()
+  }
+
+  #fail(error: GraphQLError): void {
+    if (this.#end !== undefined) return
+    this.#subscription?.unsubscribe()
+    this.#payloads.push(
+      failingEvent(error, () => {
+        this.#end = {}
+      }),
+    )
+    this.#end = { error }
+    this.#serveReaders()
+  }
+
+  #serveReaders(): void {
+    while (this.#payloads.length > 0 || this.#end !== undefined) {
+      const reader = this.#readers.shift()
+      if (reader === undefined) return
+      if (this.#payloads.length > 0) reader.resolve({ done: false, value: this.#payloads.shift() })
+      else if (this.#end?.error === undefined) reader.resolve(done)
+      else {
+        reader.reject(this.#end.error)
+        this.#end = {}
+      }
+    }
+  }
+}
+
+/** An object that throws at any use but `await`. GraphQL reads the `extensions` of an error when it puts that into a result. */
+const failingEvent = (error: GraphQLError, onResult: () => void): object => {
+  const { extensions } = error
+  Object.defineProperty(error, 'extensions', {
+    get: () => {
+      onResult()
+      return extensions
+    },
+  })
+  const fail = (): never => {
+    throw error
+  }
+  const get = (_: object, name: string | symbol): undefined => (name === 'then' ? undefined : fail())
+  return new Proxy({}, { get, has: fail, ownKeys: fail, getPrototypeOf: fail })
+}

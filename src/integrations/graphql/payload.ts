@@ -1,0 +1,30 @@
+import { types } from 'node:util'
+
+/** Converts a value while a payload is read, like the second argument of `JSON.parse`. */
+export type Reviver = (this: unknown, key: string, value: unknown) => unknown
+
+/** Precedes the text of a `Date`. A string that begins with it gets a second one. */
+const mark = '\0'
+
+/** The JSON of a payload, with its dates marked. `undefined` for a payload without JSON. Throws for a bigint and for a cycle. */
+export const encodePayload = (payload: unknown): string | undefined => JSON.stringify(payload, markDates)
+
+/** `JSON.stringify` has called `toJSON` already, so only the holder still has the `Date`. */
+function markDates(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  if (typeof value !== 'string') return value
+  return types.isDate(this[key]) || value.startsWith(mark) ? mark + value : value
+}
+
+/** The reviver sees each `Date` as a `Date`. */
+export const decodePayload = (json: string | undefined, reviver: Reviver | undefined): unknown => {
+  if (json === undefined) return undefined
+  return JSON.parse(json, function (this: unknown, key: string, value: unknown) {
+    return reviver === undefined ? unmark(value) : reviver.call(this, key, unmark(value))
+  })
+}
+
+const unmark = (value: unknown): unknown => {
+  if (typeof value !== 'string' || !value.startsWith(mark)) return value
+  const text = value.slice(mark.length)
+  return text.startsWith(mark) ? text : new Date(text)
+}

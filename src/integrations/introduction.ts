@@ -1,0 +1,49 @@
+import {
+  defer,
+  EMPTY,
+  endWith,
+  expand,
+  filter,
+  from,
+  ignoreElements,
+  mergeMap,
+  type Observable,
+  take,
+  takeUntil,
+  timer,
+} from 'rxjs'
+import type { Gossip, Namespace, PeerName } from '../index.js'
+
+/** The start of an adapter waits at most this long for its peers, so a cluster that cannot be reached does not block it. */
+export const startTimeoutMs = 5000
+
+/**
+ * Waits for the join, and then gossips once with each live peer, also with those of which it learns meanwhile. When it completes, they
+ * have what this node has announced, and this node has what they had announced. Until then, a peer that seems to lack an adapter may
+ * have created it a moment ago. It gives up after `startTimeoutMs`.
+ *
+ * @param isKnown Spares the peers that the caller asks in another way.
+ */
+export const introduce$ = (
+  gossip: Gossip,
+  keys: Namespace,
+  isKnown: (peer: PeerName) => boolean = () => false,
+): Observable<never> =>
+  defer(() => {
+    const asked = new Set<PeerName>()
+    const askOthers$ = (): Observable<unknown> => {
+      const live = [...gossip.peers.values()].filter(({ status }) => status === 'alive').map(({ name }) => name)
+      const others = live.filter((peer) => !asked.has(peer) && !isKnown(peer))
+      for (const peer of others) asked.add(peer)
+      return from(others).pipe(mergeMap((peer) => keys.exchange$(peer).pipe(endWith(peer))))
+    }
+    const joined$ = gossip.status$.pipe(
+      filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
+      take(1),
+    )
+    return joined$.pipe(
+      expand<unknown, Observable<unknown>>(() => (gossip.status.kind === 'stopped' ? EMPTY : askOthers$())),
+      ignoreElements(),
+      takeUntil(timer(startTimeoutMs, keys.scheduler)),
+    )
+  })
