@@ -17,9 +17,10 @@ import {
 } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
-import { entriesOf, valueAt } from '../shared-map/store.js'
-import { idKey, spaceOf } from '../shared-map/holders.js'
-import { readerService } from '../shared-map/exchange.js'
+import { spaceOf } from '../shared-map/context.js'
+import { entriesOf, valueAt } from '../shared-map/entries.js'
+import { idKey } from '../shared-map/holders.js'
+import { readerService } from '../shared-map/readers.js'
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
 const { maxNameBytes: _, ...largestSizes } = wireLimits

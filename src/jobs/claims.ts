@@ -49,7 +49,11 @@ const step$ = (job: Job): Observable<RunRecord> => {
   const waitMs = dueMs - clock.nowMs()
   if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), space.scheduler).pipe(ignoreElements())
   // The process may have been paused while it waited.
-  const thenAwake$ = <T>(wait$: Observable<T>) => wait$.pipe(take(1), filter(replica.isCurrent))
+  const thenAwake$ = <T>(wait$: Observable<T>) =>
+    wait$.pipe(
+      take(1),
+      filter(() => replica.isCurrent()),
+    )
   return record?.state === 'claimed' || record?.state === 'started'
     ? thenAwake$(loss$(job, record)).pipe(switchMap((loss) => release$(job, record, loss)))
     : thenAwake$(turn$(job, record, dueMs)).pipe(switchMap(() => claim$(job, record, dueMs)))

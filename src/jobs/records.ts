@@ -5,7 +5,7 @@ import { copyJson } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { slices$ } from '../lib/slices.js'
 import type { Replica } from '../shared-map/replica.js'
-import { type Entry, maxDepth } from '../shared-map/store.js'
+import { type Entry, maxDepth } from '../shared-map/entries.js'
 import type { ClusterClock } from './timetable.js'
 import type { JobStatus } from './types.js'
 

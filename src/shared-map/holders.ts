@@ -4,11 +4,8 @@ import {
   concat,
   defer,
   EMPTY,
-  endWith,
   filter,
-  ignoreElements,
   interval,
-  map,
   merge,
   type Observable,
   retry,
@@ -20,28 +17,27 @@ import {
 } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
-import type { Gossip, Namespace, PeerName } from '../index.js'
+import type { PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
-import type { Store } from './store.js'
-
-export interface MapContext {
-  readonly gossip: Gossip
-  readonly name: string
-  readonly space: Namespace
-  readonly id: number
-  readonly store: Store
-  readonly closed$: Observable<unknown>
-}
+import type { MapContext } from './context.js'
 
 /** A process that has the map. The id is random, and tells the processes of one name apart. */
 export interface Holder {
   readonly name: PeerName
   readonly id: number
-  /** Its wall clock at its last response, minus the monotonic clock of this node. */
+  /** Its wall clock at its last response, minus the monotonic clock of this node. Jobs need it. */
   clockOffsetMs?: number
 }
 
-export const spaceOf = (gossip: Gossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
+/** How this node knows of a newcomer: the newcomer has introduced itself, or another holder has named it. */
+export type NewcomerSource = 'itself' | 'hearsay'
+
+/** A holder that counts although gossip may not show its id yet. */
+interface Newcomer {
+  readonly id: number
+  readonly source: NewcomerSource
+}
+
 /** The only key that a holder publishes. */
 export const idKey = 'id'
 
@@ -51,12 +47,12 @@ const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
 
 /** The live peers that have the map: those whose id gossip shows, and newcomers, which count from their first request on. */
 export class Holders {
-  /** A holder that fails and recovers becomes a new object. */
+  /** A holder that fails and recovers becomes a new object, so it has confirmed and answered nothing. */
   readonly live = new Map<PeerName, Holder>()
   /** Emits now, and after each change of `live`. */
   readonly changed$: Observable<void>
   readonly #changed = new BehaviorSubject<void>(undefined)
-  readonly #newcomers = new Map<PeerName, { readonly id: number; readonly hasAsked: boolean }>()
+  readonly #newcomers = new Map<PeerName, Newcomer>()
 
   constructor(private readonly context: MapContext) {
     const { gossip, space, closed$ } = context
@@ -71,13 +67,21 @@ export class Holders {
 
   /** The newcomers that have asked this node. Of two newcomers, the later one thus learns of the earlier one. */
   get newcomers(): Holder[] {
-    return [...this.#newcomers].flatMap(([name, { id, hasAsked }]) => (hasAsked ? { name, id } : []))
+    return [...this.#newcomers].flatMap(([name, { id, source }]) => (source === 'itself' ? { name, id } : []))
   }
 
-  /** Not before a holder has answered, or a process in a crash loop that never connects would make all others wait. */
+  /**
+   * Publishes the id of this node, and emits then. Subscribe only after a holder has answered, if there is one. Otherwise a process in a
+   * crash loop that never connects would make all others wait.
+   */
   publish$(): Observable<unknown> {
     const { space, id } = this.context
     return written$(space, () => space.set(idKey, id))
+  }
+
+  /** Tells the peers that this node no longer has the map. */
+  withdraw(): void {
+    this.context.space.delete(idKey)
   }
 
   /**
@@ -91,26 +95,30 @@ export class Holders {
   }
 
   /**
-   * @param hasAsked `false` if another holder has named the newcomer.
-   * @param probe$ Asks the newcomer. It counts until gossip shows its id, or this fails.
+   * Counts a newcomer as a holder, until gossip shows its id or a probe fails.
+   *
+   * @param probe$ Asks the newcomer, and errors without an answer.
    */
-  welcome({ name, id }: Holder, hasAsked: boolean, probe$: Observable<unknown>): void {
-    if (id === this.context.id || (!hasAsked && this.live.has(name))) return
-    const newcomer = { id, hasAsked }
+  welcome({ name, id }: Holder, source: NewcomerSource, probe$: Observable<unknown>): void {
+    if (id === this.context.id || (source === 'hearsay' && this.live.has(name))) return
+    const newcomer: Newcomer = { id, source }
     this.#newcomers.set(name, newcomer)
     this.#update(name)
     const isLatest = (): boolean => this.#newcomers.get(name) === newcomer
     const probes$ = interval(newcomerMs, this.context.space.scheduler).pipe(
-      map(() => isLatest() && this.#listedId(name) !== id),
-      takeWhile(Boolean),
+      takeWhile(() => isLatest() && this.#listedId(name) !== id),
       switchMap(() => probe$),
       catchError(() => EMPTY),
     )
-    const end$ = probes$.pipe(ignoreElements(), endWith(0), takeUntil(this.context.closed$))
-    end$.subscribe(() => isLatest() && this.#newcomers.delete(name) && this.#update(name))
+    const dismiss = (): void => {
+      if (!isLatest()) return
+      this.#newcomers.delete(name)
+      this.#update(name)
+    }
+    probes$.pipe(tap({ complete: dismiss }), takeUntil(this.context.closed$)).subscribe()
   }
 
-  /** Runs work for each present and future holder. */
+  /** Runs work for each present and future holder, until that holder has gone. It starts the work again after an error. */
   each$<T>(work$: (holder: Holder) => Observable<T>): Observable<T> {
     return this.changed$.pipe(
       mapToMany(() => [...this.live.values()]),
@@ -124,6 +132,8 @@ export class Holders {
   /**
    * Asks each holder that is not in `answered` yet, and completes when all live holders are. A holder that goes without an answer may
    * have handed its entries to one that has answered, so then all are asked again.
+   *
+   * @param answered The stream adds each holder that answers.
    */
   askAll$<T>(ask$: (holder: Holder) => Observable<T>, answered = new Set<Holder>()): Observable<T> {
     return defer(() => {
@@ -131,8 +141,10 @@ export class Holders {
       if (open.length === 0) return EMPTY
       const asking$ = (holder: Holder): Observable<T> =>
         ask$(holder).pipe(tap({ complete: () => answered.add(holder) }))
-      const complete = (): void => (open.every((holder) => answered.has(holder)) ? undefined : answered.clear())
-      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking$))).pipe(tap({ complete }))
+      const endRound = (): void => {
+        if (open.some((holder) => !answered.has(holder))) answered.clear()
+      }
+      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking$))).pipe(tap({ complete: endRound }))
       return concat(round$, this.askAll$(ask$, answered))
     })
   }
@@ -145,10 +157,12 @@ export class Holders {
     )
   }
 
+  /** The id that gossip shows for a live peer. */
   #listedId(name: PeerName): unknown {
     return this.context.gossip.peers.get(name)?.status === 'alive' ? this.context.space.value(name, idKey) : undefined
   }
 
+  /** Brings `live` into line with the newcomers and with gossip. A newcomer is the later news. */
   #update(name: PeerName): void {
     const id = this.#newcomers.get(name)?.id ?? this.#listedId(name)
     if (id === this.live.get(name)?.id) return

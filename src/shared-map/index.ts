@@ -4,5 +4,6 @@
  * @see docs/guides/shared-map.md
  * @module
  */
-export { createSharedMap, ReplicationError } from './create-shared-map.js'
+export { createSharedMap } from './create-shared-map.js'
+export { ReplicationError } from './replicated.js'
 export type { ReplicatedOptions, SharedMap, SharedMapChange, SharedMapOptions } from './types.js'

@@ -1,13 +1,13 @@
-import { closeSync, openSync, readSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, interval, map, type Observable, Subject, takeUntil, takeWhile } from 'rxjs'
+import { auditTime, interval, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
 import { ConfigError } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import type { MapContext } from './holders.js'
-import { entriesOf, type Entry, sliceBytes, takeSlice, textOf } from './store.js'
+import type { MapContext } from './context.js'
+import { entriesOf, type Entry, sliceBytes, takeSlice, textOf } from './entries.js'
+import { type Line, readLines } from './json-lines.js'
 
 /** Changes are collected for this time. A failed save is repeated as often. */
 const saveDelayMs = 500
@@ -21,16 +21,19 @@ const headerCodec = t.type({ format: t.literal(2), map: t.string, forgottenMs: t
  * has grown to twice the size of the map, or if a crash has left a part of a line.
  */
 export class MapFile {
+  /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
+  /** The changes that no save has taken yet, by key. */
   #unsaved = new Map<string, Entry>()
-  /** Restores one slice in each step. A new file has none. */
-  readonly #loading: Iterator<void> = [].values()
+  /** Whether the store has all that the file can give. */
+  #isLoaded: boolean
   /** The size of the complete lines that this node has read or written. */
   #bytes = 0
   /** Where to keep the damaged file before it is replaced. */
   #damagedPath: string | undefined
-  /** After a failure, the next save replaces the file. */
+  /** Of the latest save. After a failure, the next one replaces the file. */
   #state: 'saved' | 'saving' | 'failed' = 'saved'
+  /** Saves run one after the other. */
   #lastSave = Promise.resolve()
 
   /** Throws a `ConfigError` if the path cannot serve this map. */
@@ -39,14 +42,7 @@ export class MapFile {
     private readonly context: MapContext,
   ) {
     const { name, space, store, closed$ } = context
-    try {
-      const header = parse(linesAt(path, 0)[0])
-      if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
-      this.#loading = this.#load()
-    } catch (cause) {
-      const message = `option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`
-      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw new ConfigError(message, { cause })
-    }
+    this.#isLoaded = inspect(path, name) === 'missing'
     store.changes$.subscribe(({ entry, isFromFile }) => {
       if (isFromFile) return
       this.#unsaved.set(entry.key, entry)
@@ -64,15 +60,16 @@ export class MapFile {
   /** Restores one slice in each turn, and completes at the end of the file. */
   load$(): Observable<unknown> {
     return interval(0, this.context.space.scheduler).pipe(
-      map(() => this.#loading.next()),
-      takeWhile(({ done }) => done !== true),
+      tap(() => this.#loadSlice()),
+      takeWhile(() => !this.#isLoaded),
     )
   }
 
   /** Resolves when the file holds all changes so far. */
   save(): Promise<void> {
     const write = (): Promise<void> => this.#write()
-    return (this.#lastSave = this.#lastSave.then(write, write))
+    this.#lastSave = this.#lastSave.then(write, write)
+    return this.#lastSave
   }
 
   /** Never rejects. A failure is on `diagnostics$` anyway. */
@@ -80,84 +77,107 @@ export class MapFile {
     return this.save().catch(() => undefined)
   }
 
+  /** Restores the next slice. The first invalid line ends the loading. */
+  #loadSlice(): void {
+    if (this.#isLoaded) return
+    try {
+      const lines = readLines(this.path, this.#bytes)
+      for (const line of lines) this.#restore(line)
+      if (this.#bytes === 0) throw new Error('it has no header')
+      this.#isLoaded = lines.length === 0
+    } catch (cause) {
+      this.#isLoaded = true
+      this.#noteDamage(cause)
+    }
+  }
+
+  #restore({ json, bytes }: Line): void {
+    const { store } = this.context
+    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
+    if (this.#bytes === 0) {
+      if (!headerCodec.is(json)) throw invalid()
+      store.forgottenMs = json.forgottenMs
+    } else {
+      const entries = entriesOf(json)
+      if (entries === undefined) throw invalid()
+      for (const entry of entries) store.put(entry, { isFromFile: true })
+    }
+    this.#bytes += bytes
+  }
+
+  #noteDamage(cause: unknown): void {
+    const { name, space } = this.context
+    this.#damagedPath = `${this.path}.damaged-${Math.floor(space.clock().wallMs)}`
+    const message = `the file of the shared map "${name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${this.#damagedPath} when it saves`
+    space.report({ kind: 'map-file', message })
+  }
+
   async #write(): Promise<void> {
-    const { name, store, space } = this.context
     if (this.isSaved) return
-    const [changes, hasFailed] = [this.#unsaved, this.#state === 'failed']
+    const changes = this.#unsaved
+    const followsFailure = this.#state === 'failed'
     this.#unsaved = new Map()
     this.#state = 'saving'
     try {
-      while (this.#loading.next().done !== true) await setImmediate()
-      const old = await stat(this.path).catch(() => undefined)
-      if (old?.size === this.#bytes && old.size > 0 && this.#bytes < 2 * store.bytes + sliceBytes && !hasFailed) {
-        await writeFile(this.path, linesOf(changes.values()), durably)
-      } else await this.#replace(old?.mode ?? durably.mode)
+      await this.#loadRest()
+      const file = await stat(this.path).catch(() => undefined)
+      const appends = !followsFailure && file !== undefined && this.#canAppendTo(file.size)
+      if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
+      else await this.#replace(file?.mode ?? durably.mode)
       this.#bytes = (await stat(this.path)).size
       this.#state = 'saved'
     } catch (cause) {
+      const { name, space } = this.context
       const message = `this node cannot save the shared map "${name}" to ${this.path}, and keeps trying: ${messageOf(cause)}`
-      if (!hasFailed) space.report({ kind: 'map-file', message })
+      if (!followsFailure) space.report({ kind: 'map-file', message })
       this.#state = 'failed'
       this.#changes.next()
       throw cause
     }
   }
 
+  /** A save may come before `load$` has ended. It must not replace entries that the store has not read. */
+  async #loadRest(): Promise<void> {
+    this.#loadSlice()
+    while (!this.#isLoaded) {
+      await setImmediate()
+      this.#loadSlice()
+    }
+  }
+
+  /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
+  #canAppendTo(fileBytes: number): boolean {
+    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < 2 * this.context.store.bytes + sliceBytes
+  }
+
+  /** Writes the whole store into a new file, and renames that. So a crash leaves either the old file or the new one. */
   async #replace(mode: number): Promise<void> {
     const { name, store } = this.context
     const temporary = `${this.path}.tmp`
     await mkdir(dirname(this.path), { recursive: true })
     await rm(temporary, { force: true })
-    await writeFile(temporary, `${JSON.stringify({ format: 2, map: name, forgottenMs: store.forgottenMs })}\n`, durably)
+    const header: t.TypeOf<typeof headerCodec> = { format: 2, map: name, forgottenMs: store.forgottenMs }
+    await writeFile(temporary, `${JSON.stringify(header)}\n`, durably)
     await writeFile(temporary, linesOf(store.entries()), durably)
     await chmod(temporary, mode)
     if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
     this.#damagedPath = undefined
     await rename(temporary, this.path)
   }
+}
 
-  *#load(): Generator<void> {
-    const { name, store, space } = this.context
-    try {
-      for (let lines; (lines = linesAt(this.path, this.#bytes)).length > 0; yield) {
-        for (const line of lines) {
-          const json = parse(line)
-          const entries = this.#bytes > 0 ? entriesOf(json) : undefined
-          if (this.#bytes === 0 && headerCodec.is(json)) store.forgottenMs = json.forgottenMs
-          else if (entries !== undefined) for (const entry of entries) store.put(entry, true)
-          else throw new Error(`the line at byte ${this.#bytes} is invalid`)
-          this.#bytes += line.length + 1
-        }
-      }
-      if (this.#bytes === 0) throw new Error('it has no header')
-    } catch (cause) {
-      this.#damagedPath = `${this.path}.damaged-${Math.floor(space.clock().wallMs)}`
-      const message = `the file of the shared map "${name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${this.#damagedPath} when it saves`
-      space.report({ kind: 'map-file', message })
-    }
+/** Throws a `ConfigError` if the map must not use the file. It may use a damaged one. */
+const inspect = (path: string, name: string): 'present' | 'missing' => {
+  try {
+    const header = readLines(path, 0)[0]?.json
+    if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
+    return 'present'
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return 'missing'
+    throw new ConfigError(`option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
   }
 }
 
 function* linesOf(entries: Iterator<Entry, unknown>): Generator<string> {
-  for (let slice; (slice = takeSlice(entries)).length > 0;) yield `${textOf(slice)}\n`
-}
-
-/** The complete lines from a position on. It reads one slice, or more if the first line is longer. */
-const linesAt = (path: string, position: number, maxBytes = sliceBytes): Buffer[] => {
-  const [file, buffer, lines] = [openSync(path, 'r'), Buffer.allocUnsafe(maxBytes), [] as Buffer[]]
-  try {
-    let rest = buffer.subarray(0, readSync(file, buffer, { position }))
-    for (let end; (end = rest.indexOf('\n')) >= 0; rest = rest.subarray(end + 1)) lines.push(rest.subarray(0, end))
-    return rest.length === maxBytes ? linesAt(path, position, 2 * maxBytes) : lines
-  } finally {
-    closeSync(file)
-  }
-}
-
-const parse = (line: Buffer | undefined): unknown => {
-  try {
-    return JSON.parse(String(line))
-  } catch {
-    return undefined
-  }
+  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries)) yield `${textOf(slice)}\n`
 }

@@ -1,6 +1,5 @@
 import {
   distinctUntilChanged,
-  EMPTY,
   endWith,
   filter,
   map,
@@ -14,168 +13,179 @@ import {
   switchMap,
   take,
   takeUntil,
-  tap,
-  timer,
 } from 'rxjs'
-import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { entriesPerTurn } from '../core/state/tuning.js'
-import { type Json, type Schema, UnknownKeyError } from '../index.js'
+import { type Json, UnknownKeyError } from '../index.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
 import { messageOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import { comparable, SortedMap } from '../lib/sorted-map.js'
+import type { Codecs } from './codecs.js'
+import type { Entry } from './entries.js'
+import { Expiries } from './expiries.js'
 import type { Replica } from './replica.js'
-import type { Entry } from './store.js'
-import type { SharedMap, SharedMapChange, SharedMapOptions } from './types.js'
+import type { StoreChange } from './store.js'
+import type { SharedMapChange } from './types.js'
 
-/** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
-const maxExpiryDelayMs = 10_000
-
-/** Sorts entries by their expiry. */
-const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
-
-/** Gives the codec of a key. That throws an `UnknownKeyError` unless the key may be used. */
-export const codecsOf = (name: string, schema: SharedMapOptions['schema']): ((key: string) => ValueCodec) => {
-  const codecs = isSchemaByKey(schema)
-    ? new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
-    : schema && valueCodecOf(schema)
-  return (key) => {
-    if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
-    if (!(codecs instanceof Map)) return codecs ?? anyValue
-    const codec = codecs.get(key)
-    if (codec !== undefined) return codec
-    const known = [...codecs.keys()].map(show).join(', ')
-    throw new UnknownKeyError(`the key ${show(key)} is not in the schema of the shared map "${name}" (it has ${known})`)
-  }
+/** A key with the value that the application sees. `undefined` means that it sees none. */
+interface KeyValue<V = Json | undefined> {
+  readonly key: string
+  readonly value: V
 }
 
-export const isSchemaByKey = (schema: unknown): schema is Schema =>
-  typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isCodec)
+/**
+ * The application's view of the entries: the values that pass validation and have not expired, and their changes. It only reads the
+ * store. `SharedMap` documents the public members.
+ */
+export class Values {
+  isReady = false
+  readonly changes$: Observable<SharedMapChange>
+  readonly entries$: Observable<ReadonlyMap<string, Json>>
+  /** The values that differ from their JSON: the schema has transformed them, or they fail validation and are `undefined`. */
+  readonly #decoded = new WeakMap<Entry, Json | undefined>()
+  readonly #expiries: Expiries
+  readonly #changes = new Subject<SharedMapChange>()
+  readonly #changesByKey = new KeyedSubject<Json | undefined>()
+  readonly #ready$: Observable<unknown>
 
-type Values = Omit<SharedMap, 'ready' | 'set' | 'delete' | 'replicated' | 'close' | typeof Symbol.asyncDispose>
+  constructor(
+    private readonly replica: Replica,
+    private readonly codecs: Codecs,
+  ) {
+    this.#expiries = new Expiries(replica.space)
+    this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
+    this.changes$ = this.#changes.pipe(inOrder(), share())
+    this.entries$ = this.#ready$.pipe(
+      switchMap(() => this.#snapshots$()),
+      inOrder(),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    )
 
-/** The application's view of the entries: the values that pass validation and have not expired, and their changes. */
-export const valuesOf = (replica: Replica, codecOf: (key: string) => ValueCodec): Values => {
-  const { name, space, store } = replica
-  /** The values that differ from their JSON. `undefined` hides an entry. */
-  const decoded = new WeakMap<Entry, Json | undefined>()
-  /** The entries whose expiry is still to be announced. */
-  let expiring = SortedMap.empty<Entry>()
-  let isReady = false
-  const firstExpiries = new Subject<void>()
-  const changes = new Subject<SharedMapChange>()
-  const changes$ = changes.pipe(inOrder(), share())
-  const byKey = new KeyedSubject<Json | undefined>()
-  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
-
-  const emit = (change: SharedMapChange): void => (isReady ? inEmptyContext(() => changes.next(change)) : undefined)
-  const valueOf = (entry: Entry): Json | undefined => (decoded.has(entry) ? decoded.get(entry) : entry.value)
-  const isExpired = ({ expiresAt }: Entry): boolean => expiresAt !== undefined && expiresAt <= space.clock().wallMs
-  const orDefault = (key: string, value: Json | undefined): Json | undefined =>
-    value === undefined ? (codecOf(key).fallback?.() as Json | undefined) : value
-
-  const get = (key: string): Json | undefined => {
-    codecOf(key)
-    const entry = store.get(key)
-    return orDefault(key, entry === undefined || isExpired(entry) ? undefined : valueOf(entry))
+    this.changes$.subscribe({
+      next: ({ key, value }) => this.#changesByKey.next(key, value),
+      complete: () => this.#changesByKey.complete(),
+    })
+    replica.changes$.subscribe({ next: (change) => this.#apply(change), complete: () => this.#changes.complete() })
+    this.#ready$.subscribe(() => {
+      this.isReady = true
+    })
+    this.#expiries.due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#announceExpiries())
   }
 
-  function* entries(): Generator<[string, Json]> {
-    for (const entry of store.entries()) {
-      const value = valueOf(entry)
-      if (value !== undefined && !isExpired(entry)) yield [entry.key, value]
+  get(key: string): Json | undefined {
+    this.codecs.checkKey(key)
+    const entry = this.replica.store.get(key)
+    return this.codecs.orDefault(key, entry === undefined ? undefined : this.#visibleValueOf(entry))
+  }
+
+  /** The keys that have a value, read on demand. */
+  *visible(): Generator<KeyValue<Json>> {
+    for (const entry of this.replica.store.entries()) {
+      const value = this.#visibleValueOf(entry)
+      if (value !== undefined) yield { key: entry.key, value }
     }
   }
 
-  const decode = ({ key, value: json }: Entry): Json | undefined => {
+  value$(key: string): Observable<Json | undefined> {
+    this.codecs.checkKey(key)
+    return this.#ready$.pipe(
+      switchMap(() => merge(this.#changesByKey.of$(key), of(this.get(key)))),
+      map((value) => this.codecs.orDefault(key, value)),
+      inOrder(),
+      distinctUntilChanged(),
+    )
+  }
+
+  /** Decodes the new entry of a key, follows its expiry, and tells the subscribers if they now see something else. */
+  #apply({ entry, previous: replaced }: StoreChange): void {
+    const { key } = entry
+    const previous = replaced === undefined ? undefined : this.#announcedValueOf(replaced)
+    // An equal value keeps its identity, and the schema does not run again.
+    const isEqual = previous !== undefined && haveEqualJson(entry, replaced)
+    const value = isEqual ? previous : this.#decode(entry)
+    if (value !== entry.value) this.#decoded.set(entry, value)
+    if (replaced?.expiresAt !== undefined) this.#expiries.delete(replaced)
+
+    const arrivesExpired = entry.value !== undefined && this.#expiries.hasExpired(entry)
+    if (value !== undefined && !arrivesExpired) {
+      if (entry.expiresAt !== undefined) this.#expiries.add(entry)
+      if (!isEqual) this.#emit({ kind: 'set', key, value, previous })
+    } else if (previous !== undefined) {
+      this.#emit({ kind: arrivesExpired ? 'expired' : 'deleted', key, value: undefined, previous })
+    }
+  }
+
+  #announceExpiries(): void {
+    this.#expiries.announce((entry) =>
+      this.#emit({ kind: 'expired', key: entry.key, value: undefined, previous: this.#valueOf(entry) }),
+    )
+  }
+
+  #emit(change: SharedMapChange): void {
+    if (this.isReady) inEmptyContext(() => this.#changes.next(change))
+  }
+
+  /** `undefined` for a deletion, and for a value that fails validation, which it reports. */
+  #decode({ key, value: json }: Entry): Json | undefined {
+    if (json === undefined) return undefined
     try {
-      return json === undefined ? undefined : (codecOf(key).decode(json) as Json)
+      return this.codecs.decode(key, json)
     } catch (cause) {
+      const { name, space } = this.replica
       const message = `this node hides ${show(key)} of the shared map "${name}", and keeps it for other nodes: ${messageOf(cause)}`
       space.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
       return undefined
     }
   }
 
-  const update = (entry: Entry, replaced: Entry | undefined): void => {
-    const { key, value: json } = entry
-    const wasShown = replaced !== undefined && (replaced.expiresAt === undefined || expiring.has(slotOf(replaced)))
-    const previous = wasShown ? valueOf(replaced) : undefined
-    const isSame = previous !== undefined && json !== undefined && jsonEqual(replaced?.value ?? null, json)
-    const value = isSame ? previous : decode(entry)
-    if (value !== json) decoded.set(entry, value)
-    if (replaced?.expiresAt !== undefined) expiring = expiring.without(slotOf(replaced))
-    const hasExpired = json !== undefined && isExpired(entry)
-    if (value === undefined || hasExpired) {
-      if (previous !== undefined) emit({ kind: hasExpired ? 'expired' : 'deleted', key, value: undefined, previous })
-      return
-    }
-    if (entry.expiresAt !== undefined) {
-      expiring = expiring.with(slotOf(entry), entry)
-      if (expiring.values().next().value === entry) firstExpiries.next()
-    }
-    if (!isSame) emit({ kind: 'set', key, value, previous })
+  /** The decoded value, also if it has expired. */
+  #valueOf(entry: Entry): Json | undefined {
+    return this.#decoded.has(entry) ? this.#decoded.get(entry) : entry.value
   }
 
-  const nextExpiry$ = (): Observable<unknown> => {
-    const [{ expiresAt } = {}] = expiring.values()
-    if (expiresAt === undefined) return EMPTY
-    return timer(Math.min(expiresAt - space.clock().wallMs, maxExpiryDelayMs), space.scheduler)
+  /** The value for a read, which ends exactly at its expiry. */
+  #visibleValueOf(entry: Entry): Json | undefined {
+    return this.#expiries.hasExpired(entry) ? undefined : this.#valueOf(entry)
   }
 
-  const expire = (): void => {
-    for (let count = 0; count < entriesPerTurn; count++) {
-      const [first] = expiring.values()
-      if (first === undefined || !isExpired(first)) break
-      expiring = expiring.without(slotOf(first))
-      emit({ kind: 'expired', key: first.key, value: undefined, previous: valueOf(first) })
-    }
-    firstExpiries.next()
+  /** The value for the subscribers, which ends a little later: when its expiry is announced. */
+  #announcedValueOf(entry: Entry): Json | undefined {
+    return entry.expiresAt === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
   }
 
   /** Builds the first map in slices, and applies the changes of that time to it, too. */
-  const snapshots$ = (): Observable<SortedMap<Json>> => {
-    let isWhole = false
-    const current$ = slices$(entries(), space.scheduler).pipe(tap({ complete: () => (isWhole = true) }), endWith([]))
-    return merge(changes$.pipe(map(({ key, value }) => [[key, value] as const])), current$).pipe(
-      scan((all, part) => {
-        for (const [key, value] of part) all = value === undefined ? all.without(key) : all.with(key, value)
-        return all
-      }, SortedMap.empty<Json>()),
-      filter(() => isWhole),
-      map(comparable),
+  #snapshots$(): Observable<SortedMap<Json>> {
+    const changed$ = this.changes$.pipe(map((change): Patch => ({ values: [change] })))
+    const current$ = slices$(this.visible(), this.replica.space.scheduler).pipe(
+      map((values): Patch => ({ values })),
+      endWith<Patch>({ values: [], endsFirstMap: true }),
+    )
+    return merge(changed$, current$).pipe(
+      scan(patched, { all: SortedMap.empty<Json>(), isWhole: false }),
+      filter(({ isWhole }) => isWhole),
+      map(({ all }) => comparable(all)),
     )
   }
+}
 
-  changes$.subscribe({ next: ({ key, value }) => byKey.next(key, value), complete: () => byKey.complete() })
-  replica.changes$.subscribe({
-    next: ({ entry, previous }) => update(entry, previous),
-    complete: () => changes.complete(),
-  })
-  ready$.subscribe(() => (isReady = true))
-  firstExpiries.pipe(switchMap(nextExpiry$), takeUntil(replica.closed$)).subscribe(expire)
-  return {
-    get isReady() {
-      return isReady
-    },
-    get,
-    entries: () => new Map(entries()),
-    *keys() {
-      for (const [key] of entries()) yield key
-    },
-    value$: (key) => {
-      codecOf(key)
-      return ready$.pipe(
-        switchMap(() => merge(byKey.of$(key), of(get(key)))),
-        map((value) => orDefault(key, value)),
-        inOrder(),
-        distinctUntilChanged(),
-      )
-    },
-    entries$: ready$.pipe(switchMap(snapshots$), inOrder(), shareReplay({ bufferSize: 1, refCount: true })),
-    changes$,
-  }
+const haveEqualJson = (a: Entry, b: Entry | undefined): boolean =>
+  a.value !== undefined && b?.value !== undefined && jsonEqual(a.value, b.value)
+
+interface Snapshot {
+  readonly all: SortedMap<Json>
+  /** `false` while slices of the first map are missing. */
+  readonly isWhole: boolean
+}
+
+interface Patch {
+  readonly values: readonly KeyValue[]
+  readonly endsFirstMap?: boolean
+}
+
+const patched = (snapshot: Snapshot, { values, endsFirstMap = false }: Patch): Snapshot => {
+  let { all } = snapshot
+  for (const { key, value } of values) all = value === undefined ? all.without(key) : all.with(key, value)
+  return { all, isWhole: snapshot.isWhole || endsFirstMap }
 }

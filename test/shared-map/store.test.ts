@@ -1,5 +1,6 @@
 import fc from 'fast-check'
-import { type Entry, Store } from '../../src/shared-map/store.js'
+import type { Entry } from '../../src/shared-map/entries.js'
+import { Store } from '../../src/shared-map/store.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
 
 const hourMs = 3_600_000

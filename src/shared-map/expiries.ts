@@ -1,0 +1,64 @@
+import { EMPTY, type Observable, Subject, switchMap, timer } from 'rxjs'
+import { entriesPerTurn } from '../core/state/tuning.js'
+import type { Namespace } from '../index.js'
+import { SortedMap } from '../lib/sorted-map.js'
+import type { Entry } from './entries.js'
+
+/** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
+const maxDelayMs = 10_000
+
+/** A text that sorts entries by their expiry. */
+const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
+
+/** The entries whose expiry is still to be announced, with one timer for all of them. Each of them has an `expiresAt`. */
+export class Expiries {
+  /** Emits when it is time to call `announce`. */
+  readonly due$: Observable<unknown>
+  #entries = SortedMap.empty<Entry>()
+  readonly #restarts = new Subject<void>()
+
+  constructor(private readonly space: Pick<Namespace, 'clock' | 'scheduler'>) {
+    this.due$ = this.#restarts.pipe(switchMap(() => this.#timer$()))
+  }
+
+  has(entry: Entry): boolean {
+    return this.#entries.has(slotOf(entry))
+  }
+
+  add(entry: Entry): void {
+    this.#entries = this.#entries.with(slotOf(entry), entry)
+    if (this.#first === entry) this.#restarts.next()
+  }
+
+  /** The timer stays. It then finds nothing to announce. */
+  delete(entry: Entry): void {
+    this.#entries = this.#entries.without(slotOf(entry))
+  }
+
+  /** Whether the wall clock has passed the expiry of any entry, announced or not. */
+  hasExpired({ expiresAt }: Entry): boolean {
+    return expiresAt !== undefined && expiresAt <= this.space.clock().wallMs
+  }
+
+  /** Removes the expired entries one by one, as many as fit into one turn. `expired` may add and delete entries. */
+  announce(expired: (entry: Entry) => void): void {
+    for (let count = 0; count < entriesPerTurn; count++) {
+      const first = this.#first
+      if (first === undefined || !this.hasExpired(first)) break
+      this.delete(first)
+      expired(first)
+    }
+    this.#restarts.next()
+  }
+
+  get #first(): Entry | undefined {
+    const [first] = this.#entries.values()
+    return first
+  }
+
+  #timer$(): Observable<unknown> {
+    const expiresAt = this.#first?.expiresAt
+    if (expiresAt === undefined) return EMPTY
+    return timer(Math.min(expiresAt - this.space.clock().wallMs, maxDelayMs), this.space.scheduler)
+  }
+}

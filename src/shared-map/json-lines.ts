@@ -1,0 +1,49 @@
+import { closeSync, openSync, readSync } from 'node:fs'
+import { sliceBytes } from './entries.js'
+
+/** A complete line of a file. */
+export interface Line {
+  /** `undefined` if the line is no JSON. */
+  readonly json: unknown
+  /** With its newline. */
+  readonly bytes: number
+}
+
+/**
+ * The complete lines of a file from a position on. It reads one slice, or more if the first line is longer. So the result is empty only
+ * at the end of the file, where a crash may have left a part of a line.
+ */
+export const readLines = (path: string, position: number, maxBytes = sliceBytes): Line[] => {
+  const data = readAt(path, position, maxBytes)
+  const lines = completeLinesOf(data)
+  return lines.length === 0 && data.length === maxBytes ? readLines(path, position, 2 * maxBytes) : lines
+}
+
+const readAt = (path: string, position: number, maxBytes: number): Buffer => {
+  const buffer = Buffer.allocUnsafe(maxBytes)
+  const file = openSync(path, 'r')
+  try {
+    const bytes = readSync(file, buffer, { position })
+    return buffer.subarray(0, bytes)
+  } finally {
+    closeSync(file)
+  }
+}
+
+const completeLinesOf = (data: Buffer): Line[] => {
+  const lines: Line[] = []
+  let start = 0
+  for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', start)) {
+    lines.push({ json: parse(data.toString('utf8', start, end)), bytes: end + 1 - start })
+    start = end + 1
+  }
+  return lines
+}
+
+const parse = (text: string): unknown => {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}

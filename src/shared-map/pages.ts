@@ -1,0 +1,52 @@
+// A pull fetches buckets in pages of one slice each. The responder keeps no state between two pages.
+import { type Entry, takeSlice } from './entries.js'
+import type { Requests } from './requests.js'
+import { bucketOf, type Store } from './store.js'
+
+/** What a pull still lacks: these buckets, the first of them from a key on. */
+export interface Remainder {
+  readonly buckets: readonly number[]
+  readonly from: string
+}
+
+/**
+ * - `differing`: the responder skips a bucket whose hash is that of the asker.
+ * - `all`: a full copy. It also brings the dead entries that are in no hash.
+ */
+export type PullScope = 'differing' | 'all'
+
+export interface Page {
+  readonly entries: readonly Entry[]
+  /** The first key that did not fit. The last page has none. */
+  readonly next?: string
+}
+
+/** Each request has the current hashes. That spares a bucket that differed only by a write that has arrived meanwhile. */
+export const pageRequestOf = (store: Store, { buckets, from }: Remainder, scope: PullScope): PageRequest => ({
+  wanted: buckets.map((bucket) => [bucket, scope === 'all' ? null : store.hash(bucket)]),
+  from,
+})
+
+export const pageFor = (store: Store, request: PageRequest): Page => {
+  const unsent = entriesFor(store, request)
+  const entries = takeSlice(unsent)
+  const next = unsent.next().value
+  return next === undefined ? { entries } : { entries, next: next.key }
+}
+
+/** What remains of a pull of these buckets after a page with this `next`. */
+export const remainderAt = (buckets: readonly number[], next: string): Remainder => ({
+  buckets: buckets.slice(buckets.indexOf(bucketOf(next))),
+  from: next,
+})
+
+type PageRequest = Requests['pull']['request']
+
+/** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
+function* entriesFor(store: Store, { wanted, from }: PageRequest): Generator<Entry, undefined> {
+  for (const [index, [bucket, hash]] of wanted.entries()) {
+    if (hash === store.hash(bucket)) continue
+    const entries = store.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
+    yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
+  }
+}

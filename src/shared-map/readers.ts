@@ -1,0 +1,35 @@
+import { Observable } from 'rxjs'
+import { openChannels } from '../api/channels.js'
+import type { GossipInstance } from '../api/gossip.js'
+import { type AnyValues, ConfigError } from '../index.js'
+import type { MapContext } from './context.js'
+import { takeSlice, textOf } from './entries.js'
+
+export const readerService = (name: string): string => `map-reader:${name}`
+
+/**
+ * Lets an observer read the store, while the result is subscribed to. No member can connect to an observer, so it cannot use messages.
+ * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
+ *
+ * Throws a `ConfigError` if this node is an observer itself.
+ */
+export const serveReaders$ = ({ gossip, name, store }: MapContext): Observable<never> => {
+  const node = gossip as unknown as GossipInstance<AnyValues>
+  if (node.config.settings.isObserver)
+    throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
+  return new Observable(() => {
+    const channels = openChannels(node, {
+      service: readerService(name),
+      maxFrameBytes: 1,
+      accept: (channel) => {
+        const unsent = store.entries()
+        const sendSlice = (): void => {
+          channel.write(Buffer.from(textOf(takeSlice(unsent))))
+        }
+        return { received: sendSlice, drained: () => undefined, closed: () => undefined }
+      },
+    })
+    channels.listening.catch(() => undefined) // the messages of the map report it
+    return channels.close
+  })
+}
