@@ -6,12 +6,8 @@ import {
   concat,
   defer,
   EMPTY,
-  endWith,
   filter,
-  from,
-  fromEvent,
   ignoreElements,
-  isObservable,
   map,
   merge,
   NEVER,
@@ -19,18 +15,15 @@ import {
   of,
   switchMap,
   take,
-  takeUntil,
   tap,
   timer,
 } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
-import { isThenable } from '../lib/arguments.js'
-import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, stackOf } from '../lib/show.js'
-import { clockToleranceMs } from './timetable.js'
+import { clockToleranceMs } from './cluster-clock.js'
 import type { Job } from './job.js'
 import type { RunRecord } from './records.js'
-import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
+import { type Outcome, outcome$ } from './work.js'
 
 /** A run that starts later than this is reported. */
 const lateAfterMs = 5000
@@ -108,62 +101,4 @@ const recordEnd = (job: Job, claim: RunRecord, { kind, error }: Outcome, signal:
   const { atMs, attempt, interruptions } = claim
   job.report('job-failed', `the lock of "${job.idOf(atMs)}" failed in attempt ${attempt}: ${stackOf(error)}`)
   job.write({ ...claim, state: 'released', interruptions: interruptions + 1, error: 'the lock failed' })
-}
-
-type Outcome = Pick<JobEvent, 'kind' | 'error'>
-
-/** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
-const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
-  const work$ = defer(() => {
-    run.signal.throwIfAborted() // the node may have stopped while the lock waited
-    const result = inEmptyContext(() => work(run))
-    return endOf$(result, run.signal)
-  })
-  const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
-  if (lock === undefined) {
-    return work$.pipe(
-      endWith<Outcome>({ kind: 'completed' }),
-      catchError((error: unknown) => of(thrown(error))),
-    )
-  }
-  return defer(async (): Promise<Outcome> => {
-    const call: { working?: Promise<void> } = {}
-    const lockedWork = (): Promise<void> => {
-      call.working ??= work$.forEach(() => undefined)
-      call.working.catch(() => undefined) // the lock may not await it
-      return call.working
-    }
-    try {
-      await inEmptyContext(() => lock(run, lockedWork))
-      await call.working
-      return { kind: call.working === undefined ? 'locked' : 'completed' }
-    } catch (error) {
-      if (call.working === undefined) return { kind: 'aborted', error }
-      await Promise.allSettled([call.working])
-      return thrown(error)
-    }
-  })
-}
-
-/** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
-const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
-  if (isObservable(result)) {
-    const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
-    return result.pipe(ignoreElements(), takeUntil(aborted$))
-  }
-  return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
-}
-
-/** A result that does nothing until somebody starts it would otherwise count as completed work. */
-const refuseLazy = (result: unknown): void => {
-  const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
-  const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
-  const isEffect = Symbol.for('effect/Effect') in object || '~effect/Effect' in object
-  const isLazy =
-    typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
-  if (!isLazy) return
-  throw new TypeError(
-    'the work has returned something that nobody starts, such as a function, a generator, an Effect, or an Observable that is not ' +
-      'of RxJS or is inside a promise: start it in the work, and return a promise of its end',
-  )
 }

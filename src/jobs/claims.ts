@@ -80,7 +80,13 @@ const begin$ = (job: Job, future?: RunRecord): Observable<never> => {
   return EMPTY
 }
 
-/** The state of the process that held a run. */
+/**
+ * The state of the process that held a run.
+ *
+ * - `left`: it has said goodbye, so its attempt does not count as interrupted.
+ * - `ended`: it provably no longer exists.
+ * - `silent`: it has failed, but the job may only block it.
+ */
 type Loss = 'left' | 'ended' | 'silent'
 
 /** Emits when the runner has lost its run. A failed node whose port has accepted all connections may only be blocked by the job. */
@@ -89,22 +95,23 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
   const patienceMs = job.options.timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
   const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
   const absence$ = combineLatest([gossip.peers$, space.isCurrent$(record.node)]).pipe(
-    map(([peers, isCurrent]): Loss | undefined => {
+    map(([peers, isCurrent]): Loss | 'running' => {
       const { status, lastFailure } = peers.get(record.node) ?? {}
       if (status === 'left') return 'left'
       // A live peer is another process only if its current copy says so: the id of the runner may still be on its way.
-      if (status === 'alive') return isCurrent ? 'ended' : undefined
+      if (status === 'alive') return isCurrent ? 'ended' : 'running'
       const { refused = 0, unreachableFrom = [] } = lastFailure?.evidence ?? {}
       return record.node === gossip.name || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
     }),
   )
   const isHolder = (): boolean => replica.holders.live.get(record.node)?.id === record.processId
   return replica.holders.changed$.pipe(
-    switchMap(() => (job.hasRole && !isHolder() ? absence$ : [undefined])),
+    switchMap(() => (job.hasRole && !isHolder() ? absence$ : of('running' as const))),
     debounceTime(0, space.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
     switchMap((loss) => {
-      if (loss !== 'silent') return loss === undefined ? EMPTY : of(loss)
+      if (loss === 'running') return EMPTY
+      if (loss !== 'silent') return of(loss)
       job.report('job-late', message)
       return timer(patienceMs, space.scheduler).pipe(map(() => loss))
     }),
@@ -132,8 +139,9 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
       .filter((name) => name === gossip.name || replica.holders.live.has(name))
     const isLast = clock.isOwnWrong || (isOwn && hasLockFailed) || !line.includes(gossip.name)
     const waitMs = Math.round(turnMs * Math.log2(1 + (isLast ? line.length : line.indexOf(gossip.name))))
+    if (hasLockFailed) return retryDelayMs + waitMs
     // A node that catches up does not wait before each run.
-    return hasLockFailed ? retryDelayMs + waitMs : isOwn && !isLast ? Math.max(0, waitMs - lateMs) : waitMs
+    return isOwn && !isLast ? Math.max(0, waitMs - lateMs) : waitMs
   }
   const needs = `is ready${role === undefined ? '' : `, has the role "${role}"`} and has registered it`
   const advice = job.timetable === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
@@ -147,6 +155,7 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
 /** The claim that follows a record. Empty if this node ends the run as failed instead. */
 const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observable<RunRecord> => {
   const open = last?.state === 'released' ? last : undefined
+  // A released run keeps its time and its counts. After any other record, a new run begins.
   const { round = 0, attempt = 0, interruptions = 0 } = open ?? {}
   if (open !== undefined && interruptions >= (job.options.maxAttempts ?? 5)) {
     job.fail(open, `${interruptions} attempts were interrupted, the last one on ${open.node}`)
@@ -157,14 +166,14 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observabl
   const counts = { round: round + 1, attempt: attempt + 1, interruptions }
   const claim = { ...newRecord(job, atMs), ...counts }
   if (last === undefined) return of(claim)
-  return of({ ...claim, epoch: last.epoch, predecessors: lineageOf(last), gap: [last.atMs, dueMs] })
+  return of({ ...claim, epoch: last.epoch, predecessors: lineageOf(last), gap: { fromMs: last.atMs, untilMs: dueMs } })
 }
 
 /** Reports the times of this node that a claim by another expression has passed over. The claimer cannot know them. */
 export const reportGap = (job: Job): void => {
-  const [fromMs, untilMs] = job.context.records.last(job.key)?.gap ?? []
-  if (job.timetable === undefined || fromMs === undefined || untilMs === undefined || untilMs === job.checkedGapMs)
-    return
+  const gap = job.context.records.last(job.key)?.gap
+  if (job.timetable === undefined || gap === undefined || gap.untilMs === job.checkedGapMs) return
+  const { fromMs, untilMs } = gap
   job.checkedGapMs = untilMs
   const dueMs = job.timetable.after(Math.max(fromMs, job.registeredAt))
   reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')

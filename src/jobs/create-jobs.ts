@@ -1,15 +1,15 @@
-import { BehaviorSubject, concat, EMPTY, filter, firstValueFrom, merge, Subject, switchMap, take } from 'rxjs'
+import { concat, filter, firstValueFrom, merge, Subject, take } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { Replica } from '../shared-map/replica.js'
-import { attempt$ } from './attempt.js'
-import { claims$, reportGap } from './claims.js'
-import { ClusterClock, Timetable } from './timetable.js'
+import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
-import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
+import { byProgress, hasEnded, Records, recordsName } from './records.js'
+import { Registry } from './registry.js'
+import { Timetable } from './timetable.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
 /** The work of `once` has failed. On the node that ran it, `cause` is what it threw. */
@@ -37,12 +37,10 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
   const context = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
-  const jobs = new Map<string, Job>()
+  const registry = new Registry(records)
+  const { idle$ } = registry
+  /** Calls of `once` with the same name share their result. */
   const pendingOnce = new Map<string, Promise<void>>()
-  /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
-  const attempts = new Map<string, AbortController>()
-  const isIdle = new BehaviorSubject(true)
-  const idle$ = isIdle.pipe(filter(Boolean), take(1))
   let closed: Promise<void> | undefined
 
   const register = (name: string, work: JobWork, options: OnceOptions, timetable?: Timetable): Job => {
@@ -51,36 +49,13 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, timetable)
-    if (jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(name)} already`)
-    jobs.set(job.key, job)
-    job.add(() => jobs.delete(job.key))
-    const search$ = () => {
-      reportGap(job)
-      return attempts.has(job.key) ? EMPTY : claims$(job)
-    }
-    const turns$ = records.changesOf$(job.key).pipe(switchMap(search$))
-    job.add(turns$.subscribe((claim) => begin(job, claim)))
-    records.touch(job.key)
+    registry.add(job)
     return job
-  }
-
-  const begin = (job: Job, claim: RunRecord): void => {
-    const controller = new AbortController()
-    attempts.set(job.key, controller)
-    isIdle.next(false)
-    records.touch(job.key) // ends the search for a claim
-    const complete = (): void => {
-      attempts.delete(job.key)
-      records.touch(job.key)
-      isIdle.next(attempts.size === 0)
-    }
-    attempt$(job, claim, controller).subscribe({ complete })
   }
 
   const close = (): Promise<void> => {
     closed ??= idle$.forEach(() => undefined).then(() => replica.close())
-    for (const job of jobs.values()) job.unsubscribe()
-    for (const controller of attempts.values()) controller.abort()
+    registry.clear()
     return closed
   }
   gossip.delayLeave('jobs', idle$)

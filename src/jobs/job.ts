@@ -2,12 +2,14 @@ import { type Observable, Subscription, timer } from 'rxjs'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import type { Replica } from '../shared-map/replica.js'
-import type { ClusterClock, Timetable } from './timetable.js'
+import type { ClusterClock } from './cluster-clock.js'
+import type { Timetable } from './timetable.js'
 import type { Records, RunRecord } from './records.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
 export const retryDelayMs = 5000
 
+/** What all jobs of a node share. */
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
   readonly space: Namespace

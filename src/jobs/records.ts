@@ -6,7 +6,7 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { slices$ } from '../lib/slices.js'
 import type { Replica } from '../shared-map/replica.js'
 import { type Entry, maxDepth } from '../shared-map/entries.js'
-import type { ClusterClock } from './timetable.js'
+import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
 
 /** A record expires when its job has been due for this long, because then no node has the job any more. */
@@ -33,13 +33,13 @@ const runRecord = t.intersection([
     node: t.string,
     processId: t.number,
     /** The latest processes whose claims have preceded this one, each with its latest `atMs`. The newest comes first. */
-    predecessors: t.array(t.tuple([t.number, unixMs])),
+    predecessors: t.array(t.type({ processId: t.number, atMs: unixMs })),
   }),
   t.partial({
     /** The following time by the expression of the writer. */
     nextMs: unixMs,
     /** From the previous run to the time after it by the expression of the writer. Another expression may have times in between. */
-    gap: t.tuple([unixMs, unixMs]),
+    gap: t.type({ fromMs: unixMs, untilMs: unixMs }),
     error: t.string,
   }),
 ])
@@ -49,10 +49,22 @@ export type RunRecord = t.TypeOf<typeof runRecord>
 export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= states.failed
 
 /** The `predecessors` of a claim that follows this record. */
-export const lineageOf = ({ round, processId, atMs, predecessors }: RunRecord): RunRecord['predecessors'] =>
-  round === 0
-    ? []
-    : [[processId, atMs], ...predecessors.filter(([id]) => id !== processId).slice(0, maxPredecessors - 1)]
+export const lineageOf = ({ round, processId, atMs, predecessors }: RunRecord): RunRecord['predecessors'] => {
+  if (round === 0) return []
+  const others = predecessors.filter((predecessor) => predecessor.processId !== processId)
+  return [{ processId, atMs }, ...others].slice(0, maxPredecessors)
+}
+
+/** Whether the writer of `next` knew of the latest run that has begun according to `last`. */
+const followsFrom = (next: RunRecord, last: RunRecord): boolean => {
+  const hasBegun = last.state !== 'claimed' && last.attempt > 0
+  const [run] = hasBegun ? lineageOf(last) : last.predecessors
+  if (run === undefined) return true
+  // A run before the oldest predecessor may be known or not.
+  return lineageOf(next).some(
+    ({ processId, atMs }, i) => (processId === run.processId || i === maxPredecessors - 1) && atMs >= run.atMs,
+  )
+}
 
 /** What decides between two records, in this order. A failure does not end a later attempt, but a success does. */
 const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
@@ -70,7 +82,8 @@ const recordOf = (entry: Entry | undefined) => (runRecord.is(entry?.value) ? ent
 
 /** Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. */
 export const byProgress = (one: Entry, other: Entry): number => {
-  const [a, b] = [recordOf(one), recordOf(other)]
+  const a = recordOf(one)
+  const b = recordOf(other)
   if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined)
   const decisive = criteria.find((of) => of(a) !== of(b))
   return decisive === undefined ? 0 : decisive(a) > decisive(b) ? 1 : -1
@@ -90,8 +103,12 @@ export class Records {
       this.touch(entry.key)
     })
     const changed$ = replica.changes$.pipe(
-      map(({ entry, previous }) => [this.#statusOf(replica.store.get(entry.key)), this.#statusOf(previous)]),
-      map(([status, previous]) => (isDeepStrictEqual(status, previous) ? undefined : status)),
+      map(({ entry, previous }) => ({
+        now: this.#statusOf(replica.store.get(entry.key)),
+        before: this.#statusOf(previous),
+      })),
+      filter(({ now, before }) => !isDeepStrictEqual(now, before)),
+      map(({ now }) => now),
     )
     // A change may overtake the slice with its job. That slice then repeats the new status.
     const current$ = defer(() => slices$(replica.store.entries(), replica.space.scheduler)).pipe(
@@ -105,10 +122,12 @@ export class Records {
     return this.#changes.of$(key)
   }
 
+  /** Makes the job of this key look at its record again, although that has not changed. */
   touch(key: string): void {
     this.#changes.next(key)
   }
 
+  /** The record, unless it has expired. */
   get(key: string): RunRecord | undefined {
     return this.#unlessExpired(this.replica.store.get(key))
   }
@@ -134,18 +153,16 @@ export class Records {
   /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
   #checkSuccession(entry: Entry, previous: Entry | undefined): void {
     const { key } = entry
-    const [next, last] = [recordOf(entry), this.#unlessExpired(previous)]
+    const next = recordOf(entry)
+    const last = this.#unlessExpired(previous)
     if (next === undefined || last === undefined) return
     if (next.epoch > last.epoch) {
       // A node that was alone with a slow clock may have set aside a valid record.
       const isValid = next.atMs < last.atMs && !this.clock.isInFuture(last.atMs)
-      return isValid ? this.write(key, { ...last, epoch: next.epoch + 1 }) : undefined
+      if (isValid) this.write(key, { ...last, epoch: next.epoch + 1 })
+      return
     }
-    const [runner, runMs] =
-      (last.state === 'claimed' || last.attempt === 0 ? last.predecessors : lineageOf(last))[0] ?? []
-    if (runMs === undefined) return
-    // A run before the oldest predecessor may be known or not.
-    if (lineageOf(next).some(([id, atMs], i) => (id === runner || i === maxPredecessors - 1) && atMs >= runMs)) return
+    if (followsFrom(next, last)) return
     const message = `${next.node} and ${last.node} have run the job "${nameOf(key)}" without knowing of each other, so runs were probably repeated while the cluster was split; a "lock" prevents that`
     this.replica.space.report({ kind: 'job-repeated', key: nameOf(key), message })
   }

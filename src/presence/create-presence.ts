@@ -4,8 +4,10 @@ import type { Gossip, Json, Schema } from '../index.js'
 import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import { LifecycleError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
-import { followPeers$, inSlices$, Session } from './members.js'
-import { keyOf, Topics } from './topics.js'
+import { keyOf } from './keys.js'
+import { Peers } from './peers.js'
+import { inSlices$, Session } from './session.js'
+import { Topics } from './topics.js'
 import type { Presence, PresenceOptions, Tracked } from './types.js'
 
 const maxGraceMs = 86_400_000
@@ -78,7 +80,8 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     const unsubscribe = (): void => {
       if (isClosed || !isTracked) return
       isTracked = false
-      return hasGrace() ? graceBegins.next(key) : remove(key)
+      if (hasGrace()) graceBegins.next(key)
+      else remove(key)
     }
     update(meta)
     return { update, unsubscribe }
@@ -94,20 +97,24 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     isClosed = true
     topics.complete()
     following.unsubscribe()
-    return (closing ??= inSlices$(context, ownKeys, release).forEach(() => inUse.delete(gossip)))
+    closing ??= inSlices$(context, ownKeys, release).forEach(() => inUse.delete(gossip))
+    return closing
   }
 
+  const beginSession = (): void => {
+    session = new Session(context, gossip.name, { isCurrent: true })
+  }
   // Lists the entries from before the start, when the node may have had no name.
   const started$ = gossip.members$.pipe(
     filter(({ size }) => size > 0),
     take(1),
-    tap(() => (session = new Session(context, gossip.name, true))),
+    tap(beginSession),
     mergeMap(() => inSlices$(context, ownKeys, listOwn)),
   )
   const ready$ = gossip.status$.pipe(
     filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
     take(1),
-    mergeMap(() => followPeers$(gossip, context, graceMs)),
+    mergeMap(() => new Peers(gossip, context, graceMs).followAll$()),
     tap(() => topics.releaseLists()),
   )
   // A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward.

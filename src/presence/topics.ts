@@ -7,6 +7,7 @@ import { inOrder } from '../lib/in-order.js'
 import { List, type PresenceList } from '../lib/presence-list.js'
 import { slices$ } from '../lib/slices.js'
 import { SortedMap } from '../lib/sorted-map.js'
+import { parseKey } from './keys.js'
 import type { PresenceChange, PresenceEntry } from './types.js'
 
 /** An entry as a node keeps it. Each node has all entries of the cluster, so it stores nothing that follows from the key. */
@@ -14,26 +15,6 @@ export interface Listed {
   readonly key: string
   readonly meta: unknown
   readonly member: { readonly peer: PeerName }
-}
-
-const serialLength = 9
-
-/**
- * The key of an entry in the namespace. Its value is the metadata.
- *
- * Topic and id may contain any character, so the length of the topic separates them. The serial number has a fixed width, so that
- * the entries of one node sort by age, and so that the limit for topic and id is constant.
- *
- * @example keyOf(71, 'room:1', 'ada') // '00000001z6:room:1ada'
- */
-export const keyOf = (serial: number, topic: string, id: string): string =>
-  `${serial.toString(36).padStart(serialLength, '0')}${topic.length}:${topic}${id}`
-
-const parseKey = (key: string): { readonly topic: string; readonly id: string } => {
-  const colon = key.indexOf(':')
-  const topicEnd = colon + 1 + Number(key.slice(serialLength, colon))
-  if (!/^[\da-z]{9}(?:0|[1-9]\d*):/.test(key) || topicEnd > key.length) throw new Error('its key is malformed')
-  return { topic: key.slice(colon + 1, topicEnd), id: key.slice(topicEnd) }
 }
 
 /** The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace. */
@@ -106,7 +87,7 @@ export class Topics {
     const before = ofId && byRef(ofId).get(refOf(entry))
     const isOnly = ofId === undefined || ofId === before
     this.#entries.set(topic, entries.with(id, isOnly ? entry : byRef(ofId).with(refOf(entry), entry)))
-    this.#pendingOf(topic)?.push(
+    this.#markChanged(topic)?.push(
       before === undefined
         ? { kind: 'joined', ...entryOf(entry), isFirst: isOnly }
         : { kind: 'updated', ...entryOf(entry), previous: before.meta },
@@ -123,7 +104,7 @@ export class Topics {
     const rest = isLast ? entries.without(id) : entries.with(id, others)
     if (rest.size === 0) this.#entries.delete(topic)
     else this.#entries.set(topic, rest)
-    this.#pendingOf(topic)?.push({ kind: 'left', ...entryOf(entry), isLast })
+    this.#markChanged(topic)?.push({ kind: 'left', ...entryOf(entry), isLast })
   }
 
   emit(): void {
@@ -140,8 +121,10 @@ export class Topics {
   }
 
   releaseLists(): void {
-    if (--this.#held.reasons > 0) return
-    for (const topic of this.#held.topics) this.#pendingOf(topic)
+    this.#held.reasons -= 1
+    if (this.#held.reasons > 0) return
+    // Each topic that has missed a batch gets one, even without changes.
+    for (const topic of this.#held.topics) this.#markChanged(topic)
     this.#held.topics.clear()
     this.emit()
   }
@@ -160,6 +143,7 @@ export class Topics {
     })
   }
 
+  /** Also notes a topic whose `list$` must skip this batch. */
   #batchOf(topic: string, changes: readonly Change[]): Batch {
     const isComplete = this.#held.reasons === 0
     if (!isComplete) this.#held.topics.add(topic)
@@ -170,7 +154,8 @@ export class Topics {
     return this.#entries.get(topic) ?? SortedMap.empty()
   }
 
-  #pendingOf(topic: string): Change[] | undefined {
+  /** Includes the topic in the next `emit`, and returns its list of changes. A topic without a subscriber needs neither. */
+  #markChanged(topic: string): Change[] | undefined {
     if (this.#subscribers.isObserved(topic) && !this.#pending.has(topic)) this.#pending.set(topic, [])
     return this.#pending.get(topic)
   }

@@ -1,0 +1,139 @@
+import {
+  combineLatest,
+  concat,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  merge,
+  mergeMap,
+  NEVER,
+  type Observable,
+  of,
+  shareReplay,
+  switchMap,
+  take,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
+import type { Gossip, Namespace, PeerName } from '../index.js'
+import { messageOf } from '../lib/show.js'
+import { inSlices$, type PresenceContext, Session } from './session.js'
+
+/** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
+const maxLagMs = 20_000
+
+const atOnce$ = of('now')
+
+/**
+ * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
+ *
+ * A new node cannot get the entries of a peer that went before it joined. So each node that still lists such entries publishes a flag,
+ * and the new node waits for these flags to expire.
+ */
+export class Peers {
+  /** The latest session of each peer, until the end of its grace. */
+  readonly #sessions = new Map<PeerName, Session>()
+  readonly #flags: Namespace
+  readonly #grace$: Observable<unknown>
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly context: PresenceContext,
+    private readonly graceMs: number,
+  ) {
+    this.#flags = gossip.namespace('presence:grace')
+    this.#grace$ = graceMs === 0 ? atOnce$ : timer(graceMs, context.keys.scheduler)
+  }
+
+  /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
+  followAll$(): Observable<unknown> {
+    const { keys } = this.context
+    const updates$ = keys.updates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
+    const newcomers$ = keys.membership$.pipe(
+      filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
+      mergeMap(({ peer }) => this.#follow$(peer, atOnce$)),
+    )
+    const present$ = this.#followPresent$()
+    return merge(merge(updates$, newcomers$).pipe(ignoreElements()), present$)
+  }
+
+  #followPresent$(): Observable<unknown> {
+    const { keys } = this.context
+    const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
+    // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
+    const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
+    const start$ = merge(allCurrent$, this.#grace$, timer(maxLagMs, keys.scheduler)).pipe(
+      take(1),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    )
+    const noFlags$ = this.#flags.values$('').pipe(filter(({ size }) => size === 0))
+    const graceOver$ = merge(noFlags$, this.#grace$).pipe(take(1))
+    // This stays subscribed after its only value, because it also follows these peers.
+    return combineLatest([atOnce$, ...alive.map(({ name }) => this.#follow$(name, start$))]).pipe(
+      exhaustMap(() => concat(graceOver$, NEVER)),
+    )
+  }
+
+  /** Begins a session that lasts until the peer's next membership event, and lists it after `start$`. Emits whenever the lists need not wait for it. */
+  #follow$(peer: PeerName, start$: Observable<unknown>): Observable<unknown> {
+    const { keys } = this.context
+    const session = new Session(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
+    this.#sessions.set(peer, session)
+    const noteCurrency = (isCurrent: boolean): void => {
+      session.isCurrent = isCurrent
+    }
+    const read$ = () => inSlices$(this.context, keys.scan(peer), ([key, json]) => session.write(key, json))
+    const listed$ = start$.pipe(
+      switchMap(() => keys.isCurrent$(peer)),
+      tap(noteCurrency),
+      switchMap((isCurrent) => (isCurrent ? read$() : EMPTY)),
+    )
+    const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
+    const live$ = merge(listed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))
+    return concat(
+      live$,
+      defer(() => this.#end$(session)),
+    )
+  }
+
+  /** Reports a copy that does not catch up, and emits then. */
+  #lag$(peer: PeerName): Observable<unknown> {
+    const { keys } = this.context
+    const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
+    return keys.isCurrent$(peer).pipe(
+      switchMap((isCurrent) => (isCurrent ? EMPTY : timer(maxLagMs, keys.scheduler))),
+      tap(() => keys.report({ kind: 'replication-lag', message, peer })),
+    )
+  }
+
+  /** Begins the grace of a session, and emits when its entries have left. */
+  #end$(session: Session): Observable<unknown> {
+    session.isCurrent = false
+    if (this.graceMs > 0 && session.entries.size > 0) this.#raiseFlag()
+    const forget = (): void => {
+      if (this.#sessions.get(session.peer) === session) this.#sessions.delete(session.peer)
+    }
+    return this.#grace$.pipe(
+      mergeMap(() => session.removeAll$()),
+      tap(forget),
+    )
+  }
+
+  /** This reads the current value, because a scan may have seen the result of later changes already. */
+  #applyUpdate(peer: PeerName, key: string): void {
+    this.#sessions.get(peer)?.write(key, this.context.keys.value(peer, key))
+    this.context.topics.emit()
+  }
+
+  #raiseFlag(): void {
+    try {
+      this.#flags.set('', true, { ttlMs: this.graceMs })
+    } catch (cause) {
+      const message = `new nodes will not wait for the grace of presence: ${messageOf(cause)}`
+      this.context.keys.report({ kind: 'sink', message })
+    }
+  }
+}

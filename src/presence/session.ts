@@ -1,0 +1,97 @@
+import { finalize, type Observable, takeLast, tap } from 'rxjs'
+import type { ValueCodec } from '../api/schema.js'
+import { jsonEqual } from '../core/lib/json.js'
+import type { Json, Namespace, PeerName } from '../index.js'
+import { reasonOf, show } from '../lib/show.js'
+import { slices$ } from '../lib/slices.js'
+import type { Listed, Topics } from './topics.js'
+
+/** What the parts of a presence share. */
+export interface PresenceContext {
+  readonly keys: Namespace
+  readonly topics: Topics
+  readonly codec: ValueCodec
+}
+
+/** An entry that a session lists. */
+interface Held extends Listed {
+  readonly json: Json
+  /** The latest session that has found the entry. */
+  member: Session
+}
+
+/** Turns the keys of a live member into entries of the topics, from one of its membership events to the next. */
+export class Session {
+  /** Whether new entries may join. Listed ones change and leave at any time. */
+  isCurrent: boolean
+  /** By key. All sessions of a peer share them, so that an entry in its grace stays listed if a later session finds it. */
+  readonly entries: Map<string, Held>
+  #hasReportedInvalidEntry = false
+
+  constructor(
+    private readonly context: PresenceContext,
+    readonly peer: PeerName,
+    { isCurrent, previous }: { readonly isCurrent: boolean; readonly previous?: Session | undefined },
+  ) {
+    this.isCurrent = isCurrent
+    this.entries = previous?.entries ?? new Map<string, Held>()
+  }
+
+  /** A key has a new value, or none. An invalid entry is hidden. The caller then lets the topics emit. */
+  write(key: string, json: Json | undefined): void {
+    const before = this.entries.get(key)
+    if (before === undefined && !this.isCurrent) return
+    if (before !== undefined && this.isCurrent) before.member = this
+    if (json === undefined) return this.#remove(key)
+    if (before !== undefined && jsonEqual(before.json, json)) return
+    try {
+      const entry = { key, meta: this.context.codec.decode(json), member: before?.member ?? this, json }
+      this.context.topics.put(entry)
+      this.entries.set(key, entry)
+    } catch (cause) {
+      if (!this.#hasReportedInvalidEntry) this.#reportInvalid(key, cause)
+      this.#remove(key)
+    }
+  }
+
+  /** Removes the entries that no later session has found. Emits at the end. */
+  removeAll$(): Observable<unknown> {
+    return inSlices$(this.context, this.entries.values(), ({ key, member }) => {
+      if (member === this) this.#remove(key)
+    })
+  }
+
+  #remove(key: string): void {
+    const entry = this.entries.get(key)
+    if (entry === undefined) return
+    this.entries.delete(key)
+    this.context.topics.remove(entry)
+  }
+
+  #reportInvalid(key: string, cause: unknown): void {
+    this.#hasReportedInvalidEntry = true
+    const { keys } = this.context
+    const message =
+      `${this.peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
+      'use compatible schemas on all nodes'
+    // Not at once: a subscriber of the diagnostic would see the topics in the middle of a change.
+    keys.scheduler.schedule(() => keys.report({ kind: 'value-refused', message, peer: this.peer }))
+  }
+}
+
+/** Makes one change for each item, in slices. `list$` waits for the last one. Emits at the end. */
+export const inSlices$ = <T>(
+  { topics, keys }: PresenceContext,
+  items: Iterable<T>,
+  change: (item: T) => unknown,
+): Observable<unknown> => {
+  const next = (slice: readonly T[]): void => {
+    for (const item of slice) change(item)
+    topics.emit()
+  }
+  return slices$(items, keys.scheduler).pipe(
+    tap({ subscribe: () => topics.holdLists(), next }),
+    takeLast(1),
+    finalize(() => topics.releaseLists()),
+  )
+}
