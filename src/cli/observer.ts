@@ -19,7 +19,7 @@ import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
 import { spaceOf } from '../shared-map/context.js'
 import { entriesOf, valueAt } from '../shared-map/entries.js'
-import { idKey } from '../shared-map/holders.js'
+import { announcementKey } from '../shared-map/format.js'
 import { readerService } from '../shared-map/readers.js'
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
@@ -91,7 +91,7 @@ export class Observer {
   holdersOf(mapName: string): Peer[] {
     const space = spaceOf(this.gossip, mapName)
     return [...this.gossip.peers.values()]
-      .filter(({ name, status }) => status === 'alive' && space.value(name, idKey) !== undefined)
+      .filter(({ name, status }) => status === 'alive' && space.value(name, announcementKey) !== undefined)
       .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
   }
 

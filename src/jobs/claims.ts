@@ -20,7 +20,7 @@ import {
 } from 'rxjs'
 import { fnv, mixed } from '../lib/hash.js'
 import { isoOf, type Job, retryDelayMs } from './job.js'
-import { hasEnded, lineageOf, type RunRecord } from './records.js'
+import { hasEnded, jobsFormat, lineageOf, type RunRecord } from './records.js'
 
 /** Timers use the monotonic clock, so a waiting job looks every 5 to 10 s whether the wall clock has jumped. Jobs differ, so that many do not wake in one turn. */
 const maxSleepMs = ({ key }: Job): number => 10_000 - (mixed(fnv(key)) % 5000)
@@ -41,6 +41,11 @@ export const claims$ = (job: Job): Observable<RunRecord> =>
 const step$ = (job: Job): Observable<RunRecord> => {
   const { space, replica, records, clock } = job.context
   if (!replica.isCurrent()) return replica.isCurrent$.pipe(filter(Boolean), take(1), ignoreElements())
+  const unreadable = records.unreadable(job.key)
+  if (unreadable !== undefined) {
+    space.report(jobsFormat.diagnose(unreadable))
+    return timer(maxSleepMs(job), space.scheduler).pipe(ignoreElements())
+  }
   const record = records.get(job.key)
   if (record === undefined && job.timetable !== undefined) return begin$(job)
   // The answers to a confirmation bring the present time of each peer.
@@ -182,8 +187,15 @@ export const reportGap = (job: Job): void => {
 const newRecord = ({ context: { gossip, replica, records }, key, timetable }: Job, atMs: number): RunRecord => {
   const nextMs = timetable?.after(atMs) ?? Infinity
   const runner = { node: gossip.name, processId: replica.id, predecessors: [] }
-  const counts = { epoch: (records.last(key)?.epoch ?? 0) + 1, round: 0, attempt: 0, interruptions: 0 }
-  return { ...counts, ...runner, atMs, state: 'claimed', ...(nextMs < Infinity && { nextMs }) }
+  const counts = { epoch: records.nextEpoch(key), round: 0, attempt: 0, interruptions: 0 }
+  return {
+    format: jobsFormat.version,
+    ...counts,
+    ...runner,
+    atMs,
+    state: 'claimed',
+    ...(nextMs < Infinity && { nextMs }),
+  }
 }
 
 const reportSkipped = (job: Job, fromMs: number, untilMs: number, reason: string): void => {

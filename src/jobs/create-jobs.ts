@@ -7,12 +7,12 @@ import { nextTurn$ } from '../lib/slices.js'
 import { Replica } from '../shared-map/replica.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
-import { byProgress, hasEnded, Records, recordsName } from './records.js'
+import { byProgress, hasEnded, jobsFormat, Records, recordsName } from './records.js'
 import { Registry } from './registry.js'
 import { Timetable } from './timetable.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
-/** The work of `once` has failed. On the node that ran it, `cause` is what it threw. */
+/** The work of `once` has failed, or its record is of a release that this one cannot read. On the node that ran it, `cause` is what it threw. */
 export class JobError extends GossipError {
   readonly code = 'JOB'
 }
@@ -100,7 +100,14 @@ const endOf = (job: Job): Promise<void> =>
   new Promise((resolve, reject) => {
     const { replica, records } = job.context
     const check = (): void => {
-      const record = replica.isCurrent() ? records.get(job.key) : undefined
+      if (!replica.isCurrent()) return
+      const unreadable = records.unreadable(job.key)
+      if (unreadable !== undefined) {
+        reject(new JobError(jobsFormat.explain(unreadable)))
+        replica.space.report(jobsFormat.diagnose(unreadable))
+        return job.unsubscribe()
+      }
+      const record = records.get(job.key)
       if (record === undefined || !hasEnded(record)) return
       const message = `the job ${show(job.name)} failed on ${record.node}: ${record.error}`
       if (record.state === 'completed') resolve()

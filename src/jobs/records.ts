@@ -3,15 +3,18 @@ import { isDeepStrictEqual } from 'node:util'
 import { concatMap, defer, filter, map, merge, type Observable } from 'rxjs'
 import { copyJson } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
+import { Format, type Unreadable, versionOf } from '../lib/format.js'
 import { slices$ } from '../lib/slices.js'
 import type { Replica } from '../shared-map/replica.js'
-import { type Entry, maxDepth } from '../shared-map/entries.js'
+import { type Entry, maxDepth, valueAt } from '../shared-map/entries.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
 
 /** A record expires when its job has been due for this long, because then no node has the job any more. */
 const abandonedAfterMs = 7 * 86_400_000
 const maxPredecessors = 5
+
+export const jobsFormat = new Format('jobs', 1)
 
 const unixMs = t.refinement(t.number, (ms) => !Number.isNaN(new Date(ms).getTime()), 'Unix ms')
 
@@ -20,7 +23,8 @@ const states = { claimed: 0, started: 1, released: 2, failed: 3, completed: 4 }
 
 const runRecord = t.intersection([
   t.type({
-    /** Rises when a job starts over, because its record has expired or lay in the future. */
+    format: t.literal(jobsFormat.version),
+    /** Rises when a job starts over, because its record has expired or lay in the future. All releases have it. */
     epoch: t.number,
     /** The scheduled time; 0 for `once`. */
     atMs: unixMs,
@@ -66,9 +70,8 @@ const followsFrom = (next: RunRecord, last: RunRecord): boolean => {
   )
 }
 
-/** What decides between two records, in this order. A failure does not end a later attempt, but a success does. */
+/** What decides between two records of one epoch, in this order. A failure does not end a later attempt, but a success does. */
 const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
-  ({ epoch }) => epoch,
   ({ round }) => round > 0,
   ({ atMs }) => atMs,
   ({ state }) => state === 'completed',
@@ -80,11 +83,24 @@ const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = 
 
 const recordOf = (entry: Entry | undefined) => (runRecord.is(entry?.value) ? entry.value : undefined)
 
-/** Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. */
+/** The two properties that the records of all releases have. Each is 0 if it is missing. */
+const envelopeOf = (entry: Entry | undefined): { readonly epoch: number; readonly format: number } => {
+  const { epoch, format } = Object(entry?.value) as Record<string, unknown>
+  return { epoch: typeof epoch === 'number' ? epoch : 0, format: typeof format === 'number' ? format : 0 }
+}
+
+/**
+ * Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. Within an epoch, a record that
+ * this node cannot read wins over those that it can write.
+ */
 export const byProgress = (one: Entry, other: Entry): number => {
+  const first = envelopeOf(one)
+  const second = envelopeOf(other)
+  const byEnvelope = first.epoch - second.epoch || first.format - second.format
+  if (byEnvelope !== 0) return byEnvelope
   const a = recordOf(one)
   const b = recordOf(other)
-  if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined)
+  if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined)
   const decisive = criteria.find((of) => of(a) !== of(b))
   return decisive === undefined ? 0 : decisive(a) > decisive(b) ? 1 : -1
 }
@@ -135,6 +151,20 @@ export class Records {
   /** Also a record that has expired. */
   last(key: string): RunRecord | undefined {
     return recordOf(this.replica.store.get(key))
+  }
+
+  /** The epoch in which a job starts over. */
+  nextEpoch(key: string): number {
+    return envelopeOf(this.replica.store.get(key)).epoch + 1
+  }
+
+  /** Describes a record that this release cannot read, until it expires. Ask this before you take `undefined` from `get` for no record. */
+  unreadable(key: string): Unreadable | undefined {
+    const entry = this.replica.store.get(key)
+    if (recordOf(entry) !== undefined || valueAt(entry, this.clock.nowMs()) === undefined) return undefined
+    const name = nameOf(key)
+    const consequence = 'this node keeps the record, and does not run the job'
+    return { subject: `the record of the job "${name}"`, version: versionOf(entry?.value), consequence, key: name }
   }
 
   /** Whether the latest claim is of this process. */

@@ -17,7 +17,7 @@ export interface Jobs extends AsyncDisposable {
    * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
    * call it later.
    *
-   * Rejects with a `JobError` if the work has failed, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
+   * Rejects with a `JobError` if the work has failed or this release cannot read its record, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
    * or the node stops first.
    *
    * @example await jobs.once('import:2027-01', importPrices)

@@ -4,6 +4,7 @@ import { jsonEqual } from '../core/lib/json.js'
 import type { Json, Namespace, PeerName } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
+import { presenceFormat, versionOfKey } from './keys.js'
 import type { Listed, Topics } from './topics.js'
 
 /** What the parts of a presence share. */
@@ -27,6 +28,7 @@ export class Session {
   /** By key. All sessions of a peer share them, so that an entry in its grace stays listed if a later session finds it. */
   readonly entries: Map<string, Held>
   #hasReportedInvalidEntry = false
+  #hasReportedVersion = false
 
   constructor(
     private readonly context: PresenceContext,
@@ -44,6 +46,8 @@ export class Session {
     if (before !== undefined && this.isCurrent) before.member = this
     if (json === undefined) return this.#remove(key)
     if (before !== undefined && jsonEqual(before.json, json)) return
+    const version = versionOfKey(key)
+    if (!Number.isNaN(version) && version !== presenceFormat.version) return this.#reportUnreadable(version)
     try {
       const entry = { key, meta: this.context.codec.decode(json), member: before?.member ?? this, json }
       this.context.topics.put(entry)
@@ -68,14 +72,26 @@ export class Session {
     this.context.topics.remove(entry)
   }
 
+  #reportUnreadable(version: number): void {
+    if (this.#hasReportedVersion) return
+    this.#hasReportedVersion = true
+    const { peer } = this
+    const consequence = 'the lists of this node lack the entries of that peer'
+    this.#report(presenceFormat.diagnose({ subject: `the presence of ${peer}`, version, consequence, peer }))
+  }
+
   #reportInvalid(key: string, cause: unknown): void {
     this.#hasReportedInvalidEntry = true
-    const { keys } = this.context
     const message =
       `${this.peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
       'use compatible schemas on all nodes'
-    // Not at once: a subscriber of the diagnostic would see the topics in the middle of a change.
-    keys.scheduler.schedule(() => keys.report({ kind: 'value-refused', message, peer: this.peer }))
+    this.#report({ kind: 'value-refused', message, peer: this.peer })
+  }
+
+  /** Not at once: a subscriber of the diagnostic would see the topics in the middle of a change. */
+  #report(diagnostic: Parameters<Namespace['report']>[0]): void {
+    const { keys } = this.context
+    keys.scheduler.schedule(() => keys.report(diagnostic))
   }
 }
 

@@ -31,6 +31,11 @@ import { buckets } from './store.js'
 const bucketsPerPull = 128
 /** Gossip cannot report the failure of a newcomer that it has never shown. */
 const probeTimeoutMs = 2000
+/**
+ * For the requests that move entries. A late one is still on its way, so a repetition would only add its bytes to a busy link. Messages
+ * end a request much earlier if its peer has gone, or confirms nothing.
+ */
+const patiently: RequestOptions = { timeoutMs: 300_000 }
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
 
@@ -82,7 +87,7 @@ export class Exchange {
       if (id === undefined) return this.#response(hashes)
       const known = this.hasFullCopy
         ? { holders: this.holders.newcomers, forgottenMs: store.forgottenMs }
-        : { holders: [...this.holders.live.values()].map(({ name, id }) => ({ name, id })) }
+        : { holders: this.holders.firstHand }
       this.#welcome({ name: peer, id }, 'itself')
       return this.#response({ ...hashes, ...known })
     })
@@ -94,12 +99,14 @@ export class Exchange {
 
   /** Emits when the holder has these entries or better ones. */
   push$(holder: Holder, entries: readonly Entry[]): Observable<unknown> {
-    return this.#messages.request(holder.name, 'push', entries).pipe(tap((id) => checkId(holder, id)))
+    return this.#messages.request(holder.name, 'push', entries, patiently).pipe(tap((id) => checkId(holder, id)))
   }
 
   /** Emits when the holder has fetched from this node all that it lacks. */
   fetch$(holder: Holder): Observable<unknown> {
-    return this.#messages.request(holder.name, 'fetch', this.context.id).pipe(tap((id) => checkId(holder, id)))
+    return this.#messages
+      .request(holder.name, 'fetch', this.context.id, patiently)
+      .pipe(tap((id) => checkId(holder, id)))
   }
 
   /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
@@ -153,7 +160,7 @@ export class Exchange {
   /** Pulls groups of buckets in parallel, and the pages of each group one after the other. Subscribe at once. */
   #pull$(holder: Holder, wanted: readonly number[], scope: PullScope): Observable<unknown> {
     const page$ = (remainder: Remainder) =>
-      this.#messages.request(holder.name, 'pull', pageRequestOf(this.context.store, remainder, scope)).pipe(
+      this.#messages.request(holder.name, 'pull', pageRequestOf(this.context.store, remainder, scope), patiently).pipe(
         delayWhen(() => this.#nextTurn$),
         tap((response) => this.#take(holder, response)),
       )

@@ -7,6 +7,7 @@ import {
   filter,
   interval,
   merge,
+  NEVER,
   type Observable,
   retry,
   switchMap,
@@ -18,8 +19,10 @@ import {
 import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
+import { versionOf } from '../lib/format.js'
 import { mixed } from '../lib/hash.js'
 import type { MapContext } from './context.js'
+import { announcementKey, announcementOf, isAnnouncement, mapFormat } from './format.js'
 
 /** A process that has the map. The id is random, and tells the processes of one name apart. */
 export interface Holder {
@@ -38,8 +41,8 @@ interface Newcomer {
   readonly source: NewcomerSource
 }
 
-/** The only key that a holder publishes. */
-export const idKey = 'id'
+/** The id of each holder whose announcement this release cannot read. It counts like any other, but gets no requests, so it never answers. */
+const unreadableId = -1
 
 /** A newcomer publishes its id as soon as one holder has answered it. If gossip does not show it after this time, it is asked. */
 const newcomerMs = 5000
@@ -70,18 +73,27 @@ export class Holders {
     return [...this.#newcomers].flatMap(([name, { id, source }]) => (source === 'itself' ? { name, id } : []))
   }
 
+  /** The holders of which this node knows by itself. If nodes passed on hearsay, they would name a dead holder to each other without end. */
+  get firstHand(): Holder[] {
+    const isHearsay = ({ name, id }: Holder): boolean =>
+      this.#newcomers.get(name)?.source === 'hearsay' && this.#listedId(name) !== id
+    return [...this.live.values()]
+      .filter((holder) => isReadable(holder) && !isHearsay(holder))
+      .map(({ name, id }) => ({ name, id }))
+  }
+
   /**
    * Publishes the id of this node, and emits then. Subscribe only after a holder has answered, if there is one. Otherwise a process in a
    * crash loop that never connects would make all others wait.
    */
   publish$(): Observable<unknown> {
     const { space, id } = this.context
-    return written$(space, () => space.set(idKey, id))
+    return written$(space, () => space.set(announcementKey, announcementOf(id)))
   }
 
   /** Tells the peers that this node no longer has the map. */
   withdraw(): void {
-    this.context.space.delete(idKey)
+    this.context.space.delete(announcementKey)
   }
 
   /**
@@ -91,7 +103,7 @@ export class Holders {
   partner(turn: number): Holder | undefined {
     const rankOf = (id: number): number => (turn % 2 === 0 ? id : mixed(id))
     const distance = ({ id }: Holder): number => (rankOf(id) - rankOf(this.context.id)) >>> 0
-    return [...this.live.values()].sort((a, b) => distance(a) - distance(b))[0]
+    return [...this.live.values()].filter(isReadable).sort((a, b) => distance(a) - distance(b))[0]
   }
 
   /**
@@ -151,23 +163,37 @@ export class Holders {
 
   /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
   #persist$<T>(holder: Holder, work$: (holder: Holder) => Observable<T>): Observable<T> {
-    return defer(() => work$(holder)).pipe(
+    return defer(() => (isReadable(holder) ? work$(holder) : NEVER)).pipe(
       retry({ delay: (_, count) => timer(retryDelayMs(count), this.context.space.scheduler), resetOnSuccess: true }),
       takeUntil(this.#changed.pipe(filter(() => this.live.get(holder.name) !== holder))),
     )
   }
 
-  /** The id that gossip shows for a live peer. */
-  #listedId(name: PeerName): unknown {
-    return this.context.gossip.peers.get(name)?.status === 'alive' ? this.context.space.value(name, idKey) : undefined
+  /** The id that gossip shows for a live peer, or `undefined` if that is no holder. */
+  #listedId(name: PeerName): number | undefined {
+    const { gossip, space } = this.context
+    const announcement = gossip.peers.get(name)?.status === 'alive' ? space.value(name, announcementKey) : undefined
+    if (announcement === undefined) return undefined
+    return isAnnouncement(announcement) ? announcement.id : unreadableId
+  }
+
+  #reportUnreadable(peer: PeerName): void {
+    const { name, space } = this.context
+    const subject = `the shared map "${name}" of ${peer}`
+    const consequence = 'ready(), replicated() and jobs that use this map wait until that peer has gone'
+    const version = versionOf(space.value(peer, announcementKey))
+    space.report(mapFormat.diagnose({ subject, version, consequence, peer }))
   }
 
   /** Brings `live` into line with the newcomers and with gossip. A newcomer is the later news. */
   #update(name: PeerName): void {
     const id = this.#newcomers.get(name)?.id ?? this.#listedId(name)
     if (id === this.live.get(name)?.id) return
-    if (typeof id === 'number') this.live.set(name, { name, id })
-    else this.live.delete(name)
+    if (id === undefined) this.live.delete(name)
+    else this.live.set(name, { name, id })
     this.#changed.next()
+    if (id === unreadableId) this.#reportUnreadable(name)
   }
 }
+
+const isReadable = ({ id }: Holder): boolean => id !== unreadableId

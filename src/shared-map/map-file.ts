@@ -4,9 +4,11 @@ import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
 import { auditTime, interval, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
 import { ConfigError } from '../index.js'
+import { versionOf } from '../lib/format.js'
 import { messageOf } from '../lib/show.js'
 import type { MapContext } from './context.js'
 import { entriesOf, type Entry, sliceBytes, takeSlice, textOf } from './entries.js'
+import { fileFormat } from './format.js'
 import { type Line, readLines } from './json-lines.js'
 
 /** Changes are collected for this time. A failed save is repeated as often. */
@@ -14,7 +16,7 @@ const saveDelayMs = 500
 /** Appends, and returns when the disk has the data. Node's permission model would refuse `fsync`. */
 const durably = { flag: 'as', mode: 0o600 }
 
-const headerCodec = t.type({ format: t.literal(2), map: t.string, forgottenMs: t.number })
+const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, forgottenMs: t.number })
 
 /**
  * Keeps a store in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
@@ -156,7 +158,11 @@ export class MapFile {
     const temporary = `${this.path}.tmp`
     await mkdir(dirname(this.path), { recursive: true })
     await rm(temporary, { force: true })
-    const header: t.TypeOf<typeof headerCodec> = { format: 2, map: name, forgottenMs: store.forgottenMs }
+    const header: t.TypeOf<typeof headerCodec> = {
+      format: fileFormat.version,
+      map: name,
+      forgottenMs: store.forgottenMs,
+    }
     await writeFile(temporary, `${JSON.stringify(header)}\n`, durably)
     await writeFile(temporary, linesOf(store.entries()), durably)
     await chmod(temporary, mode)
@@ -170,6 +176,9 @@ export class MapFile {
 const inspect = (path: string, name: string): 'present' | 'missing' => {
   try {
     const header = readLines(path, 0)[0]?.json
+    const version = versionOf(header)
+    if (version !== undefined && version !== fileFormat.version)
+      throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'this node leaves it as it is' }))
     if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
     return 'present'
   } catch (cause) {

@@ -205,7 +205,7 @@ test('entries of a peer with another schema or a malformed key are hidden, and r
   const events = record(merge(onA.changes$('room'), a.diagnostics$))
   ada.update(7)
   onC.track('room', 'bob', 7)
-  c.namespace('presence').set('00000000099:room', 'idle')
+  c.namespace('presence').set('10000000099:room', 'idle')
   cluster.advanceBy(1000)
   expect(events).toMatchObject([{ kind: 'joined' }, { kind: 'left' }, { kind: 'value-refused', peer: 'c:7000' }])
 })

@@ -12,7 +12,7 @@ import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
 import { spaceOf } from '../../../src/shared-map/context.js'
-import { idKey } from '../../../src/shared-map/holders.js'
+import { announcementKey, announcementOf } from '../../../src/shared-map/format.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -390,10 +390,10 @@ describe('set and delete with --map', () => {
   test('fail if a live peer does not confirm the write', async () => {
     const { ada, flags, seeds } = await twoHolders()
     const silent = await startNode('cem', { seeds })
-    spaceOf(silent, 'flags').set(idKey, 1)
+    spaceOf(silent, 'flags').set(announcementKey, announcementOf(1))
     await firstValueFrom(
       spaceOf(ada, 'flags')
-        .values$(idKey)
+        .values$(announcementKey)
         .pipe(filter((ids) => ids.has('cem'))),
     )
     await expectSentence(
