@@ -18,6 +18,7 @@ import { written$ } from '../api/own-values.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/hash.js'
+import { randomId } from '../lib/random.js'
 import { isSameTeam, nameOf, type Process, shardCount, type Team } from './protocol.js'
 
 /** What each process publishes for a type. */
@@ -29,7 +30,7 @@ const maxSeen = 1024
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
-  readonly #marker: Marker = { id: crypto.randomUUID().slice(0, 13), isClosing: false }
+  readonly #marker: Marker = { id: randomId(6), isClosing: false }
   readonly #teams = new BehaviorSubject<readonly Team[]>([])
   readonly #key: string
   #isWithdrawn = false

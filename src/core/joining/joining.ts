@@ -139,8 +139,9 @@ export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Obs
  * Records which member has replied and which values it has, before the node answers the reply. The first complete exchange in which this
  * node introduces itself establishes its claim to the name.
  */
-export const recordJoinProgress = (state: JoinState, { message, request, hasAllPeers }: Merged): void => {
+export const recordJoinProgress = (state: JoinState, { message, request, changes, hasAllPeers }: Merged): void => {
   const { joining, claim } = state
+  if (joining.awaited.size > 0) awaitLaterGenerations(state, changes)
   if (message.type !== 'reply' || request?.purpose === 'probe') return
   if (!joining.hasJoined) {
     joining.hasReply = true
@@ -150,6 +151,14 @@ export const recordJoinProgress = (state: JoinState, { message, request, hasAllP
     } else if (joining.member === message.sender.name) joining.member = undefined
   }
   claim.isEstablished ||= hasAllPeers && mayAnnounce(state)
+}
+
+/** A peer that raises its generation keeps its values, but this node has to copy them again. */
+const awaitLaterGenerations = ({ joining }: State<'joining'>, changes: Merged['changes']): void => {
+  for (const { kind, peer } of changes) {
+    if (kind !== 'introduced' || !joining.awaited.has(peer.name)) continue
+    joining.awaited.set(peer.name, { generation: peer.generation, version: peer.heardVersion })
+  }
 }
 
 const awaitHeardVersions = ({ joining, peers }: State<'joining' | 'peers'>): void => {

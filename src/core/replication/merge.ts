@@ -7,7 +7,7 @@ import { maxEntriesPerPeer } from '../state/own/own-peer.js'
 import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { declareLeft, emitUpdates, evictGone, introduce, recover } from '../state/peers/status-changes.js'
+import { declareLeft, emitUpdates, evictGone, introduce, mergeResync, recover } from '../state/peers/status-changes.js'
 import { outdatedRounds } from '../state/tuning.js'
 
 /** One thing that a row or a delta has changed about a peer. */
@@ -182,8 +182,16 @@ const noteOutdated = ({ peers, settings, now }: State<'peers'>, seen: Sighting, 
   if (replica !== undefined) replica.outdatedUntilMs = Math.max(replica.outdatedUntilMs, now.monotonicMs + forMs)
 }
 
+/** Shows the next slice of a complete resync. After the last one, it applies the writes that have arrived meanwhile. */
+export const continueResync = (state: State<'peers'>, replica: Replica): void => {
+  const { resync } = replica
+  mergeResync(state, replica)
+  if (resync === undefined || replica.resync === resync) return
+  for (const delta of resync.postponedDeltas(state.now.monotonicMs)) mergeEntries(state, replica, delta)
+}
+
 /** Applies the entries of a delta to a replica. A peer whose state exceeds the limits is reported and declined. */
-const mergeEntries = (state: MergeState, replica: Replica, delta: Delta): readonly PeerChange[] => {
+const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): readonly PeerChange[] => {
   const { peers, settings, now, journal } = state
   const { name, maxVersion } = replica
   const nowMs = now.monotonicMs
@@ -191,6 +199,7 @@ const mergeEntries = (state: MergeState, replica: Replica, delta: Delta): readon
     journal.report({ kind, message, peer: name, address: formatAddress(replica.address) })
     replica.decline()
   }
+  if (replica.resync?.isDone === true) replica.resync.postpone(delta, nowMs)
   const applied = makeRoom(state, replica, delta)
     ? peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
     : undefined

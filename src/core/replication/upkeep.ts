@@ -5,8 +5,9 @@ import { handle, paced } from '../lib/operators.js'
 import type { Heartbeat } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { emitUpdates, forgetGone, mergeResync } from '../state/peers/status-changes.js'
+import { emitUpdates, forgetGone } from '../state/peers/status-changes.js'
 import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
+import { continueResync } from './merge.js'
 
 /** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
 export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
@@ -55,7 +56,7 @@ export const resyncMerges = (
     filter(hasWork),
     paced({ delayMs: 1, pauseMs: () => 1, hasWork }, scheduler),
     map(() => merging.values().next().value as Replica),
-    tap((replica) => mergeResync(state, replica)),
+    tap((replica) => continueResync(state, replica)),
     filter((replica) => !merging.has(replica)),
   )
 }

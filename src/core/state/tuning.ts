@@ -19,6 +19,9 @@ export const initialWindowBytes = 16_384
 /** The largest window. It allows about 20 MB/s over round trips of 80 ms, and is half of what the TCP transport queues. */
 export const maxWindowBytes = 2_097_152
 
+/** The writes of one peer that may wait while its resync is merged: a full window, and as much for its last pushes. */
+export const maxPostponedBytes = 2 * maxWindowBytes
+
 /** A window grows at most by this factor with each answer. */
 export const maxWindowGrowth = 8
 

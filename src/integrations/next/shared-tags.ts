@@ -1,9 +1,10 @@
-import { createHash, randomBytes } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import * as t from 'io-ts'
 import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../index.js'
 import { Format, versionOf } from '../../lib/format.js'
 import { fnv, mixed } from '../../lib/hash.js'
+import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
 import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
 
@@ -66,8 +67,7 @@ const noChecksum = -1
 export class SharedTags {
   readonly #map: SharedMap<Record<string, unknown>>
   readonly #space: Namespace
-  /** No `randomUUID`, whose cache a startup snapshot would give to each process. */
-  readonly #writerId = randomBytes(16).toString('hex')
+  readonly #writerId = randomId()
   readonly #received = new Subject<TagUpdate>()
   /** The time of each key that this instance has applied, since the horizon. Deletions in the map do not change it. */
   readonly #applied = new Map<string, number>()

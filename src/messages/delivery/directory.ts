@@ -5,6 +5,7 @@ import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
 import type { Unreadable } from '../../lib/format.js'
+import { randomId } from '../../lib/random.js'
 import { messageOf, show } from '../../lib/show.js'
 import { isSameListing, type Listing, listingKey, messagesFormat, readListing, topicKey } from './listing.js'
 
@@ -42,7 +43,7 @@ export const hasSaidGoodbye = (peer: Sighting | undefined): boolean =>
 
 /** Which peers take messages, and which topics they answer. Gossip spreads both. A peer that connects also introduces itself. */
 export class Directory {
-  readonly endpointId: string = crypto.randomUUID()
+  readonly endpointId: string = randomId()
   readonly sightings = new Map<PeerName, Sighting>()
   readonly #listed = new Map<PeerName, Endpoint>()
   /** Endpoints that have connected before gossip lists them. */

@@ -1,6 +1,7 @@
 import type { Environment } from '../environment.js'
 import type { Delta } from '../messages/message.js'
-import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
+import { maxPostponedBytes } from '../tuning.js'
+import { type Change, changeBetween, type Entry, entryBytesOf, entryOf, expired } from './entry.js'
 import type { PeerState } from './peer-state.js'
 import { VersionedMap } from './versioned-map.js'
 
@@ -31,8 +32,8 @@ export const appendDelta = (
  * A resync: this node lacks tombstones that were collected, so it builds its copy of a peer's map again.
  *
  * Subscribers see the old copy until the new one is complete. It is complete at the goal, the max version of the node that started the
- * resync. The goal does not move: otherwise a resync would never end while the peer deletes keys. A complete copy takes no further
- * delta, and is merged into the old one in slices.
+ * resync. The goal does not move: otherwise a resync would never end while the peer deletes keys. A complete copy is merged into the
+ * old one in slices. Further deltas wait until that is done.
  */
 export class Resync {
   readonly goal: number
@@ -40,6 +41,9 @@ export class Resync {
   gcVersion: number
   /** Whether the limit of keys stopped the resync. Then it cannot end. */
   overKeyLimit = false
+  /** The deltas that have arrived during the merge, with their times on the monotonic clock. */
+  readonly #postponed: { readonly delta: Delta; readonly arrivedMs: number }[] = []
+  #postponedBytes = 0
 
   constructor(
     first: Pick<Delta, 'senderMaxVersion' | 'gcVersion'>,
@@ -64,6 +68,26 @@ export class Resync {
   /** Whether a delta continues the new copy, and its sender has reached the goal. */
   isContinuedBy({ senderMaxVersion, gcVersion, fromVersion }: Delta): boolean {
     return senderMaxVersion >= this.goal && gcVersion <= this.goal && fromVersion <= this.maxVersion
+  }
+
+  /** Keeps a delta with newer writes until the merge is done. A peer that leaves meanwhile cannot send them again. */
+  postpone(delta: Delta, nowMs: number): void {
+    if (delta.entries.length === 0 || delta.toVersion <= this.maxVersion) return
+    const bytes = this.#postponedBytes + entryBytesOf([delta])
+    if (bytes > maxPostponedBytes) return
+    this.#postponedBytes = bytes
+    this.#postponed.push({ delta, arrivedMs: nowMs })
+  }
+
+  /** The deltas that have waited for the merge. Their values expire that much sooner. */
+  postponedDeltas(nowMs: number): Delta[] {
+    return this.#postponed.map(({ delta, arrivedMs }) => ({
+      ...delta,
+      entries: delta.entries.map((entry) => ({
+        ...entry,
+        remainingMs: Math.max(0, entry.remainingMs - (nowMs - arrivedMs)),
+      })),
+    }))
   }
 
   /** Drops the tombstones that the peer has collected, and expired values. This makes space before the entries of the delta. */

@@ -1,0 +1,41 @@
+import { generationAt } from '../../core/support/settings.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+
+const setMany = (gossip: { set(key: string, value: string): void }, count: number, bytes: number): void => {
+  for (let i = 0; i < count; i++) gossip.set(`k${i}`, 'x'.repeat(bytes))
+}
+
+test('a node that joins waits for the values of a peer that raises its generation meanwhile', () => {
+  const cluster = new RecordedCluster()
+  const [ada] = cluster.join('ada', 'bob')
+  setMany(ada.gossip, 100, 1000)
+  cluster.advanceBy(1000)
+  cluster.network.setLinks({ latencyMs: 20, bytesPerSecond: 50_000 })
+  const dan = cluster.add('dan', { seeds: ['ada'] })
+  cluster.until(() => (dan.state.peers.get('ada')?.maxVersion ?? 0) > 0, 2000, 10)
+
+  const { generation } = ada.sender
+  ada.tell(ada.delta({ generation: generation + generationAt(1000) - generationAt(0) }))
+  expect(ada.sender.generation).toBeGreaterThan(generation)
+  cluster.until(() => dan.gossip.status.kind === 'ready', 20_000, 10)
+
+  expect(dan.gossip.entries('ada').size).toBe(100)
+})
+
+test('a node gets the last writes of a peer that leaves while its resync is merged [slow]', () => {
+  const cluster = new RecordedCluster({ tombstoneGraceMs: 100 })
+  const [ada, bob] = cluster.join('ada', 'bob')
+  cluster.network.partition(['bob'])
+  setMany(ada.gossip, 4000, 1)
+  ada.gossip.delete('k0')
+  cluster.advanceBy(2000)
+  cluster.network.heal()
+  cluster.until(() => bob.state.peers.merging.size > 0, 10_000, 1)
+
+  ada.gossip.set('last', 'words')
+  cluster.leave('ada')
+  cluster.advanceBy(1000)
+
+  expect(bob.statuses).toEqual({ ada: 'left' })
+  expect(bob.valuesOf('ada')?.['last']).toBe('words')
+})
