@@ -146,6 +146,8 @@ export class Dashboard {
 
   constructor() {
     const cluster = computed(() => this.history.latest()?.cluster)
-    effect(() => (document.title = [this.view.peer(), cluster(), 'grapevine-rx'].filter(Boolean).join(' · ')))
+    effect(() => {
+      document.title = [this.view.peer(), cluster(), 'grapevine-rx'].filter(Boolean).join(' · ')
+    })
   }
 }

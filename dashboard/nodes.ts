@@ -44,11 +44,13 @@ export class Nodes {
   /** In the order of their names. */
   readonly all = computed(() => {
     const { at: now, suspectPhi, ...measured } = this.#history.node()
-    const [phis, lags] = [new Map(measured.phi), new Map(measured.lagMs)]
+    const phis = new Map(measured.phi)
+    const lags = new Map(measured.lagMs)
     const { from } = this.#view.period()
     return this.#sorted().map((member): Node => {
       const { name, status, since, isReady, lastFailure } = member
-      const [phi, lagMs] = [status === 'alive' ? phis.get(name) : undefined, lags.get(name) ?? 0]
+      const phi = status === 'alive' ? phis.get(name) : undefined
+      const lagMs = lags.get(name) ?? 0
       const describe = (): [Condition, string] => {
         if (status !== 'alive') return [status, `${status} ${formatAge(now - since)}`]
         if (phi !== undefined && phi >= suspectPhi) return ['silent', `silent, phi ${phi.toFixed(1)}`]

@@ -21,7 +21,8 @@ interface Subject {
   readonly deletions: Readonly<Record<string, () => Promise<unknown>>>
 }
 
-const [key, tags] = ['42', ['products']]
+const key = '42'
+const tags = ['products']
 
 const ofCacheManager = (cache: Cache): Subject => ({
   read: (load) => cache.wrap(key, load),
@@ -84,13 +85,18 @@ const startProcess = async (name: string) => {
   return { subjects, stop: () => Promise.all([nest.close(), bento.disconnectAll()]) }
 }
 
-const [ada, bob] = [await startProcess('ada'), await startProcess('bob')]
+const ada = await startProcess('ada')
+const bob = await startProcess('bob')
 let loads = 0
-const load = () => Promise.resolve(`version ${(loads += 1)}`)
+const load = () => {
+  loads += 1
+  return Promise.resolve(`version ${loads}`)
+}
 
 /** Whether bob has a cache hit before the deletion, although both read in turn, and a miss after it. */
 const reachesBob = async (cache: string, deletion: () => Promise<unknown>): Promise<boolean> => {
-  const [ofAda, ofBob] = [ada.subjects[cache]!, bob.subjects[cache]!]
+  const ofAda = ada.subjects[cache]!
+  const ofBob = bob.subjects[cache]!
   // bentocache dates tags by the real clock, and drops an entry from the millisecond in which its tag was deleted.
   const beginMs = Date.now()
   while (Date.now() === beginMs) await setTimeout(1)

@@ -38,7 +38,9 @@ const workers = [createWorker('small', 2), createWorker('medium', 6), createWork
 
 let loads: ReadonlyMap<string, number> = new Map()
 const loads$ = balancer.values$('load')
-loads$.subscribe((latest) => (loads = latest))
+loads$.subscribe((latest) => {
+  loads = latest
+})
 
 const leastLoaded = (): string | undefined =>
   [...loads].filter(([name]) => balancer.peers.get(name)?.isDraining === false).sort(([, a], [, b]) => a - b)[0]?.[0]

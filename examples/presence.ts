@@ -15,7 +15,8 @@ const schema = z.object({ device: z.enum(['phone', 'desktop']) })
 const roomEvents =
   (presence: Presence<z.infer<typeof schema>>): RequestListener =>
   (request, response) => {
-    const [url, base] = [request.url ?? '/', 'http://localhost']
+    const url = request.url ?? '/'
+    const base = 'http://localhost'
     if (!URL.canParse(url, base)) return void response.writeHead(400).end('invalid path')
     const { pathname: room, searchParams } = new URL(url, base)
     const user = searchParams.get('user') ?? 'anonymous' // take it from the session instead

@@ -26,7 +26,8 @@ const startProcess = async (name: string, ...seeds: readonly string[]) => {
 
 const ada = await startProcess('ada')
 const seed = `127.0.0.1:${ada.gossip.address.port}`
-const [bob, cem] = [await startProcess('bob', seed), await startProcess('cem', seed)]
+const bob = await startProcess('bob', seed)
+const cem = await startProcess('cem', seed)
 await Promise.all([ada, bob, cem].map(({ hasPeers }) => hasPeers(2)))
 
 await ada.add('cart-7', 'tea')

@@ -20,7 +20,8 @@ try {
   }
   example.stdout.resume()
   assert.equal(servers.size, 4, 'a process did not start')
-  const [ada, bob] = [await browser.newPage(), await browser.newPage()]
+  const ada = await browser.newPage()
+  const bob = await browser.newPage()
   await ada.goto(`${servers.get('web-1').url}/?user=ada`)
   await bob.goto(`${servers.get('web-2').url}/?user=bob`)
   const online = (page, user) => page.getByRole('list', { name: 'online' }).getByText(user)

@@ -16,7 +16,8 @@ export interface Axis {
 
 /** A logarithmic axis from one place to another, over at least the given values. */
 export const logAxis = (values: readonly number[], from: number, to: number, ticks: readonly number[]): Axis => {
-  const [min, max] = [Math.log(Math.min(...values)), Math.log(Math.max(...values))]
+  const min = Math.log(Math.min(...values))
+  const max = Math.log(Math.max(...values))
   const span = Math.max(max - min, 1e-9)
   return {
     place: (value) => from + ((Math.log(value) - min) / span) * (to - from),
@@ -44,7 +45,8 @@ export const linearAxis = (values: readonly number[], from: number, to: number):
 /** 1, 2, 5, 10, 20, 50 ... that enclose the values. */
 export const roundSteps = (values: readonly number[]): number[] => {
   const steps: number[] = []
-  const [min, max] = [Math.min(...values), Math.max(...values)]
+  const min = Math.min(...values)
+  const max = Math.max(...values)
   for (let power = Math.floor(Math.log10(min)) - 1; power <= Math.ceil(Math.log10(max)); power++) {
     for (const digit of [1, 2, 5]) steps.push(Number((digit * 10 ** power).toPrecision(1)))
   }

@@ -81,7 +81,8 @@ const plot = (bySize: readonly Result[], byLoss: readonly Result[]): Svg => {
     }))
     return [...series.flatMap(curve), ...legend(box, series)]
   }
-  const [sizes, losses] = [bySize.map(({ nodes }) => nodes), byLoss.map(({ lossPercent }) => lossPercent)]
+  const sizes = bySize.map(({ nodes }) => nodes)
+  const losses = byLoss.map(({ lossPercent }) => lossPercent)
   const sizeAxis = logAxis(sizes, left.left, left.right, sizes)
   const lossAxis = linearAxis(losses, right.left, right.right)
   const up = 'seconds (median)'

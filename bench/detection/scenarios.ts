@@ -28,7 +28,8 @@ export class Scenarios {
   readonly #reportsMs = new Map<string, number[]>()
 
   constructor(size: number, seed: number, setup: Setup = {}) {
-    const cluster = (this.cluster = clusterOf(seed, setup))
+    const cluster = clusterOf(seed, setup)
+    this.cluster = cluster
     for (let i = 0; i < size; i++) {
       const name = `n${i}`
       cluster.start(name, { options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))

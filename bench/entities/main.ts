@@ -36,7 +36,8 @@ const count = (value: number): string => Math.round(value).toLocaleString('en')
 export const run: Run = async ({ runs, quick }) => {
   const [rounds, entities] = quick ? [1, 20_000] : [3 * runs, 1_000_000]
   const redis = await startBroker('redis-server')
-  const [key, seeds] = [randomBytes(32).toString('base64'), [] as string[]]
+  const key = randomBytes(32).toString('base64')
+  const seeds = [] as string[]
   const start = async (): Promise<ChildProcess> => {
     const node = track(fork(fileURLToPath(new URL('node.js', import.meta.url)), { execArgv: ['--expose-gc'] }))
     seeds.push(await call(node, 'start', seeds, key, redis.port))

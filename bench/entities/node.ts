@@ -38,29 +38,44 @@ const commands = {
   },
   /** Keeps `width` commands in flight for 10,000 ids. */
   async load(system: System, width: number, durationMs: number) {
-    const [startMs, waitsMs] = [performance.now(), [] as number[]]
+    const startMs = performance.now()
+    const waitsMs = [] as number[]
     let next = 0
     await inParallel(width, async () => {
       for (let atMs = performance.now(); atMs - startMs < durationMs;) {
         await systems[system](`key-${next++ % 10_000}`, 1)
-        waitsMs.push(-atMs + (atMs = performance.now()))
+        const nowMs = performance.now()
+        waitsMs.push(nowMs - atMs)
+        atMs = nowMs
       }
     })
     return { count: next, perSecond: (1000 * next) / (performance.now() - startMs), medianMs: median(waitsMs) }
   },
   /** Adds to every `step`th of `count` counters. Resolves with the sum of their replies. */
   async addToAll(system: System, count: number, by: number, step = 1): Promise<number> {
-    let [next, total] = [0, 0]
+    let next = 0
+    let total = 0
     await inParallel(1000, async () => {
-      while (next < count) total = (await systems[system](`many-${(next += step)}`, by)) + total
+      while (next < count) {
+        next += step
+        total = (await systems[system](`many-${next}`, by)) + total
+      }
     })
     return total
   },
   watchTurns(): void {
     let lastMs = threadMs()
-    setInterval(() => (longestTurnMs = Math.max(longestTurnMs, -lastMs + (lastMs = threadMs()))), 1)
+    setInterval(() => {
+      const nowMs = threadMs()
+      longestTurnMs = Math.max(longestTurnMs, nowMs - lastMs)
+      lastMs = nowMs
+    }, 1)
   },
-  takeLongestTurnMs: (): number => [longestTurnMs, (longestTurnMs = 0)][0]!,
+  takeLongestTurnMs: (): number => {
+    const takenMs = longestTurnMs
+    longestTurnMs = 0
+    return takenMs
+  },
   ownedShards: (): number =>
     (gossip.namespace('entities').get('shards') as Record<string, { owned: number }> | undefined)?.['counter-true']
       ?.owned ?? 0,

@@ -68,7 +68,8 @@ let map: Maps.SharedMap | undefined
 const mirror = new Map<string, Map<string, unknown>>()
 /** How many entries of each kind this process has. */
 const held = { presence: 0, map: 0, values: 0 }
-let [stallMs, calmTicks] = [0, 0]
+let stallMs = 0
+let calmTicks = 0
 
 export interface Setup {
   readonly name?: string
@@ -120,14 +121,20 @@ const commands = {
     })
     if (uses.includes('presence')) {
       presence = (require('grapevine-rx/presence') as typeof Presences).createPresence(gossip)
-      presence.list$('lobby').subscribe(({ size }) => (held.presence = 2 * size))
+      presence.list$('lobby').subscribe(({ size }) => {
+        held.presence = 2 * size
+      })
     }
     if (uses.includes('map')) {
       map = (require('grapevine-rx/shared-map') as typeof Maps).createSharedMap(gossip, 'map', { file })
-      map.changes$.subscribe(({ previous }) => (held.map += Number(previous === undefined)))
+      map.changes$.subscribe(({ previous }) => {
+        held.map += Number(previous === undefined)
+      })
     }
     if (uses.includes('values')) {
-      gossip.updates$.subscribe(({ kind, previous }) => (held.values += kind === 'set' ? Number(!previous) : -1))
+      gossip.updates$.subscribe(({ kind, previous }) => {
+        held.values += kind === 'set' ? Number(!previous) : -1
+      })
     }
     await gossip.start()
     await gossip.joined()
@@ -210,7 +217,8 @@ const commands = {
     }
     const bareOwner = (key: string): string => {
       const keyHash = hash(0x811c9dc5, key)
-      let [best, bestScore] = ['', -1]
+      let best = ''
+      let bestScore = -1
       for (const name of names) {
         const score = Math.imul(hash(keyHash, name), 0x85ebca6b) >>> 0
         if (score <= bestScore) continue

@@ -45,13 +45,15 @@ const costOf = async (node: Process, { entries }: Plan, copy: () => Promise<unkn
   await node('takeStallMs')
   const beforeMs = await node('cpuMs')
   await copy()
-  const [cpuMs, stallMs] = [(await node('cpuMs')) - beforeMs, await node('takeStallMs')]
+  const cpuMs = (await node('cpuMs')) - beforeMs
+  const stallMs = await node('takeStallMs')
   return { cpuMs, stallMs, bytes: ((await node('heapBytes')) - beforeBytes) / entries }
 }
 
 /** Half of the entries are in one room, whose `list$` has a subscriber. Their process hangs until it has failed, and recovers. */
 const presence = async (plan: Plan) => {
-  const [writer, reader] = [await startProcess(plan), await startWatched(plan, 'grapevine-rx/presence')]
+  const writer = await startProcess(plan)
+  const reader = await startWatched(plan, 'grapevine-rx/presence')
   const seeds = [await writer('start', { uses: ['presence'] })]
   await writer('fillPresence')
   const joining = await costOf(reader, plan, async () => {
@@ -77,7 +79,8 @@ const presence = async (plan: Plan) => {
 
 const redis = async (plan: Plan) => {
   const { port } = await startBroker('redis-server')
-  const [writer, reader] = [await startProcess(plan), await startWatched(plan)]
+  const writer = await startProcess(plan)
+  const reader = await startWatched(plan)
   await reader('loadRedis')
   await writer('fillRedis', port)
   const { cpuMs, stallMs, bytes } = await costOf(reader, plan, () => reader('mirrorRedis', port))
@@ -87,7 +90,8 @@ const redis = async (plan: Plan) => {
 /** A process saves one write to the file of a large map. Another one copies the map, and a later one loads the file. */
 const map = async (plan: Plan) => {
   const file = join(plan.folder, 'map.json')
-  const [writer, reader] = [await startProcess(plan), await startWatched(plan)]
+  const writer = await startProcess(plan)
+  const reader = await startWatched(plan)
   const seeds = [await writer('start', { uses: ['map'] })]
   await reader('start', { seeds, uses: ['map'], file })
   await writer('fillMap')
@@ -105,7 +109,8 @@ const map = async (plan: Plan) => {
 
 /** A process copies the values of a peer by a resync. Then all of them expire in the same millisecond. */
 const values = async (plan: Plan) => {
-  const [writer, reader] = [await startProcess(plan), await startWatched(plan, 'grapevine-rx')]
+  const writer = await startProcess(plan)
+  const reader = await startWatched(plan, 'grapevine-rx')
   const seeds = [await writer('start', { uses: [] })]
   await writer('fillValues', Date.now() + 4000 + plan.entries / 16)
   await writer('collectTombstone')
@@ -138,7 +143,8 @@ const requestFrom = (port: number): (() => Promise<number[]>) => {
 /** An HTTP server joins, saves, sends a feed, and sees its peer fail and recover. A server without the library gets the same requests meanwhile. */
 const http = async (plan: Plan) => {
   const setup = { uses: ['presence', 'map'], detectsQuickly: true } as const
-  const [writer, bare] = [await startProcess(plan), await startProcess(plan)]
+  const writer = await startProcess(plan)
+  const bare = await startProcess(plan)
   const server = await startProcess(plan, 'grapevine-rx/presence', 'grapevine-rx/shared-map')
   const seeds = [await writer('start', setup)]
   for (const command of ['fillPresence', 'fillMap', 'collectTombstone'] as const) await writer(command)

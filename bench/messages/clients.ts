@@ -10,7 +10,10 @@ const load = createRequire(import.meta.url)
 const WebSocket = createRequire(load.resolve('engine.io'))('ws') as new (url: string) => Socket
 
 /** Packets of Engine.IO 4: its own begin with one digit, those of Socket.IO with `4` and another one. */
-const [open, ping, pong, connect] = ['0', '2', '3', '40']
+const open = '0'
+const ping = '2'
+const pong = '3'
+const connect = '40'
 
 process.on('message', (port: number) => {
   const socket = new WebSocket(`ws://127.0.0.1:${port}/socket.io/?EIO=4&transport=websocket`)

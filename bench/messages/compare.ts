@@ -11,7 +11,8 @@ interface Sample {
 export const samplerFor =
   (cpuMs: () => Promise<number>) =>
   async (count: number, work: () => Promise<void>): Promise<Sample> => {
-    const [cpuBeforeMs, startMs] = [await cpuMs(), performance.now()]
+    const cpuBeforeMs = await cpuMs()
+    const startMs = performance.now()
     await work()
     const perSecond = (1000 * count) / (performance.now() - startMs)
     return { perSecond, cpuUs: (1000 * ((await cpuMs()) - cpuBeforeMs)) / count }

@@ -7,7 +7,10 @@ import type { Commands, System } from './peer.js'
 import { callerOf, startProcess, stopProcesses } from './processes.js'
 
 const call = callerOf<Commands>()
-const [requests, inFlight, values, tickMs] = [20_000, 100, 50_000, 10]
+const requests = 20_000
+const inFlight = 100
+const values = 50_000
+const tickMs = 10
 
 /** Requests beside NATS and bare sockets, remote Observables beside `send`, and broadcasts through interruptions. */
 export const run: Run = async ({ runs, quick }) => {
@@ -73,9 +76,13 @@ const startThree = async (system: System, broker: Broker) => {
 const lostInPartition = async (ticks: number): Promise<number> => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => createMessages(cluster.start(name))
-  const [a, b] = [start('a'), start('b'), start('c')]
+  const a = start('a')
+  const b = start('b')
+  start('c')
   let missing = ticks
-  b.of$('tick').subscribe(() => (missing -= 1))
+  b.of$('tick').subscribe(() => {
+    missing -= 1
+  })
   cluster.advanceBy(10_000)
   cluster.network.partition(['b'])
   for (let i = 0; i < ticks; i++) {

@@ -5,7 +5,8 @@ import type { Commands, System } from './nestjs-peer.js'
 import { callerOf, startProcess, stopProcesses } from './processes.js'
 
 const call = callerOf<Commands>()
-const [calls, inFlight] = [10_000, 100]
+const calls = 10_000
+const inFlight = 100
 
 /** `ClientProxy.send` to a `@MessagePattern` handler, over the cluster and over Nest's own transports. */
 export const run: Run = async ({ runs, quick }) => {
@@ -27,7 +28,8 @@ export const run: Run = async ({ runs, quick }) => {
 const startTwo = async (system: System) => {
   // Two services on one broker would both answer each call.
   const broker = system === 'nats' || system === 'tunedNats' ? await startBroker('nats-server') : undefined
-  const [service, caller] = [startProcess('nestjs-peer.js'), startProcess('nestjs-peer.js')]
+  const service = startProcess('nestjs-peer.js')
+  const caller = startProcess('nestjs-peer.js')
   await call(caller, 'startCaller', system, await call(service, 'startService', system, broker?.port ?? 0))
   const sample = samplerFor(async () =>
     sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),

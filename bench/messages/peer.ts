@@ -36,7 +36,9 @@ const ours: Start = async (name, ports) => {
   messages = createMessages(gossip)
   await gossip.start()
   messages.answer('echo', (value) => value)
-  messages.of$('tick').subscribe(() => (ticks += 1))
+  messages.of$('tick').subscribe(() => {
+    ticks += 1
+  })
   messages
     .of$<number>('send')
     .subscribe(({ peer, value: count }) => void produce(count, (one) => messages.send(peer, 'value', one)))

@@ -11,7 +11,8 @@ const call = callerOf<Commands>()
 export const startServers = async (system: System, redis: Broker, count = 3) => {
   const clients = startProcess('clients.js')
   const servers = Array.from({ length: count }, () => startProcess('server.js'))
-  const [sender, last] = [servers[0]!, servers.at(-1)!]
+  const sender = servers[0]!
+  const last = servers.at(-1)!
   const redisCpuMs = (): number => (system === 'redis' || system === 'sharded' ? redis.cpuMs() : 0)
   let seed: number | undefined
   for (const server of servers) {
@@ -25,7 +26,8 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
   /** The CPU time of all processes during some work. */
   const costOf = async (work: () => Promise<void>) => {
     const cpuMs = async () => sum(await Promise.all(servers.map((server) => call(server, 'cpuMs')))) + redisCpuMs()
-    const [beforeMs, startMs] = [await cpuMs(), performance.now()]
+    const beforeMs = await cpuMs()
+    const startMs = performance.now()
     await work()
     return { tookMs: performance.now() - startMs, cpuMs: (await cpuMs()) - beforeMs }
   }

@@ -52,13 +52,18 @@ const measure = (size: number, seed: number, disturb: Disturb): Disagreement => 
   const before = ownersOf(cluster)
   disturb(cluster, names)
   const startMs = cluster.scheduler.now()
-  let [noneMs, twoMs] = [0, 0]
-  let [views, owners] = ['', before]
+  let noneMs = 0
+  let twoMs = 0
+  let views = ''
+  let owners = before
   // Stop after `quietMs` without disagreement, because detecting a failure can take seconds.
   for (let afterMs = 0; afterMs < Math.max(noneMs, twoMs) + quietMs;) {
     cluster.advanceBy(stepMs)
     afterMs = cluster.scheduler.now() - startMs
-    if (viewsOf(cluster) !== views) [views, owners] = [viewsOf(cluster), ownersOf(cluster)]
+    if (viewsOf(cluster) !== views) {
+      views = viewsOf(cluster)
+      owners = ownersOf(cluster)
+    }
     if (owners.some(({ length }) => length === 0)) noneMs = afterMs
     if (owners.some(({ length }) => length > 1)) twoMs = afterMs
   }

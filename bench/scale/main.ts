@@ -77,7 +77,9 @@ export const measure = ({ checkout, size, runs, keys }: Plan): Promise<Record<st
 const coldStartMs = (cluster: Testing.SimulatedCluster, size: number): number => {
   let knownPairs = 0
   for (let i = 0; i < size; i++) {
-    cluster.prepare(`n${i}`).membership$.subscribe(({ kind }) => (knownPairs += Number(kind === 'joined')))
+    cluster.prepare(`n${i}`).membership$.subscribe(({ kind }) => {
+      knownPairs += Number(kind === 'joined')
+    })
     cluster.run(`n${i}`)
   }
   return cluster.runUntil(() => knownPairs === size * (size - 1), 60_000, 10) ?? Infinity
@@ -97,7 +99,9 @@ const idleBytesPerSecond = (cluster: Testing.SimulatedCluster): number => {
 const messagesPerWrite = (cluster: Testing.SimulatedCluster): number => {
   const { network, names } = cluster
   let messages = 0
-  network.tap(({ type }) => (messages += Number(type !== 'digest' && type !== 'reply')))
+  network.tap(({ type }) => {
+    messages += Number(type !== 'digest' && type !== 'reply')
+  })
   for (let i = 0; i < writes; i++) {
     cluster.gossip(names[i % names.length]!).set('load', i)
     cluster.advanceBy(1000)

@@ -82,7 +82,9 @@ export const measureSimulated = async (plan: Plan) => {
     const idle = await bytesOf(() => undefined)
     const write = (): void => {
       map!.set('beta', confirmations)
-      void map!.replicated().then((peers) => (confirmations += peers))
+      void map!.replicated().then((peers) => {
+        confirmations += peers
+      })
     }
     write()
     await cluster.advanceByAsync(intervalMs)
@@ -105,7 +107,8 @@ export const measureSurvivor = async (plan: Plan) => {
   const writer = track(fork(fileURLToPath(new URL('writer.js', import.meta.url))))
   const name = await call(writer, 'start', plan)
   const { gossip, open } = await startNode(plan, [name])
-  const [map, emptyBytes] = [open(), liveHeapBytes()]
+  const map = open()
+  const emptyBytes = liveHeapBytes()
   await call(writer, 'write', plan)
   while (map.entries().size < plan.entries) await delay(500)
   await delay(2000)
@@ -114,7 +117,8 @@ export const measureSurvivor = async (plan: Plan) => {
   writer.kill('SIGKILL')
   let stallMs = 0
   for (let calmTicks = 0; calmTicks < 300;) {
-    const [wallBefore, cpuBefore] = [performance.now(), cpuMs()]
+    const wallBefore = performance.now()
+    const cpuBefore = cpuMs()
     await delay(5)
     // The shorter of the two, so that other processes of the machine do not count.
     const ms = Math.min(performance.now() - wallBefore, cpuMs() - cpuBefore)

@@ -5,7 +5,10 @@ import { fill, type Plan, startNode } from './library.js'
 let node: Awaited<ReturnType<typeof startNode>>
 
 const commands = {
-  start: async (plan: Plan) => (node = await startNode(plan, [])).gossip.name,
+  start: async (plan: Plan) => {
+    node = await startNode(plan, [])
+    return node.gossip.name
+  },
   write: (plan: Plan) => fill(node.open(), plan),
 }
 export type Commands = typeof commands

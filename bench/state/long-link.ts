@@ -12,6 +12,8 @@ export const catchUpMs = ({ entries, roundTripMs }: { entries: number; roundTrip
   for (let i = 0; i < entries; i++) nodes[i % nodes.length]!.set(`socket-0-${1e6 + i}`, valueOf(i, 1e7))
   cluster.advanceBy(10_000)
   let copied = 0
-  cluster.start('newcomer').updates$.subscribe(() => (copied += 1))
+  cluster.start('newcomer').updates$.subscribe(() => {
+    copied += 1
+  })
   return cluster.runUntil(() => copied === entries, 60_000) ?? Infinity
 }

@@ -52,7 +52,10 @@ const commands = {
     }
   },
   /** Returns the latencies since the last call. */
-  takeLatenciesMs: () => (latenciesMs ??= []).splice(0),
+  takeLatenciesMs: () => {
+    latenciesMs ??= []
+    return latenciesMs.splice(0)
+  },
   cpuMs,
   heapBytes(): number {
     globalThis.gc!()

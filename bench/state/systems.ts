@@ -45,7 +45,10 @@ const grapevine = ({ ports, variant }: Place, seen: Seen): Replicator => {
 /** One plain Map for each node. */
 const mirror = (self: number, seen: Seen) => {
   const maps: Map<string, Value>[] = []
-  const mapOf = (id: number) => (maps[id] ??= new Map())
+  const mapOf = (id: number) => {
+    maps[id] ??= new Map()
+    return maps[id]
+  }
   const apply = (id: number, key: string, value: Value): void => {
     const map = mapOf(id)
     const { size } = map

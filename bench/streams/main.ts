@@ -8,7 +8,11 @@ import type { Run } from '../lib/report.js'
 const figure = 'docs/images/streams.svg'
 const title = 'What the streams of a node emit while its peers write, join, crash and leave'
 const durationMs = 10_000
-const [width, left, right, top, rowHeight] = [860, 130, 830, 46, 62]
+const width = 860
+const left = 130
+const right = 830
+const top = 46
+const rowHeight = 62
 
 interface Mark {
   readonly atMs: number
@@ -31,7 +35,8 @@ export const run: Run = ({ write }) => {
 const simulate = (): Row[] => {
   const cluster = new SimulatedCluster<{ load: number }>({ link: { latencyMs: 1 } })
   const start = (name: string) => cluster.start(name, { options: { name } })
-  const [ada, bob] = [start('ada'), start('bob')]
+  const ada = start('ada')
+  const bob = start('bob')
   cluster.advanceBy(5000)
 
   const startMs = cluster.scheduler.now()

@@ -26,10 +26,20 @@ export const measure = async ({ writingS }: { readonly writingS: number }) => {
   const writer = create({ cluster: 'bench' })
   await writer.start()
   const readers = Array.from({ length: nodes - 1 }, () => create({ cluster: 'bench', seeds: [writer.name] }))
-  let [published, maxWaitingKeys, falseFailures] = [0, 0, 0]
-  for (const node of [writer, ...readers]) node.failures$.subscribe(() => (falseFailures += 1))
-  for (const node of readers) node.updates$.subscribe(({ version }) => (published = Math.max(published, version)))
-  writer.pressure$.subscribe(({ waitingKeys }) => (maxWaitingKeys = Math.max(maxWaitingKeys, waitingKeys)))
+  let published = 0
+  let maxWaitingKeys = 0
+  let falseFailures = 0
+  for (const node of [writer, ...readers])
+    node.failures$.subscribe(() => {
+      falseFailures += 1
+    })
+  for (const node of readers)
+    node.updates$.subscribe(({ version }) => {
+      published = Math.max(published, version)
+    })
+  writer.pressure$.subscribe(({ waitingKeys }) => {
+    maxWaitingKeys = Math.max(maxWaitingKeys, waitingKeys)
+  })
   await Promise.all(readers.map((node) => node.start()))
   await delay(settleMs)
 
@@ -53,7 +63,8 @@ export const measure = async ({ writingS }: { readonly writingS: number }) => {
 /** Writes the keys round-robin at a constant rate, and catches up after a late timer. */
 const write = async (writer: Gossip, writingS: number) => {
   const startMs = performance.now()
-  let [requested, maxHeapBytes] = [0, 0]
+  let requested = 0
+  let maxHeapBytes = 0
   while (requested < writingS * writesPerSecond) {
     await delay(10)
     const due = Math.min(writingS, (performance.now() - startMs) / 1000) * writesPerSecond

@@ -4,14 +4,17 @@ import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 /** An application that mutates an address that it received. */
 const redirect = (address: Address): unknown => Object.assign(address, { host: 'elsewhere', port: 1 })
 
 test('the application cannot mutate the addresses that the node uses', async () => {
-  const [a, b] = [cluster.make('a'), cluster.make('b', { seeds: ['a:9000'] })]
+  const a = cluster.make('a')
+  const b = cluster.make('b', { seeds: ['a:9000'] })
   const told: Address[] = []
   for (const node of [a, b]) {
     node.membership$.subscribe(({ address }) => told.push(address))

@@ -107,8 +107,14 @@ test('no subscriber of a shared map sees the store of a request that creates it 
   await Promise.all(maps.map((map) => map.ready()))
 
   for (const map of maps) {
-    await request.run('write', () => (map.set('beta', true), map.replicated()))
-    await request.run('deletion', () => (map.delete('beta'), map.replicated()))
+    await request.run('write', () => {
+      map.set('beta', true)
+      return map.replicated()
+    })
+    await request.run('deletion', () => {
+      map.delete('beta')
+      return map.replicated()
+    })
   }
   expect(stores).toEqual(none)
 })
@@ -125,7 +131,9 @@ test('no subscriber of presence sees the store of a request that tracks a user',
   }
 
   let entry: ReturnType<typeof own.track> | undefined
-  await change('track', () => (entry = own.track('lobby', 'ada', 1)))
+  await change('track', () => {
+    entry = own.track('lobby', 'ada', 1)
+  })
   await change('update', () => entry?.update(2))
   await change('untrack', () => entry?.unsubscribe())
   expect(stores).toEqual(none)
@@ -143,7 +151,10 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   const ada = await startNode('ada')
   const changes = new Subject<{ kind: 'joined'; key: string; id: string; meta: number }>()
   const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
-  const record = (name: keyof typeof stores) => (): true => (stores[name].add(request.getStore()), true)
+  const record = (name: keyof typeof stores) => (): true => {
+    stores[name].add(request.getStore())
+    return true
+  }
   const map = {
     isReady: true,
     ready: async () => {},

@@ -18,7 +18,8 @@ test('a node reaches a peer for the first time while DNS hangs', async () => {
     hasAnswered.next(true)
     return ['127.0.0.1']
   }
-  const [transport, ofPeer] = [nssocketTransport({ lookup: answerOnce }), nssocketTransport()]
+  const transport = nssocketTransport({ lookup: answerOnce })
+  const ofPeer = nssocketTransport()
   // In a large cluster a node has never sent anything to most of its peers.
   const node = await start({}, { ...transport, send: () => undefined })
   const peer = await start({ advertise: 'peer.test', seeds: [`127.0.0.1:${node.address.port}`] }, ofPeer)

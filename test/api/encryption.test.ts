@@ -17,7 +17,9 @@ test('createGossip throws a ConfigError for an invalid list of keys', () => {
 
 describe('a stream of key lists', () => {
   let cluster: VirtualCluster
-  beforeEach(() => (cluster = new VirtualCluster()))
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
   afterEach(() => cluster.stop())
 
   test.each<[string, Observable<KeyTexts>, string]>([
@@ -121,15 +123,19 @@ describe('messages that are not encrypted', () => {
 })
 
 describe('nodes with keys', () => {
-  const [newKey, thirdKey] = [generateKey(), generateKey()]
+  const newKey = generateKey()
+  const thirdKey = generateKey()
   const [id, newId, thirdId] = [key, newKey, thirdKey].map((text) => readKey(text)!.id)
   const seeds = ['a:9000']
   let cluster: VirtualCluster
-  beforeEach(() => (cluster = new VirtualCluster()))
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
   afterEach(() => cluster.stop())
 
   test('emit on otherKeys$ each change of the peers whose keys differ', async () => {
-    const [keysOfA, keysOfB] = [new BehaviorSubject([key]), new BehaviorSubject([key])]
+    const keysOfA = new BehaviorSubject([key])
+    const keysOfB = new BehaviorSubject([key])
     const a = cluster.make('a', { encryptionKeys: keysOfA })
     const emitted = record(a.otherKeys$, (peers) => Object.fromEntries(peers))
     const emittedAfter = (keys: Subject<string[]>, list: string[]): unknown[] => {

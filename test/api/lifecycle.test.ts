@@ -10,7 +10,9 @@ import { unhandledDuring } from '../support/unhandled.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 const streamsOf = (gossip: Gossip<{ readonly [key: string]: Json }>): Record<string, Observable<unknown>> => ({
@@ -64,7 +66,8 @@ describe('start', () => {
   test.each(['start', 'stop'] as const)("%s with another node's transport leaves it to that node", async (method) => {
     const transport = new SimulatedNetwork().transport()
     const close = jest.spyOn(transport, 'close')
-    const [first, second] = [cluster.make('a', {}, { transport }), cluster.make('b', {}, { transport })]
+    const first = cluster.make('a', {}, { transport })
+    const second = cluster.make('b', {}, { transport })
     await first.start()
     if (method === 'start') await expect(second.start()).rejects.toThrow('this transport listens already')
     await second.stop()
@@ -273,7 +276,8 @@ describe('a transport that cannot close', () => {
     await twins.start('a')
     const make = (host: string): Gossip =>
       twins.make(host, { name: 'twin', seeds: ['a:9000'] }, { transport: sticking(twins.network.transport()) })
-    const [first, second] = [make('b'), make('c')]
+    const first = make('b')
+    const second = make('c')
     await twins.until(first.start())
     const unhandled = await unhandledDuring(async () => {
       await expect(twins.until(second.start())).rejects.toThrow(NameConflictError)

@@ -72,7 +72,7 @@ test('a machine has moved if it has lost its address and has exactly one other',
 test('a node notices that its machine has moved, and tells its peers', async () => {
   machineHas('10.0.0.7')
   const cluster = new VirtualCluster()
-  const [a] = [await cluster.start('a')]
+  const a = await cluster.start('a')
   const mover = cluster.make('mover', { host: '0.0.0.0', port: 9001, seeds: ['a:9000'] })
   await cluster.until(mover.start())
   cluster.run(3000)

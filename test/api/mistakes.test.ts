@@ -4,7 +4,9 @@ import { GossipError, LifecycleError, UnknownKeyError, ValueError } from '../../
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 type Untyped = Gossip<Record<string, unknown>>

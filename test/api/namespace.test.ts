@@ -19,7 +19,8 @@ const startTwo = () => {
 
 test('writes, deletions and expiry in a namespace reach the same namespace of a peer', () => {
   const { cluster, a, b } = startTwo()
-  const [writer, reader] = [a.namespace('rooms'), b.namespace('rooms')]
+  const writer = a.namespace('rooms')
+  const reader = b.namespace('rooms')
   const updates = record(reader.updates$)
   writer.set('x/y', 1)
   writer.set('z', 2, { ttlMs: 3000 })

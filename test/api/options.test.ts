@@ -7,7 +7,9 @@ import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 const parsed = (json: string) => JSON.parse(json) as object
@@ -205,10 +207,8 @@ describe('the smallest message limits either work or are refused', () => {
   ])('digests of %d bytes among names of %d: %s', async (maxDigestBytes, length, expected) => {
     const name = 'a'.repeat(length)
     const meet = async (): Promise<string> => {
-      const [a, b] = [
-        cluster.make('a', { limits: { maxDigestBytes }, name }),
-        cluster.make('b', { limits: { maxDigestBytes }, seeds: ['a:9000'] }),
-      ]
+      const a = cluster.make('a', { limits: { maxDigestBytes }, name })
+      const b = cluster.make('b', { limits: { maxDigestBytes }, seeds: ['a:9000'] })
       await cluster.until(Promise.all([a.start(), b.start()]))
       cluster.run(30_000)
       return b.peers.has(name) && a.peers.size === 1 ? 'met' : 'neither'

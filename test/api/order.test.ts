@@ -47,7 +47,8 @@ describe('the state streams emit before the events of the same step', () => {
       }
       const values = { s: 'set: left', l: 'left: left', f: 'forgotten: undefined' }
       timeline('                                           -x', { x: writeAndLeave })
-      const [events$, gone] = [eventsWithStatus$(cluster.gossip('a')), { withinMs: 5000 }]
+      const events$ = eventsWithStatus$(cluster.gossip('a'))
+      const gone = { withinMs: 5000 }
       expectStream(events$, gone).toBe('-(sl) 56s f 5s -', values)
     }))
 
@@ -100,7 +101,8 @@ const checkOrder = (node: Gossip, faults: string[]): (() => number) => {
     for (const [name, state$, read] of states) {
       ;(source$ as Observable<unknown>).pipe(withLatestFrom(state$)).subscribe(([, latest]) => {
         checks++
-        const [emitted, got] = [JSON.stringify(latest), JSON.stringify(read())]
+        const emitted = JSON.stringify(latest)
+        const got = JSON.stringify(read())
         if (emitted !== got) faults.push(`at ${source}, ${name} has emitted ${emitted}, but the getter gives ${got}`)
       })
     }

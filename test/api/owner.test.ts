@@ -50,7 +50,9 @@ describe('rendezvous hashing', () => {
 
 describe('owner', () => {
   let cluster: VirtualCluster
-  beforeEach(() => (cluster = new VirtualCluster()))
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
   afterEach(() => cluster.stop())
 
   test('all nodes give the same answer, and each owns some keys', async () => {
@@ -152,7 +154,9 @@ describe('owner', () => {
 
 describe('suspect', () => {
   let cluster: VirtualCluster
-  beforeEach(() => (cluster = new VirtualCluster()))
+  beforeEach(() => {
+    cluster = new VirtualCluster()
+  })
   afterEach(() => cluster.stop())
 
   test('probes the peer at once, and not again while the ack is pending', async () => {

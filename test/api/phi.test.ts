@@ -2,7 +2,9 @@ import { SimulatedCluster } from '../../src/testing/index.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 describe('phi$', () => {
@@ -26,7 +28,8 @@ describe('phi$', () => {
 
   test('is shared, silent before the start, and completes with the node', async () => {
     const a = cluster.make('a')
-    const [samples, others] = [record(a.phi$), record(a.phi$)]
+    const samples = record(a.phi$)
+    const others = record(a.phi$)
     cluster.run(1000)
     expect(samples).toEqual([])
     await a.start()

@@ -62,7 +62,10 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
       createMessages(gossip, { schema: { price: schema, ask: call, follow: call } }),
     )
     const requests: number[] = []
-    const answer = (request: number): number => (requests.push(request), 19)
+    const answer = (request: number): number => {
+      requests.push(request)
+      return 19
+    }
     a.answer('ask', answer)
     a.answerStream('follow', (request) => of(answer(request)))
     await cluster.settle(a.peers$.pipe(filter(({ size }) => size > 0)))
@@ -123,7 +126,8 @@ describe.each([
 })
 
 describe('what travels for a Standard Schema', () => {
-  const [name, password] = ['ada', 'secret']
+  const name = 'ada'
+  const password = 'secret'
   const day = '2027-01-05'
   test.each([
     ['the input, if the output has another type', z.string().transform((text) => text.length), 'abc', 'abc', 3],

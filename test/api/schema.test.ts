@@ -3,7 +3,9 @@ import { unhandledDuring } from '../support/unhandled.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 const dateFromISO = new t.Type<Date, string>(
@@ -72,7 +74,9 @@ const disagreeing = async () => {
 describe("a peer's value that fails validation", () => {
   test('appears only as a diagnostic', async () => {
     const { a, b } = await disagreeing()
-    const [updates, diagnostics, values] = [record(a.updates$), record(a.diagnostics$), record(a.values$('load'))]
+    const updates = record(a.updates$)
+    const diagnostics = record(a.diagnostics$)
+    const values = record(a.values$('load'))
     b.set('load', 'high')
     cluster.run(5000)
     const message =
@@ -132,7 +136,8 @@ describe("a peer's value that fails validation", () => {
     const a = await cluster.start('a', { schema: numeric })
     const b = await cluster.start('b', { seeds: ['a:9000'] })
     cluster.run(5000)
-    const [updates, diagnostics] = [record(a.updates$), record(a.diagnostics$)]
+    const updates = record(a.updates$)
+    const diagnostics = record(a.diagnostics$)
     b.set('toString', 1)
     b.set('load', 1)
     cluster.run(5000)
@@ -194,12 +199,14 @@ describe.each<[string, t.Mixed, (...parts: string[]) => unknown]>([
 
 describe('a codec that transforms', () => {
   const schema = { since: dateFromISO }
-  const [y2k, later] = [new Date('2000-01-01T00:00:00.000Z'), new Date('2001-01-01T00:00:00.000Z')]
+  const y2k = new Date('2000-01-01T00:00:00.000Z')
+  const later = new Date('2001-01-01T00:00:00.000Z')
 
   test('sends the encoded value, and every node reads the decoded value', async () => {
     const { a, b } = await cluster.pair({ schema })
     const plain = await cluster.start('c', { seeds: ['a:9000'] })
-    const [updates, values] = [record(a.updates$), record(a.values$('since'))]
+    const updates = record(a.updates$)
+    const values = record(a.values$('since'))
     for (const date of [y2k, later]) {
       b.set('since', date)
       cluster.run(5000)

@@ -66,7 +66,9 @@ describe('behind one DNS name', () => {
   /** The members that a node knows at the moment at which it joins. */
   const membersAtJoin = async (node: Gossip): Promise<string[]> => {
     let members: string[] = []
-    node.status$.subscribe(({ kind }) => kind === 'ready' && (members = [...node.members.keys()]))
+    node.status$.subscribe(({ kind }) => {
+      if (kind === 'ready') members = [...node.members.keys()]
+    })
     await Promise.all([node.start(), node.joined()])
     return members
   }

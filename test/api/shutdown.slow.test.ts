@@ -36,7 +36,8 @@ test('a server with event streams, timers and a sink lets its last request use t
     const [response] = (await once(get({ port, path, agent }), 'response')) as [IncomingMessage]
     return response
   }
-  const [stream, slow] = [await request('/members'), await request('/slow')]
+  const stream = await request('/members')
+  const slow = await request('/slow')
   const streamEnd = text(stream).catch(String)
   server.kill('SIGTERM')
 

@@ -4,7 +4,9 @@ import { ValueError } from '../../src/lib/errors.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 const schema = { load: t.number }

@@ -6,7 +6,9 @@ import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 const brief = ({ peer, kind, key, value, version }: Update<Record<string, Json>>) =>

@@ -4,7 +4,9 @@ import { record, VirtualCluster } from '../support/virtual-cluster.js'
 type Doc = { list: number[]; at: { n: number } }
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 describe('peers$', () => {
@@ -105,7 +107,8 @@ describe('values$', () => {
 
   test('does not emit when a value is only renewed', async () => {
     const { a, b } = await cluster.trio()
-    const [values, updates] = [record(a.values$('lease'), (map) => Object.fromEntries(map)), record(a.updates$)]
+    const values = record(a.values$('lease'), (map) => Object.fromEntries(map))
+    const updates = record(a.updates$)
     for (let i = 0; i < 3; i++) {
       b.set('lease', ['me'], cluster.nowMs + 60_000)
       cluster.run(5000)
@@ -181,7 +184,9 @@ describe('reading', () => {
     read.push(b.value('a', 'doc') as unknown as Doc, b.entries('a').get('doc') as unknown as Doc)
     for (const seen of read.filter((each) => (each as Doc | undefined) !== undefined)) {
       expect(() => seen.list.sort()).toThrow(TypeError)
-      expect(() => (seen.at.n = 3)).toThrow(TypeError)
+      expect(() => {
+        seen.at.n = 3
+      }).toThrow(TypeError)
       expect(() => delete (seen as Partial<Doc>).at).toThrow(TypeError)
     }
     expect(read).toHaveLength(9)

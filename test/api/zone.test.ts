@@ -21,7 +21,9 @@ test('peers$ shows the new zone of a peer that restarts elsewhere', () => {
   cluster.start('b', { options: { zone: 'east' } })
   cluster.advanceBy(2000)
   let zones: string[] = []
-  a.peers$.subscribe((peers) => (zones = zonesOf(peers)))
+  a.peers$.subscribe((peers) => {
+    zones = zonesOf(peers)
+  })
   cluster.crash('b')
   cluster.start('b', { options: { zone: 'west' } })
   cluster.advanceBy(2000)

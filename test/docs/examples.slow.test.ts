@@ -14,7 +14,9 @@ const run = (script: string): Promise<Ended> =>
   new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [...sourceFlags, script], { cwd: root, timeout: 150_000 })
     let output = ''
-    const collect = (text: Buffer): void => void (output += text.toString())
+    const collect = (text: Buffer): void => {
+      output += text.toString()
+    }
     child.stdout.on('data', collect)
     child.stderr.on('data', collect)
     child.on('error', reject)

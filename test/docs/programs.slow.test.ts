@@ -58,7 +58,8 @@ test('two processes of the README see each other and their values, its command l
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
   const code = blockWith('README.md', 'failures$.subscribe').replaceAll('9000-9009', ports)
-  const [first, second] = [start(code), start(code)]
+  const first = start(code)
+  const second = start(code)
   await first.prints(`set pid to ${second.pid}`)
   await second.prints(`set pid to ${first.pid}`)
   await first.prints(': alive')
@@ -93,7 +94,8 @@ test('the client of the services guide balances over the workers, loses no reque
   const codeWith = (text: string) =>
     blockWith('docs/guides/services.md', text).replaceAll('9000-9009', `${port}-${port + 3}`)
   const startWorker = (httpPort: number) => start(codeWith('// worker.mjs'), [`${httpPort}`])
-  const [first, second] = [startWorker(port + 4), startWorker(port + 5)]
+  const first = startWorker(port + 4)
+  const second = startWorker(port + 5)
   const client = start(codeWith('// client.mjs') + codeWith('all workers together'))
   const served = (httpPort: number) => `served on port ${httpPort}\n`
   await client.prints(served(port + 4) + served(port + 5))
@@ -118,7 +120,8 @@ test('the server of the Docker guide becomes ready, names no member in its metri
       PORT: `${httpPort}`,
     })
   }
-  const [ada, bob] = [startServer('pod-ada', port, port + 4), startServer('pod-bob', port + 2, port + 5)]
+  const ada = startServer('pod-ada', port, port + 4)
+  const bob = startServer('pod-bob', port + 2, port + 5)
   await Promise.all([
     ada.prints('pod-bob joined'),
     bob.prints('pod-ada joined'),

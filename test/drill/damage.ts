@@ -60,7 +60,8 @@ export const failedRequests = ({ messages, flagWrites, likes, lines, startMs, fa
 export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count => {
   const killed = fault?.kind === 'killed' ? fault : undefined
   const others: string[] = []
-  let [total, own] = [0, 0]
+  let total = 0
+  let own = 0
   for (const message of messages) {
     for (const resident of residents) {
       const times = resident.received.get(message.text) ?? 0
@@ -78,7 +79,8 @@ export const wrongDeliveries = ({ messages, residents, fault }: Evidence): Count
 /** The run of each second must begin once and end. One that the faulty process had begun may begin once more. */
 export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => {
   const others: string[] = []
-  let [total, own] = [0, 0]
+  let total = 0
+  let own = 0
   for (let ms = Math.ceil(startMs / 1000) * 1000; ms <= endMs; ms += 1000) {
     const run = `census ${new Date(ms).toISOString()}`
     const [begun, ended] = ['begins', 'ends'].map((word) =>
@@ -97,7 +99,8 @@ export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => 
 export const wrongLikes = ({ likes, likesBefore }: Evidence, likesAfter: ReadonlyMap<string, number>): Count => {
   const others: string[] = []
   for (const room of rooms) {
-    const [before, after] = [likesBefore.get(room)!, likesAfter.get(room)!]
+    const before = likesBefore.get(room)!
+    const after = likesAfter.get(room)!
     const sent = likes.filter((like) => like.room === room)
     const seen = new Set<number>()
     for (const { body } of sent.filter(({ isOk }) => isOk)) {
@@ -147,7 +150,8 @@ const firstEventOf = async (url: string): Promise<unknown> => {
   const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
   let text = ''
   for await (const part of body!.pipeThrough(new TextDecoderStream())) {
-    const data = /^data: (.*)\n/m.exec((text += part))?.[1]
+    text += part
+    const data = /^data: (.*)\n/m.exec(text)?.[1]
     if (data !== undefined) return JSON.parse(data)
   }
   throw new Error(`${url} has no event: ${text}`)

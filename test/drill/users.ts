@@ -74,7 +74,9 @@ export class Users {
       repeat(250, async () => activity.flagWrites.push(await this.#writeFlag())),
       repeat(500, () => this.#visit()),
     ]
-    await event().finally(() => (isOver = true))
+    await event().finally(() => {
+      isOver = true
+    })
     await Promise.all(load)
     await Promise.all(requests)
     return activity
@@ -87,8 +89,12 @@ export class Users {
   #enter(name: string, room: string): Resident {
     const socket = io(this.url, { transports: ['websocket'], forceNew: true, auth: { token: name, room } })
     const resident: Resident = { name, room, socket, received: new Map(), server: undefined }
-    socket.on('welcome', (server: string) => (resident.server = server))
-    socket.on('disconnect', () => (resident.server = undefined))
+    socket.on('welcome', (server: string) => {
+      resident.server = server
+    })
+    socket.on('disconnect', () => {
+      resident.server = undefined
+    })
     socket.on('message', ({ text }: { text: string }) =>
       resident.received.set(text, (resident.received.get(text) ?? 0) + 1),
     )
@@ -115,7 +121,8 @@ export class Users {
   /** Each flag is written three times in a row and then left alone, so that it must outlive its writers. */
   async #writeFlag(): Promise<Exchange> {
     const write = this.#flagWrites++
-    const [name, on] = [`flag-${Math.floor(write / 3) % this.maxFlags}`, write % 2 === 0]
+    const name = `flag-${Math.floor(write / 3) % this.maxFlags}`
+    const on = write % 2 === 0
     const exchange = await this.#request('PUT', `/flags/${name}`, { on })
     this.flags.set(name, exchange.isOk ? on : undefined)
     return exchange

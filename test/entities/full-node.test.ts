@@ -14,8 +14,12 @@ const fill = (gossip: Gossip): (() => void) => {
 }
 
 const unhandled = jest.fn()
-beforeAll(() => void (config.onUnhandledError = unhandled))
-afterAll(() => void (config.onUnhandledError = null))
+beforeAll(() => {
+  config.onUnhandledError = unhandled
+})
+afterAll(() => {
+  config.onUnhandledError = null
+})
 afterEach(async () => {
   await new Promise((resolve) => setTimeout(resolve, 5))
   expect(unhandled.mock.calls.splice(0)).toEqual([])
@@ -82,7 +86,9 @@ test('a node that leaves without a marker does not publish one when it has room 
 test('a shared map on a node without room for its id reports that, and is ready once it has room', async () => {
   const cluster = new SimulatedCluster({ options })
   const gossip = cluster.start('a', { seeds: ['b'] })
-  const [map, kinds, ready] = [createSharedMap(gossip, 'flags'), new Set<string>(), jest.fn()]
+  const map = createSharedMap(gossip, 'flags')
+  const kinds = new Set<string>()
+  const ready = jest.fn()
   gossip.diagnostics$.subscribe(({ kind }) => kinds.add(kind))
   const free = fill(gossip)
   const whenReady = map.ready().then(ready)

@@ -84,7 +84,8 @@ export const interruptMove = async ({
   await cluster.runUntilAsync(() => leaving.every((host) => !cluster.names.includes(host)), 30_000, 100)
   const counts = await fleet.settle(ids.map((id) => fleet.on(other).dispatch(id, 0)))
   for (const [i, id] of ids.entries()) {
-    const [count, { size }] = [counts[i], replies.get(id)!]
+    const count = counts[i]
+    const { size } = replies.get(id)!
     if (typeof count !== 'number') broken.add('an entity does not answer')
     else if (count < Math.max(...replies.get(id)!)) broken.add('a confirmed command was lost')
     else if (count > size + doubts.get(id)!) broken.add('a command was applied twice')

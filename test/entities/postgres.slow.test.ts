@@ -9,7 +9,9 @@ import { usePostgres } from '../support/postgres.js'
 const guide = read('docs/guides/entities.md')
 const { connectionString, admin } = usePostgres(/CREATE TABLE entities .*\)/.exec(guide)![0])
 let pool: pg.Pool
-beforeEach(() => void (pool = new pg.Pool({ connectionString })))
+beforeEach(() => {
+  pool = new pg.Pool({ connectionString })
+})
 afterEach(() => pool.end())
 
 /** Nodes with lists, to which a command adds its text. Virtual time stands still while the database answers. */
@@ -34,7 +36,9 @@ const startCluster = (type: string) => {
   }
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
     let isSettled = false
-    void Promise.allSettled([promise]).then(() => (isSettled = true))
+    void Promise.allSettled([promise]).then(() => {
+      isSettled = true
+    })
     await advanceUntil(() => isSettled)
     return promise
   }
@@ -70,7 +74,8 @@ test('entities outlive a deploy with a crash, and then a stop of all processes',
 })
 
 test('a late save does not overwrite a higher version, or an entity of another type', async () => {
-  const [rooms, users] = [postgresStore<number>(pool, 'room'), postgresStore<number>(pool, 'user')]
+  const rooms = postgresStore<number>(pool, 'room')
+  const users = postgresStore<number>(pool, 'user')
   await rooms.save('x', { state: 2, version: 2 ** 40 })
   await rooms.save('x', { state: 1, version: 1 })
   expect([await rooms.load('x'), await users.load('x')]).toEqual([{ state: 2, version: 2 ** 40 }, undefined])

@@ -50,7 +50,12 @@ test('state$ does not go back if it begins while its entity is being deleted', a
 test('state$ emits after a load that has taken minutes', async () => {
   const { load, options } = database()
   let finish = (): void => undefined
-  load.mockImplementationOnce(() => new Promise((resolve) => (finish = () => resolve({ state: 7, version: 1 }))))
+  load.mockImplementationOnce(
+    () =>
+      new Promise((resolve) => {
+        finish = () => resolve({ state: 7, version: 1 })
+      }),
+  )
   const fleet = new Fleet(['a'], { ...options, idleMs: 60_000, timeoutMs: 300_000 })
   const counts: number[] = []
   fleet
@@ -143,7 +148,12 @@ test('entities that can never be saved do not keep the others of their shard fro
 test('a command that arrives during a save keeps its entity in memory', async () => {
   const { save, options } = database()
   let finish = (): void => undefined
-  save.mockImplementationOnce(() => new Promise((resolve) => (finish = () => resolve(new Map()))))
+  save.mockImplementationOnce(
+    () =>
+      new Promise((resolve) => {
+        finish = () => resolve(new Map())
+      }),
+  )
   const fleet = new Fleet(['a', 'b'], options)
   const add = () => fleet.settle([fleet.on('a').dispatch('x', 1)])
   await add()

@@ -11,7 +11,8 @@ const keys = Array.from({ length: 2500 }, (_, i) => `k${i}`)
 const start = () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
-  const [map, presence] = [createSharedMap(gossip, 'map'), createPresence(gossip)]
+  const map = createSharedMap(gossip, 'map')
+  const presence = createPresence(gossip)
   cluster.advanceBy(5000)
   return { cluster, gossip, map, presence }
 }
@@ -73,7 +74,8 @@ test('large values come in smaller messages, over several turns', async () => {
   const { cluster, gossip, map } = start()
   for (const key of keys.slice(0, 10)) map.set(key, 'x'.repeat(70_000))
   const feed$ = clusterFeed(gossip, { maps: { map: { from: map, keys: 'all' } } })
-  const [browser, turns] = [read(feed$), countPerTurn(feed$)]
+  const browser = read(feed$)
+  const turns = countPerTurn(feed$)
   await cluster.advanceByAsync(200)
   expect([browser.pages, turns]).toEqual([
     ['all 4+', 'changes 4+', 'changes 2'],

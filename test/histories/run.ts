@@ -30,7 +30,9 @@ const runWorkload = async (
   const scenario = runScenario(
     history,
     new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs)),
-  ).finally(() => (history.quietMs = history.nowMs))
+  ).finally(() => {
+    history.quietMs = history.nowMs
+  })
   if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
     const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
     history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)

@@ -27,7 +27,10 @@ export const startAccounting = async (gossip, print) => {
     for (const peer of peers) sent[peer] ??= []
     print({ state: { receivers: peers.size } })
   })
-  messages.of$('numbers').subscribe(({ peer, value }) => (received[peer] ??= []).push(value.number))
+  messages.of$('numbers').subscribe(({ peer, value }) => {
+    received[peer] ??= []
+    received[peer].push(value.number)
+  })
   messages.answer('echo', (value) => value)
   messages.lost$.subscribe((lost) => losses.push(lost))
   messages.gaps$.subscribe((gap) => losses.push(gap))
@@ -46,12 +49,16 @@ export const startAccounting = async (gossip, print) => {
   }
   return {
     broadcast,
-    start: () => (timer = setInterval(() => (Math.random() < 0.5 ? broadcast() : send()), 50)),
+    start: () => {
+      timer = setInterval(() => (Math.random() < 0.5 ? broadcast() : send()), 50)
+    },
     stop: () => clearInterval(timer),
     /** Sends a request of a megabyte to the second host. */
     ask: () =>
       messages.request('h2', 'echo', 'top secret'.repeat(100_000)).subscribe({
-        next: () => (accounts.replies += 1),
+        next: () => {
+          accounts.replies += 1
+        },
         error: ({ message }) => losses.push(message),
       }),
     report: () => print({ state: { accounts: { ...accounts, relayedPeers: gossip.traffic.relayedPeers.length } } }),

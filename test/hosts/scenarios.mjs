@@ -72,7 +72,8 @@ const partition = async ({ network, hosts, nodes, until }) => {
 
 const keyRotation = ({ nodes, withoutProblems, waitFor }) =>
   withoutProblems('from plain to a key, to another key and back, with 50 writes a second', async () => {
-    const [first, second] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')]
+    const first = randomBytes(32).toString('base64')
+    const second = randomBytes(32).toString('base64')
     const stepsOf = (from, to) => [[from, to], [to, from], [to]]
     for (const node of nodes) node.command({ isWriting: true })
     for (const keys of [...stepsOf('plain', first), ...stepsOf(first, second), ...stepsOf(second, 'plain')]) {

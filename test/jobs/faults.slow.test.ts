@@ -141,7 +141,15 @@ describe('a job that blocks its process', () => {
           subscriber.complete()
         }, durationMs)
       })
-      jobs.schedule('export', '10 0 0 * * *', (run) => (work()(run), block$), options)
+      jobs.schedule(
+        'export',
+        '10 0 0 * * *',
+        (run) => {
+          work()(run)
+          return block$
+        },
+        options,
+      )
     })
     return fleet.startThree()
   }

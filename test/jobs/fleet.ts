@@ -85,7 +85,11 @@ export class Fleet {
     const scheduledMs = scheduledAt.getTime() - simulationEpochMs
     const call: Call = { job, node, attempt, scheduledMs, startMs: this.nowMs, endMs: Infinity }
     this.calls.push(call)
-    return timer(durationMs, this.cluster.time(node)).pipe(finalize(() => (call.endMs = this.nowMs)))
+    return timer(durationMs, this.cluster.time(node)).pipe(
+      finalize(() => {
+        call.endMs = this.nowMs
+      }),
+    )
   }
 }
 

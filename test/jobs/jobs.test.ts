@@ -34,7 +34,8 @@ test('statuses$ tells a node without the job about its runs, and a late subscrib
   const [a, b] = cluster.startMany(['a', 'b'])
   const { statuses$ } = createJobs(b)
   cluster.advanceBy(500)
-  const [early, late] = [[] as JobStatus[], [] as JobStatus[]]
+  const early = [] as JobStatus[]
+  const late = [] as JobStatus[]
   statuses$.subscribe((status) => early.push(status))
   createJobs(a).schedule('report', '*/5 * * * * *', nothing)
   cluster.advanceBy(5500)
@@ -178,7 +179,9 @@ test('work that takes longer than timeoutMs fails, and its signal aborts', async
 test('a starting node runs only the jobs with whileStarting, and says why the others wait', async () => {
   const cluster = new SimulatedCluster()
   const gossip = cluster.prepare('a')
-  const [started, log, reports] = [new Subject<void>(), [] as string[], [] as string[]]
+  const started = new Subject<void>()
+  const log = [] as string[]
+  const reports = [] as string[]
   gossip.delayReady('cache', started)
   gossip.diagnostics$.subscribe(({ message }) => reports.push(message))
   const jobs = createJobs(gossip)
@@ -196,7 +199,8 @@ test('a starting node runs only the jobs with whileStarting, and says why the ot
 
 test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
   const fleet = new Fleet(() => undefined)
-  const [a, b] = [fleet.start('a'), fleet.start('b')]
+  const a = fleet.start('a')
+  const b = fleet.start('b')
   const outcome = a.jobs.once('import', a.work(60_000)).catch((error: unknown) => error)
   const isReady = jest.fn()
   void a.jobs.ready().then(isReady)
@@ -220,7 +224,10 @@ test('close aborts a run, which a peer repeats, and then refuses further calls',
 test('a job that a request has registered runs outside the context of that request', async () => {
   const storage = new AsyncLocalStorage<string>()
   const stores: unknown[] = []
-  const lock: JobLock = (_, work) => (stores.push(storage.getStore()), work())
+  const lock: JobLock = (_, work) => {
+    stores.push(storage.getStore())
+    return work()
+  }
   await storage.run('request', () => failureOf(() => stores.push(storage.getStore()), { lock }))
   expect(stores).toEqual([undefined, undefined])
 })

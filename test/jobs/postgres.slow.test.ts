@@ -14,7 +14,9 @@ const scheduling = (name: string, durationMs: number) => {
   let openLocks = 0
   const lock: JobLock = (run, work) => {
     openLocks += 1
-    return postgresLock(connectionString)(run, work).finally(() => (openLocks -= 1))
+    return postgresLock(connectionString)(run, work).finally(() => {
+      openLocks -= 1
+    })
   }
   const fleet = new Fleet(({ jobs, work }) =>
     jobs.schedule(name, '*/10 * * * * *', work(durationMs), { lock }),

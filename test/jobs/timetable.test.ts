@@ -55,7 +55,8 @@ test('the next time and the time to catch up with do not depend on when a node a
       const timetable = new Timetable(`${minutes.join()} ${hours.join()} * * *`, timezone, 0)
       const firstMs = timetable.after(Date.parse(from) - 24 * hourMs - 1)
       const nowMs = Date.parse(from) + offsetMs
-      let [newestMs, ms] = [firstMs, firstMs]
+      let newestMs = firstMs
+      let ms = firstMs
       for (; ms <= nowMs; ms = timetable.after(ms)) if (ms < nowMs) newestMs = ms
       expect([timetable.after(nowMs), timetable.catchUp(firstMs, nowMs)]).toEqual([ms, newestMs])
     }),

@@ -31,7 +31,8 @@ const compile = (typescript: string): string => transformSync(typescript, { load
 
 /** Packs the built library, and application.ts as a second package, so that the Dockerfile needs no further line for it. */
 export const packPackages = (folder: string): void => {
-  const [packages, application] = [join(folder, 'packages'), join(folder, 'application')]
+  const packages = join(folder, 'packages')
+  const application = join(folder, 'application')
   for (const path of [packages, application]) mkdirSync(path)
   const manifest = { name: 'application', version: '1.0.0', type: 'module', exports: './index.js' }
   writeFileSync(join(application, 'package.json'), JSON.stringify(manifest))

@@ -7,7 +7,10 @@ afterEach(() => jest.useRealTimers())
 /** Runs for that long; returns when each of the works ran. */
 const timesDuring = (ms: number, schedule: (run: (name: string) => () => void) => void): Record<string, number[]> => {
   const times: Record<string, number[]> = {}
-  schedule((name) => () => void (times[name] ??= []).push(processScheduler.now()))
+  schedule((name) => () => {
+    times[name] ??= []
+    times[name].push(processScheduler.now())
+  })
   jest.advanceTimersByTime(ms)
   return times
 }

@@ -30,7 +30,8 @@ describe('SortedMap', () => {
         const model = new Map<string, number>()
         let sorted = SortedMap.empty<number>()
         for (const [isAdding, first, count, step] of phases) {
-          const [before, entriesBefore] = [sorted, String([...sorted])]
+          const before = sorted
+          const entriesBefore = String([...sorted])
           for (let i = 0; i < count; i++) {
             const key = String(13_000 + ((first + i * step) % 3000))
             sorted = isAdding ? sorted.with(key, i) : sorted.without(key)

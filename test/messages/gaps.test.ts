@@ -17,7 +17,9 @@ test.each([1, 80, 300])(
     cluster.start('d')
     const d = attach(cluster, 'd')
     let sentBeforeReady = Infinity
-    void d.ready().then(() => (sentBeforeReady = sent))
+    void d.ready().then(() => {
+      sentBeforeReady = sent
+    })
     await broadcastFor(6000, () => sent > sentBeforeReady + 5)
     cluster.leave('a')
     await broadcastFor(3000, () => !cluster.names.includes('a'))

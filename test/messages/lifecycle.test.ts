@@ -226,7 +226,8 @@ describe('createMessages', () => {
   test('reports it if a full node cannot update that key, and closes nevertheless', async () => {
     const cluster = new SimulatedCluster({ options: { limits: { maxStateBytes: 90_000 } } })
     const gossip = cluster.start('a')
-    const [messages, diagnostics] = [createMessages(gossip), outcomeOf(gossip.diagnostics$)]
+    const messages = createMessages(gossip)
+    const diagnostics = outcomeOf(gossip.diagnostics$)
     expect(() => {
       for (let i = 0; ; i++) messages.answer(`${'topic'.repeat(20)}${i}`, () => 1)
     }).toThrow(ValueError)
@@ -341,7 +342,9 @@ describe('a node that delayReady holds', () => {
   const startLate = () => {
     const { cluster, a } = startThree()
     let finish = (): void => undefined
-    const startup = new Promise<void>((resolve) => (finish = resolve))
+    const startup = new Promise<void>((resolve) => {
+      finish = resolve
+    })
     cluster.prepare('d').delayReady('database', startup)
     cluster.run('d')
     const d = attach(cluster, 'd')

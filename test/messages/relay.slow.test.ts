@@ -24,8 +24,11 @@ describe.each([1, 80])('over links of %i ms, all requests, values of a stream an
   ])('through %s', (_, first, second) => {
     const cluster = new SimulatedCluster({ link: { latencyMs } })
     cluster.startMany(['c', 'd', 'a', 'b'])
-    const [a, b] = [attach(cluster, 'a'), attach(cluster, 'b')]
-    cluster.gossip('a').diagnostics$.subscribe(({ message }) => (relay = /through (\w)/.exec(message)?.[1] ?? relay))
+    const a = attach(cluster, 'a')
+    const b = attach(cluster, 'b')
+    cluster.gossip('a').diagnostics$.subscribe(({ message }) => {
+      relay = /through (\w)/.exec(message)?.[1] ?? relay
+    })
     b.answer('echo', (value) => value)
     b.answerStream('ticks', () => interval(1000, cluster.scheduler))
     cluster.advanceBy(8000)
@@ -52,7 +55,8 @@ const startCalling = (latencyMs: number) => {
   const relayed: string[] = []
   for (const gossip of cluster.startMany(['c', 'a', 'b']))
     gossip.namespace('relay').updates$.subscribe(({ peer }) => relayed.push(peer))
-  const [a, b] = [attach(cluster, 'a'), attach(cluster, 'b')]
+  const a = attach(cluster, 'a')
+  const b = attach(cluster, 'b')
   b.answer('echo', (value) => value)
   cluster.advanceBy(20_000)
   const ask = (timeoutMs = 10_000): unknown[] => outcomeOf(a.request(b.name, 'echo', 'hello', { timeoutMs }))
@@ -85,7 +89,8 @@ test.each([1, 2, 3])(
     cluster.startMany(['c', 'a', 'b'])
     const calls = numbers(12).map((i) => {
       const options = { namespace: `library-${i}` }
-      const [a, b] = [attach(cluster, 'a', options), attach(cluster, 'b', options)]
+      const a = attach(cluster, 'a', options)
+      const b = attach(cluster, 'b', options)
       b.answer('echo', (value) => value)
       return a.request(b.name, 'echo', i)
     })

@@ -309,7 +309,8 @@ describe('requestAny', () => {
 
   test('does not try another node if the first may have started', async () => {
     const { cluster, a, b, c } = startThree()
-    const [atB, atC] = [neverAnswer(b), neverAnswer(c)]
+    const atB = neverAnswer(b)
+    const atC = neverAnswer(c)
     cluster.advanceBy(2000)
     const outcome = outcomeOf(a.requestAny('wait'))
     cluster.advanceBy(2)

@@ -24,7 +24,9 @@ export const startThree = (options: MessagesOptions = {}, clusterOptions: Simula
   const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, ...clusterOptions })
   cluster.startMany(['a', 'b', 'c'])
   const start = (host: string): Member => attach(cluster, host, options)
-  const [a, b, c] = [start('a'), start('b'), start('c')]
+  const a = start('a')
+  const b = start('b')
+  const c = start('c')
   cluster.advanceBy(5000)
   for (const member of [a, b, c]) member.broadcast('connect', null)
   cluster.advanceBy(1000)
@@ -61,7 +63,8 @@ export const silenceDials = (cluster: SimulatedCluster, host: string, dialled: (
   jest.spyOn(connections, 'dial$').mockImplementation((to) =>
     dial$(to).pipe(
       tap((connection) => {
-        const [{ write }, isSilent] = [connection, dialled()]
+        const { write } = connection
+        const isSilent = dialled()
         Object.assign(connection, {
           write: (...parts: Buffer[]) => (isSilent() && parts[0]![0] !== 0) || write(...parts),
         })

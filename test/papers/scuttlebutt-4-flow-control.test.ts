@@ -6,13 +6,19 @@ describe('flow control (Scuttlebutt, section 4): the window of a sender', () => 
 
   it('grows eightfold with each full answer that is quick, up to 2 MiB', () => {
     const window = makeWindow()
-    const next = (): number => (window.measured(window.bytes, 10, 0), window.bytes)
+    const next = (): number => {
+      window.measured(window.bytes, 10, 0)
+      return window.bytes
+    }
     expect([next(), next(), next(), next()]).toEqual([131_072, 1_048_576, 2_097_152, 2_097_152])
   })
 
   it('grows after a short answer only as far as that answer proves the bandwidth', () => {
     const window = makeWindow()
-    const next = (delayMs: number): number => (window.measured(2000, delayMs, 0), window.bytes)
+    const next = (delayMs: number): number => {
+      window.measured(2000, delayMs, 0)
+      return window.bytes
+    }
     expect([40, 25, 1].map(next)).toEqual([16_384, 80 * 250 + 1024, 8 * (80 * 250 + 1024)])
   })
 

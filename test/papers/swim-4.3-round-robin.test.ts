@@ -6,7 +6,9 @@ const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: numbe
   cluster.startMany(['a', 'b', 'c', 'd', 'e'])
   cluster.advanceBy(20_000)
   let digests = 0
-  cluster.network.tap(({ type }) => void (digests += type === 'digest' ? 1 : 0))
+  cluster.network.tap(({ type }) => {
+    digests += type === 'digest' ? 1 : 0
+  })
   for (let second = 0; second < 30; second++) {
     eachSecond(cluster, second)
     cluster.advanceBy(1000)

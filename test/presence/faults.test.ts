@@ -129,7 +129,8 @@ test('a peer that accepts no connection holds back the lists only until it is re
   cluster.advanceBy(1000)
   cluster.network.blockInbound('c', 'reject')
   const d = cluster.start('d')
-  const [lists, diagnostics] = [record(createPresence(d).list$('room')), record(d.diagnostics$)]
+  const lists = record(createPresence(d).list$('room'))
+  const diagnostics = record(d.diagnostics$)
   cluster.advanceBy(22_000)
   expect(lists.map(idsOf)).toEqual([['ada']])
   expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'replication-lag', peer: 'c:7000' }))
@@ -163,7 +164,8 @@ test('the entries of a large peer leave and return a thousand in each turn, and 
 test('a late subscriber gets a thousand current entries in each turn, and then the changes of that time', async () => {
   const { cluster, c } = startThree()
   trackMany(c, 2500)
-  const [turns, changes] = [countPerTurn(c.changes$('room')), record(c.changes$('room'))]
+  const turns = countPerTurn(c.changes$('room'))
+  const changes = record(c.changes$('room'))
   const later = record(c.changes$('room', { skipCurrent: true }))
   c.track('room', 'newcomer', {})
   expect([changes.length, later.length]).toEqual([1000, 1])
@@ -209,8 +211,21 @@ describe('with graceMs', () => {
   })
 
   describe.each([
-    ['leaves', (cluster: SimulatedCluster) => (cluster.leave('c'), cluster.advanceBy(500), cluster.start('d'))],
-    ['crashes', (cluster: SimulatedCluster) => (cluster.crash('c'), cluster.start('d'))],
+    [
+      'leaves',
+      (cluster: SimulatedCluster) => {
+        cluster.leave('c')
+        cluster.advanceBy(500)
+        return cluster.start('d')
+      },
+    ],
+    [
+      'crashes',
+      (cluster: SimulatedCluster) => {
+        cluster.crash('c')
+        return cluster.start('d')
+      },
+    ],
     ['restarts under its name', (cluster: SimulatedCluster) => cluster.restart('c')],
   ])('when a server %s', (_, replace) => {
     test('a user who reconnects leaves no list: not on a peer, not on the new server, and not in a browser', () => {
@@ -218,7 +233,8 @@ describe('with graceMs', () => {
       c.track('room', 'ada', {})
       c.track('room', 'bob', {})
       cluster.advanceBy(1000)
-      let [page, shown] = [emptyState, [] as string[]]
+      let page = emptyState
+      let shown = [] as string[]
       const connect = (node: Gossip, from: Presence) =>
         clusterFeed(node, { presence: { from, url: '/?topic=room', allow: () => true, select: 'all' } }).subscribe(
           (message) => {

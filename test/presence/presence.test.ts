@@ -263,7 +263,9 @@ test('assertions, marble tests and JSON see the content of a list', () => {
   onA.track('kitchen', 'ada', 'idle')
   onA.track('cellar', 'ada', 'typing')
   cluster.advanceBy(1000)
-  const [kitchen, cellar, items] = [onA.list('kitchen'), onA.list('cellar'), [{ id: 'ada', metas: ['idle'] }]]
+  const kitchen = onA.list('kitchen')
+  const cellar = onA.list('cellar')
+  const items = [{ id: 'ada', metas: ['idle'] }]
   assert.deepEqual(kitchen, onB.list('kitchen'))
   assert.notDeepEqual(kitchen, cellar)
   expect(JSON.parse(JSON.stringify(kitchen))).toEqual({ size: 1, items })

@@ -94,7 +94,9 @@ const runPresenceStorm = (seed: number): void => {
     const index = below(own.length + 3)
     const chosen = own[index]
     if (chosen === undefined) {
-      const [topic, id, meta] = [topics[below(3)]!, `user-${below(6)}`, { entry: entries++, revision: 0 }]
+      const topic = topics[below(3)]!
+      const id = `user-${below(6)}`
+      const meta = { entry: entries++, revision: 0 }
       own.push({ topic, id, meta, tracked: presence.track(topic, id, meta) })
       expect(() => presence.track(topic, id.repeat(100), meta)).toThrow(ValueError)
     } else if (random() < 0.5) {

@@ -14,7 +14,9 @@ import { asyncScheduler, filter, map, NEVER, type Observable, of } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 
 let scheduler: TestScheduler
-beforeEach(() => (scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))))
+beforeEach(() => {
+  scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
+})
 
 const ada = () =>
   createNodeState({ cluster: 'orders', name: 'ada', host: 'ada', port: 9000, seeds: 'bob:9000' }, scheduler, () => 0.5)

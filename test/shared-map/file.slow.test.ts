@@ -95,7 +95,8 @@ describe('a shared map with a file', () => {
   })
 
   it('appends a change, and replaces a file that has grown; the file is private, and keeps its mode', async () => {
-    const [a, { file }] = [cluster.join('a', fileOf('a')), fileOf('a')]
+    const a = cluster.join('a', fileOf('a'))
+    const { file } = fileOf('a')
     const statAfter = async (key: string, bytes: number) => {
       a.set(key, 'x'.repeat(bytes))
       await saved('a')

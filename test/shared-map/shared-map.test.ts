@@ -15,7 +15,8 @@ beforeEach(() => {
 describe('a shared map', () => {
   it('shows writes, deletions and expiries of any node on all nodes, as values and as changes', () => {
     const [a, b] = cluster.joinAll('a', 'b')
-    const [changes, values]: [SharedMapChange[], unknown[]] = [[], []]
+    const changes: SharedMapChange[] = []
+    const values: unknown[] = []
     b.changes$.subscribe((change) => changes.push(change))
     b.value$('x').subscribe((value) => values.push(value))
     const writes = [
@@ -118,7 +119,8 @@ describe('a shared map', () => {
 
   it('applies the transform of a schema once, and returns frozen values', () => {
     const schema = { cents: z.number().transform((n) => n * 100), list: t.array(t.number) }
-    const [a, b] = [cluster.join('a', { schema }), cluster.join('b', { schema })]
+    const a = cluster.join('a', { schema })
+    const b = cluster.join('b', { schema })
     a.set('cents', 19)
     a.set('list', [1])
     cluster.advanceBy(100)
@@ -129,7 +131,9 @@ describe('a shared map', () => {
     const a = cluster.join('a')
     a.set('x', 1)
     const b = cluster.open('b')
-    const [values, changes, snapshots]: [unknown[], unknown[], ReadonlyMap<string, unknown>[]] = [[], [], []]
+    const values: unknown[] = []
+    const changes: unknown[] = []
+    const snapshots: ReadonlyMap<string, unknown>[] = []
     b.value$('x').subscribe((value) => values.push(value))
     b.changes$.subscribe(({ key }) => changes.push(key))
     b.entries$.subscribe((entries) => snapshots.push(entries))
@@ -149,7 +153,12 @@ describe('a shared map', () => {
     cluster.until(() => a.isReady)
     const merges = new Subject<void>()
     const turns = countPerTurn(merges)
-    const b = cluster.open('b', { schema: z.number().refine(() => (merges.next(), true)) })
+    const b = cluster.open('b', {
+      schema: z.number().refine(() => {
+        merges.next()
+        return true
+      }),
+    })
     await cluster.runUntilAsync(() => b.isReady, 10_000)
     expect([turns.length, b.entries().size]).toEqual([8, 400])
   })
@@ -262,7 +271,9 @@ describe('the entries of a shared map', () => {
     a.set('x', 1)
     cluster.advanceBy(300)
     let hasRestarted = false
-    cluster.gossip('b').membership$.subscribe(({ kind }) => (hasRestarted ||= kind === 'restarted'))
+    cluster.gossip('b').membership$.subscribe(({ kind }) => {
+      hasRestarted ||= kind === 'restarted'
+    })
     cluster.restart('a')
     cluster.until(() => hasRestarted)
     cluster.network.heal()

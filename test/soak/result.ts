@@ -46,14 +46,17 @@ export const describeSample = (sample: Sample): string =>
     .join(', ')
 
 const meanOfQuarter = ({ during }: Result, quarter: number, key: keyof Sample): number => {
-  const [from, to] = [Math.floor((during.length * (quarter - 1)) / 4), Math.ceil((during.length * quarter) / 4)]
+  const from = Math.floor((during.length * (quarter - 1)) / 4)
+  const to = Math.ceil((during.length * quarter) / 4)
   return mean(during.slice(from, to).map((sample) => sample[key]!))
 }
 
 export const reportOf = (result: Result): string => {
   const rows = measuresOf(result.before).map(({ key, title, show }) => {
-    const [before, after] = [result.before[key]!, result.after[key]!]
-    const [second, last] = [meanOfQuarter(result, 2, key), meanOfQuarter(result, 4, key)]
+    const before = result.before[key]!
+    const after = result.after[key]!
+    const second = meanOfQuarter(result, 2, key)
+    const last = meanOfQuarter(result, 4, key)
     const [cost, growth] = [after / before, last / second].map((ratio) => ratio.toFixed(2)) as [string, string]
     return [title, show(before), show(after), cost, show(second), show(last), growth]
   })

@@ -91,7 +91,8 @@ class Soak {
     const { network, scheduler } = this.#cluster
     const { gossip } = this.#pods[0]!
     const bytes = (): number => (gossip.traffic.sent.bytes + gossip.traffic.received.bytes) / 2
-    const [startMs, startBytes] = [scheduler.now(), bytes()]
+    const startMs = scheduler.now()
+    const startBytes = bytes()
     network.encodes = true // nodes count the messages that they encode, and encoding is too slow for the whole run
     await work()
     network.encodes = false
@@ -123,9 +124,11 @@ class Soak {
 
   async #add(): Promise<void> {
     const number = this.#started++
-    const [name, host] = [`pod-${number}`, number === 0 ? 'seed' : `host-${number % addresses}`]
+    const name = `pod-${number}`
+    const host = number === 0 ? 'seed' : `host-${number % addresses}`
     const gossip = this.#cluster.start(host, { options: { name } })
-    const [messages, presence] = [createMessages(gossip), createPresence(gossip)]
+    const messages = createMessages(gossip)
+    const presence = createPresence(gossip)
     messages.answer('review', (text) => text)
     messages.of$('chat').subscribe()
     presence.track('lobby', name, {})

@@ -5,7 +5,8 @@ import { BehaviorSubject, filter, firstValueFrom } from 'rxjs'
 
 /** Four clients that request `/` without a pause and repeat nothing. Two keep their connections alive, and two open one for each request. */
 export const startLoad = (port: number) => {
-  const [bodies, errors] = [new Set<string>(), [] as string[]]
+  const bodies = new Set<string>()
+  const errors = [] as string[]
   const count$ = new BehaviorSubject(0)
   let isRunning = true
   const run = async (keepAlive: boolean): Promise<void> => {

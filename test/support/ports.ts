@@ -1,7 +1,8 @@
 import { createServer } from 'node:net'
 
 /** The operating system takes the ports for port 0 and for outgoing connections from above this range. */
-const [minPort, maxPort] = [20_000, 32_000]
+const minPort = 20_000
+const maxPort = 32_000
 const blockSize = 16
 
 /**

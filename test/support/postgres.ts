@@ -29,10 +29,10 @@ export const usePostgres = (setup: string) => {
     server = child
     await new Promise((resolve, reject) => {
       let log = ''
-      child.stderr.on(
-        'data',
-        (text: Buffer) => (log += String(text)).includes('ready to accept connections') && resolve(log),
-      )
+      child.stderr.on('data', (text: Buffer) => {
+        log += String(text)
+        if (log.includes('ready to accept connections')) resolve(log)
+      })
       child.on('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)))
     })
     await admin.connect()

@@ -10,7 +10,9 @@ export const countPerTurn = (source$: Observable<unknown>): readonly number[] =>
   source$.subscribe(() => {
     if (turn < 0) {
       turn = counts.length
-      queueMicrotask(() => (turn = -1))
+      queueMicrotask(() => {
+        turn = -1
+      })
     }
     counts[turn] = (counts[turn] ?? 0) + 1
   })

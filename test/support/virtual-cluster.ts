@@ -56,7 +56,9 @@ export class VirtualCluster {
   /** Lets time go by until a promise has settled. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false
-    const settle = (): boolean => (isSettled = true)
+    const settle = (): void => {
+      isSettled = true
+    }
     void promise.then(settle, settle)
     await new Promise(setImmediate)
     const elapsedMs = await this.#cluster.runUntilAsync(() => isSettled, 60_000, 1)

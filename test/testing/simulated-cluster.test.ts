@@ -92,7 +92,8 @@ describe('starting', () => {
     const cluster = new SimulatedCluster()
     cluster.start('a')
     cluster.start('b', { clockOffsetMs: -5000 })
-    const [a, b] = [cluster.time('a').clock(), cluster.time('b').clock()]
+    const a = cluster.time('a').clock()
+    const b = cluster.time('b').clock()
     expect([a.wallMs, b.wallMs]).toEqual([simulationEpochMs, simulationEpochMs - 5000])
     expect(a.monotonicMs).not.toBe(b.monotonicMs)
   })
@@ -163,7 +164,8 @@ describe('a simulated node', () => {
 
   it('pause and resume: it fails and recovers, and declares no peer failed [slow]', () => {
     const { cluster, nodes } = settled()
-    const [ofA, ofC] = [eventsOf(nodes[0]), eventsOf(nodes[2])]
+    const ofA = eventsOf(nodes[0])
+    const ofC = eventsOf(nodes[2])
     cluster.pause('c')
     nodes[0].set('meanwhile', 1)
     cluster.advanceBy(20_000)
@@ -326,7 +328,8 @@ test('stopped processes are released [slow]', async () => {
 describe('names and addresses', () => {
   test('nodes with the options of production find each other at those addresses', () => {
     const cluster = new SimulatedCluster({ options: { host: '0.0.0.0', port: '9000', seeds: 'shop:9000' } })
-    const [shop, other] = [cluster.start('shop'), cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })]
+    const shop = cluster.start('shop')
+    const other = cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })
     cluster.advanceBy(5000)
     expect([...other.peers.keys()]).toEqual(['shop:9000'])
     expect(shop.peers.get('pod-2')?.address).toEqual({ host: '10.0.0.2', port: 9000 })
@@ -342,7 +345,8 @@ describe('names and addresses', () => {
 
   test('the cluster and its network take the name under which peers know a node', () => {
     const cluster = new SimulatedCluster()
-    const [a, b] = [cluster.start('a'), cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })]
+    const a = cluster.start('a')
+    const b = cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })
     cluster.network.partition([b.name])
     expect(cluster.network.connects('a', '10.0.0.2')).toBe(false)
     cluster.crash(a.name)

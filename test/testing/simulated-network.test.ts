@@ -40,7 +40,8 @@ const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b'
   const connect = (...pairs: string[]): void => {
     for (const [from, to] of pairs) send(from!, to!, message(0))
     scheduler.advanceTo(1000)
-    told.length = sent = 0
+    told.length = 0
+    sent = 0
   }
   return { scheduler, network, told, problems, open, ends, send, connect }
 }
@@ -399,7 +400,9 @@ describe('the counters', () => {
       link: { loss: 0.1 },
       options: { limits: { maxMessageBytes: 2048, maxEntryBytes: 512 } },
     })
-    let [messages, bytes, largestBytes] = [0, 0, 0]
+    let messages = 0
+    let bytes = 0
+    let largestBytes = 0
     cluster.network.tap((each) => {
       const size = Buffer.byteLength(codec.encode(each))
       messages += 1

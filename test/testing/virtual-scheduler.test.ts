@@ -189,7 +189,9 @@ test('the values of a stream on the virtual scheduler can be collected synchrono
   let all: number[] = []
   interval(1, scheduler)
     .pipe(take(1000), toArray())
-    .subscribe((values) => (all = values))
+    .subscribe((values) => {
+      all = values
+    })
   scheduler.advanceTo(1000)
   expect(all).toHaveLength(1000)
 })

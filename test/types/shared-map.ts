@@ -41,7 +41,8 @@ const settings = createSharedMap(gossip, 'settings', {
   schema: { beta: z.boolean().default(false), size: z.string().transform((text) => text.length) },
 })
 settings.set('size', 'large')
-export const [isBeta, size] = [settings.get('beta'), settings.get('size')]
+export const isBeta = settings.get('beta')
+export const size = settings.get('size')
 export type Defaults = [Expect<Equal<typeof isBeta, boolean>>, Expect<Equal<typeof size, number | undefined>>]
 // @ts-expect-error that is the output
 settings.set('size', 5)

@@ -4,7 +4,9 @@ import { SimulatedCluster } from '../../../src/testing/index.js'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 /** Starts a node, and records its diagnostics and the addresses that it contacts. */
@@ -148,7 +150,9 @@ describe('an Observable of seeds', () => {
 
 describe('a function as the source of seeds', () => {
   let simulation: SimulatedCluster
-  beforeEach(() => (simulation = new SimulatedCluster()))
+  beforeEach(() => {
+    simulation = new SimulatedCluster()
+  })
 
   const startWith = (name: string, seeds: SeedFunction, options = {}) => {
     const node = simulation.prepare(name, { options: { seeds, ...options } })

@@ -130,7 +130,11 @@ test('--seed takes an SRV name, and a command explains one without records', asy
   await Promise.all([serve([srv(ports[0]), srv(ports[1])]), start(ports[0], { seeds: [] })])
   const run = async (seed: string): Promise<string> => {
     let text = ''
-    const output = { write: (more: string) => (text += more) }
+    const output = {
+      write: (more: string) => {
+        text += more
+      },
+    }
     const environment = { version: '1', stdout: output, stderr: output, signal: new AbortController().signal }
     return `${await runProgram(['owner', 'job', '-c', 'shop', '-s', seed], environment)} ${text}`
   }

@@ -4,8 +4,17 @@ const run = async (line: string, { isTTY = false } = {}) => {
   const written = { out: '', err: '' }
   const status = await runProgram(line.split(' ').filter(Boolean), {
     version: '1.2.3',
-    stdout: { write: (text: string) => (written.out += text) },
-    stderr: { isTTY, write: (text: string) => (written.err += text) },
+    stdout: {
+      write: (text: string) => {
+        written.out += text
+      },
+    },
+    stderr: {
+      isTTY,
+      write: (text: string) => {
+        written.err += text
+      },
+    },
     signal: new AbortController().signal,
   })
   return { status, ...written }

@@ -75,7 +75,8 @@ test('quantiles count timeouts as the largest samples', () => {
 
 test('a split is detected, is not counted as a false failure, and heals', () => {
   const measures = runSimulation({ ...small, splitS: 40, crashes: 1 })
-  const [half, all] = [measures.times.splitHalfMs[0]!, measures.times.splitAllMs[0]!]
+  const half = measures.times.splitHalfMs[0]!
+  const all = measures.times.splitAllMs[0]!
   expect(half).toBeGreaterThan(2000)
   expect(all).toBeGreaterThanOrEqual(half)
   expect(all).toBeLessThan(40_000)

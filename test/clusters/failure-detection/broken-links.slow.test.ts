@@ -90,7 +90,10 @@ const falseFailuresInStar = (): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   const nodes = cluster.startMany(names)
   let falseFailures = 0
-  for (const node of nodes) node.failures$.subscribe(() => (falseFailures += 1))
+  for (const node of nodes)
+    node.failures$.subscribe(() => {
+      falseFailures += 1
+    })
   cluster.advanceBy(20_000)
   for (const from of names.slice(1)) for (const to of names.slice(1)) if (from !== to) cluster.network.cut(from, to)
   for (let second = 0; second < 180; second++) {

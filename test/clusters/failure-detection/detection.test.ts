@@ -143,7 +143,9 @@ describe('a pause of this node', () => {
     const cluster = new RecordedCluster()
     const [a] = cluster.join('a', 'b')
     cluster.core.costMs = 10_000
-    cluster.core.run(() => (cluster.core.costMs = 0))
+    cluster.core.run(() => {
+      cluster.core.costMs = 0
+    })
     for (let i = 0; i < 150; i++) {
       a.replyTo([]) // messages still arrive, so the process is not paused
       cluster.advanceBy(100)

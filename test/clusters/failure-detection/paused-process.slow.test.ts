@@ -14,7 +14,8 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2, settings: { failedGraceMs } })
   const nodes = cluster.startMany(names)
   cluster.advanceBy(10_000)
-  const [still, dead] = ['n1', names.at(-1) as string]
+  const still = 'n1'
+  const dead = names.at(-1) as string
   for (let i = 0; i < 60; i++) nodes.at(-1)?.set(`k${i}`, 'x'.repeat(5000))
   cluster.advanceBy(20_000)
   cluster.pause(still)
@@ -34,7 +35,9 @@ describe('a node that was paused until others forgot a dead peer', () => {
     expect(cluster.gossip(still).peers.get(dead)?.status).toBe('failed')
     expect(cluster.gossip('n0').peers.has(dead)).toBe(false)
     let bytes = 0
-    cluster.network.tap((message) => (bytes += messageBytes(message)))
+    cluster.network.tap((message) => {
+      bytes += messageBytes(message)
+    })
     cluster.advanceBy(200_000)
     expect(bytes / 200 / (count - 1)).toBeLessThan(1000)
   })

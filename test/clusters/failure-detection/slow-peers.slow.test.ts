@@ -65,7 +65,9 @@ describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms inste
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(5000)
     let digests = 0
-    cluster.network.tap(({ type }) => (digests += type === 'digest' ? 1 : 0))
+    cluster.network.tap(({ type }) => {
+      digests += type === 'digest' ? 1 : 0
+    })
     cluster.advanceBy(600_000)
     expect(failed).toEqual([])
     expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // rounds account for 1

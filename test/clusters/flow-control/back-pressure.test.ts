@@ -29,7 +29,9 @@ const filled = (writers: readonly string[], limits: Options, options: Options = 
 /** Bytes that a node sends in a second, all messages together. */
 const traffic = (cluster: SimulatedCluster, seconds: number): number => {
   let bytes = 0
-  cluster.network.tap((message) => (bytes += messageBytes(message)))
+  cluster.network.tap((message) => {
+    bytes += messageBytes(message)
+  })
   cluster.advanceBy(seconds * 1000)
   cluster.network.tap(undefined)
   return bytes / seconds / cluster.names.length

@@ -235,7 +235,9 @@ test('rumors about a peer whose state does not fit cause few pulls', () => {
   cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
   write(20, { a: 50 })
   let pulls = 0
-  cluster.network.tap(({ type }, from) => (pulls += Number(from.host === 'full' && type === 'pull')))
+  cluster.network.tap(({ type }, from) => {
+    pulls += Number(from.host === 'full' && type === 'pull')
+  })
   write(30, { a: 50 })
   expect(pulls).toBeLessThan(5)
 })

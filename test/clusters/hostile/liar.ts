@@ -94,7 +94,10 @@ export class Liar {
     const fromVersion = this.#dice.chance(0.6) ? this.#dice.between(0, 4) : this.#count()
     let last = fromVersion
     const used = this.#dice.some(keys, this.#dice.between(0, 4)).filter(() => last < most - 20)
-    const entries = used.map((key) => this.#entry((last += this.#dice.between(1, 3)), key))
+    const entries = used.map((key) => {
+      last += this.#dice.between(1, 3)
+      return this.#entry(last, key)
+    })
     const toVersion = Math.min(most, last + (this.#dice.chance(0.3) ? this.#dice.between(0, 2) : 0))
     const senderMaxVersion = Math.min(most, toVersion + (this.#dice.chance(0.4) ? this.#dice.between(0, 9) : 0))
     const gcVersion = this.#dice.chance(0.6) ? 0 : Math.min(senderMaxVersion, this.#count())

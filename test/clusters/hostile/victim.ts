@@ -85,7 +85,8 @@ export class Victim {
   }
 
   #passTime(): void {
-    const [dice, cluster] = [this.#dice, this.#cluster]
+    const dice = this.#dice
+    const cluster = this.#cluster
     const time = cluster.time('me')
     if (dice.chance(0.01)) time.step(dice.one([-1e5, 1e5, 4e10, -4e10]))
     if (dice.chance(0.35)) cluster.advanceBy(dice.one([1, 5, 100, 1000]))

@@ -19,7 +19,7 @@ const visitorsOf = (cluster: SimulatedCluster, node: Node, perSecond: number, ex
   let visit = 0
   return (seconds: number): void => {
     for (let step = 0; step < 10 * seconds; step++) {
-      for (let i = 0; i < perSecond / 10; i++, visit++) {
+      for (const end = visit + perSecond / 10; visit < end; visit++) {
         node.set(`visit-${visit}`, visit, expires(visit) ? { ttlMs: 5000 } : undefined)
         const ending = visit - 5 * perSecond
         if (ending >= 0 && !expires(ending)) node.delete(`visit-${ending}`)

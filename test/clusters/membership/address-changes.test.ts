@@ -28,7 +28,10 @@ const settled = (settings: FlatOptions = {}, seed = 1) => {
   })
   for (const { gossip } of nodes) gossip.set('load', 1)
   cluster.advanceBy(5000)
-  for (const { events, updates } of nodes) events.length = updates.length = 0
+  for (const { events, updates } of nodes) {
+    events.length = 0
+    updates.length = 0
+  }
   /** Cuts these hosts off for so long, and then gives them new addresses. The old ones stay silent. */
   const move = (movers: readonly string[], offlineMs = 0): void => {
     cluster.network.partition(...movers.map((host) => [host]))

@@ -197,7 +197,8 @@ describe('a sole seed', () => {
 
   test('is ready at once, and tells libraries after 3 s that it knows the members', () => {
     const cluster = newCluster()
-    const [seed, alone] = [cluster.start('a', { seeds: ['a'] }), cluster.start('b', { seeds: [] })]
+    const seed = cluster.start('a', { seeds: ['a'] })
+    const alone = cluster.start('b', { seeds: [] })
     const known = membersWhenKnown(seed)
     expect([seed.status.kind, membersWhenKnown(alone)]).toEqual(['ready', [1, 'end']])
     expect(cluster.runUntil(() => known.length > 0, 5000, 10)).toBe(3000)

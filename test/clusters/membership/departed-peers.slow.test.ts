@@ -24,7 +24,9 @@ const kindsAbout = (name: string, events: readonly MembershipEvent[]): string[] 
 const idleBytes = (cluster: SimulatedCluster): number => {
   let bytes = 0
   cluster.advanceBy(20_000)
-  cluster.network.tap((message) => (bytes += messageBytes(message)))
+  cluster.network.tap((message) => {
+    bytes += messageBytes(message)
+  })
   cluster.advanceBy(180_000)
   return bytes
 }

@@ -38,7 +38,8 @@ test('two seeds that start together merge, including nodes that know only one se
 
 test('two separate clusters merge when their seeds can reach each other', () => {
   const { cluster, of, violations, settlesWithin } = observed({ seedBackoffCapMs })
-  const [left, right] = [hosts(5, 'l'), hosts(5, 'r')]
+  const left = hosts(5, 'l')
+  const right = hosts(5, 'r')
   cluster.network.partition(left, right)
   for (const name of [...left, ...right]) cluster.start(name, { seeds: ['l0', 'r0'] })
   cluster.advanceBy(60_000)

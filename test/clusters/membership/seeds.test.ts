@@ -128,7 +128,11 @@ test('a seed that starts under the name of a live node stops, even if its clock 
 
 test('a lone node without seeds wakes only for its heartbeats and rounds', () => {
   let inputs = 0
-  const cluster = new SimulatedCluster({ watch: () => (inputs += 1) })
+  const cluster = new SimulatedCluster({
+    watch: () => {
+      inputs += 1
+    },
+  })
   cluster.start('a')
   cluster.advanceBy(10_000)
   expect(inputs).toBeLessThan(25)

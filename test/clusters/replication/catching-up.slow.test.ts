@@ -28,7 +28,9 @@ const isEqual = (cluster: SimulatedCluster) => (): boolean => differences(cluste
 
 const counted = (cluster: SimulatedCluster): { bytes: number } => {
   const sent = { bytes: 0 }
-  cluster.network.tap((message) => (sent.bytes += messageBytes(message)))
+  cluster.network.tap((message) => {
+    sent.bytes += messageBytes(message)
+  })
   return sent
 }
 

@@ -79,7 +79,8 @@ test('a write gets around a broken link within 50 ms', () => {
 
 test('a round brings the write whose pushes and announcements were all lost', () => {
   const { cluster } = start(3, { latencyMs: 1 })
-  const [writer, reader] = [cluster.gossip('n0'), cluster.gossip('n2')]
+  const writer = cluster.gossip('n0')
+  const reader = cluster.gossip('n2')
   cluster.network.partition(['n0'])
   writer.set('load', 1)
   cluster.advanceBy(500)

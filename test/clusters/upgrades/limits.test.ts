@@ -50,7 +50,8 @@ test('nodes with very low and very high limits converge, and a message exceeds i
       Array.from({ length: 6 }, (_, i) => `${size}${i}`),
       { options: { limits } },
     )
-  const [small, large] = [start('small', low), start('large', high)]
+  const small = start('small', low)
+  const large = start('large', high)
   let longestBytes = 0
   cluster.network.intercept((encoded, from) => {
     if (from.host.startsWith('small')) longestBytes = Math.max(longestBytes, encoded.length)

@@ -57,7 +57,12 @@ test('the backoff after false alarms doubles up to 64 rounds, and begins again w
     const expected = 'ab-c---d-------d-------d--a-'
 
     doubtsOf(scene, p, answers, 'r').subscribe()
-    const endsMs$ = scene.hot(alarms).pipe(map(() => (recordFalseAlarm(scene.state, p), p.falseAlarms!.endsMs)))
+    const endsMs$ = scene.hot(alarms).pipe(
+      map(() => {
+        recordFalseAlarm(scene.state, p)
+        return p.falseAlarms!.endsMs
+      }),
+    )
     const lengths$ = endsMs$.pipe(map((endsMs) => endsMs - scene.scheduler.now()))
     scene.see(lengths$, expected, { a: 8000, b: 16_000, c: 32_000, d: 64_000 })
   }))
@@ -101,7 +106,9 @@ describe('a reply without a newer heartbeat', () => {
       act('-xs-l', {
         x: () => requests.next({ ...requestTo(p), purpose }),
         s: () => state.peers.setStatus(p, status),
-        l: () => (result = [p.status, p.silentMs, state.lossRate.rate < rate]),
+        l: () => {
+          result = [p.status, p.silentMs, state.lossRate.rate < rate]
+        },
       })
     })
     return result

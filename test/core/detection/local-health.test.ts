@@ -30,7 +30,8 @@ describe('a pause of the own process', () => {
     let frame = -1
     return hot(frames.replace(/-/g, '_')).pipe(
       map((letter) => {
-        const [nowMs, effects] = [scheduler.now(), [] as Effect[]]
+        const nowMs = scheduler.now()
+        const effects = [] as Effect[]
         const step = (input: Input, ms: number) => effects.push(...node.step(input, at(ms)))
         if (!'-o'.includes(frames.charAt(frame++)))
           while (node.nextWakeMs < nowMs) step({ kind: 'wake' }, node.nextWakeMs)

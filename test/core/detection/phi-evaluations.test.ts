@@ -9,7 +9,9 @@ import { meet } from '../support/state.js'
 test('phi of a peer in doubt rises with its silence and with each failed probe, until a fresh heartbeat arrives', () =>
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p } = peers('p')
-    const fail = () => (failedProbesOf(state, p).unanswered += 1)
+    const fail = () => {
+      failedProbesOf(state, p).unanswered += 1
+    }
     const events = '  --------f----f--o---h----'
     const doubts = '  --------p----p-----------'
     const expected = '--------a-b-cde-f-g------'

@@ -36,7 +36,12 @@ describe('silent peers', () => {
       const heartbeats = '-hhhhhhhhhhhhhhhh'
       const expected = '  -----pp-----pp---'
 
-      act(events, { a: () => p.acknowledged(), s: () => (p.suspicion = new Suspicion()) })
+      act(events, {
+        a: () => p.acknowledged(),
+        s: () => {
+          p.suspicion = new Suspicion()
+        },
+      })
       see(silentPeers(hot(heartbeats), state), expected)
     }))
 
@@ -70,13 +75,22 @@ describe('peers in doubt', () => {
   test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
     inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
       const { p } = peers('p', 'a', 'b', 'c')
-      const suspect = (reporters: string) => () => (p.suspicion ??= new Suspicion()).merge(suspicion(reporters), 0)
+      const suspect = (reporters: string) => () => {
+        p.suspicion ??= new Suspicion()
+        p.suspicion.merge(suspicion(reporters), 0)
+      }
       failedProbesOf(state, p)
       const events = '     --h-s-c--'
       const evaluations = 'ppppppppp'
       const expected = '   pp--pp---'
 
-      act(events, { h: () => (p.failedProbes!.areHelpersAsked = true), s: suspect('a'), c: suspect('abc') })
+      act(events, {
+        h: () => {
+          p.failedProbes!.areHelpersAsked = true
+        },
+        s: suspect('a'),
+        c: suspect('abc'),
+      })
       see(doubtedPeers(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
     }))
 })

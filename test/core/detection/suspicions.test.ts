@@ -101,7 +101,11 @@ describe('the suspicion of a peer', () => {
 
       hearing(scene, messages).suspects$.subscribe()
       const peer = state.peers.get('p')!
-      act(probes, { f: () => (failedProbesOf(state, peer).unanswered += 1) })
+      act(probes, {
+        f: () => {
+          failedProbesOf(state, peer).unanswered += 1
+        },
+      })
       const confirmed$ = suspectedHere(NEVER, hot(evaluations, { e: { peer, phi: 3 } }), state)
       see(confirmed$.pipe(map(({ suspicionReport }) => suspicionReport)), expected, {
         c: like({ heartbeat: 50, unansweredBy: ['a', 'me'] }),

@@ -61,7 +61,10 @@ describe('gossip about the own name', () => {
         h: () => deltas({ generation: own.generation, heartbeat: own.heartbeat + 3 }),
         g: () => deltas(later(1)),
         2: () => deltas(later(1), later(9)),
-        l: () => (own.leave(0), deltas()),
+        l: () => {
+          own.leave(0)
+          return deltas()
+        },
       })
       scene.see(reports$, expected, reports)
     }),

@@ -16,7 +16,11 @@ test('an observer reads page after page, and reports `joined` once, after the pe
     const pages = '   -2----------'
     const expected = '-a(bj)------'
 
-    act(pages, { 2: () => (answers.s = '-2') })
+    act(pages, {
+      2: () => {
+        answers.s = '-2'
+      },
+    })
     const peers$ = effects$.pipe(
       ofKind('membership'),
       map(({ event }) => event.peer),
@@ -33,6 +37,10 @@ test('an observer asks its source in each round, and also its seeds and a peer a
     const silence = ' ------s--------------'
     const expected = 's---s---s---s---(sp)-'
 
-    act(silence, { s: () => (answers.s = '-') })
+    act(silence, {
+      s: () => {
+        answers.s = '-'
+      },
+    })
     see(merge(asked$, observe(hot(rounds), ask, state).pipe(ignoreElements())), expected)
   }))

@@ -25,7 +25,10 @@ test('a node asks a seed with a backoff of up to 4 s, until it knows a member, a
     const expected = ' ss-s---s-------s---------------s---------------s-------------------s-'
 
     act(events, {
-      m: () => (peers('p'), (state.joining.hasJoined = true)),
+      m: () => {
+        peers('p')
+        state.joining.hasJoined = true
+      },
       l: () => state.peers.setStatus(state.peers.get('p')!, 'failed'),
     })
     see(searching(scene, 'a', '-', occasions), expected)

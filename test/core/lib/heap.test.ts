@@ -45,7 +45,9 @@ describe('a heap', () => {
     let mostChecks = 0
     for (let rank = 0; rank < 10_000; rank++) {
       if (rank >= 500) current[rank % 500]!.isCurrent = false
-      heap.push((current[rank % 500] = { rank, isCurrent: true }))
+      const item = { rank, isCurrent: true }
+      current[rank % 500] = item
+      heap.push(item)
       mostChecks = Math.max(mostChecks, isCurrent.mock.calls.length)
       isCurrent.mockClear()
     }

@@ -44,9 +44,9 @@ describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {
     inVirtualTime(({ hot, scheduler, expectObservable }) => {
       let work = 0
       const turns$ = hot(triggers).pipe(
-        tap((added) => (work += Number(added))),
+        tap((added) => { work += Number(added) }),
         paced({ delayMs: 1, pauseMs: () => 4, hasWork: () => work > 0 }, scheduler),
-        tap(() => (work -= 1)),
+        tap(() => { work -= 1 }),
         map(() => 't'),
       )
       expectObservable(turns$).toBe(turns)

@@ -52,7 +52,8 @@ describe('pickSome', () => {
 
 describe('seededRandom', () => {
   it('repeats itself for the same seed', () => {
-    const [one, other] = [seededRandom(5), seededRandom(5)]
+    const one = seededRandom(5)
+    const other = seededRandom(5)
     for (let i = 0; i < 100; i++) expect(one()).toBe(other())
   })
 

@@ -7,7 +7,8 @@ import { meet, stateWith, takeDiagnostics } from '../support/state.js'
 
 const graceMs = 10_000
 const yearMs = 366 * 24 * 3_600_000
-const [knownGeneration, laterGeneration] = [generationAt(0), generationAt(1000)]
+const knownGeneration = generationAt(0)
+const laterGeneration = generationAt(1000)
 const farAhead = generationAt(101 * yearMs)
 
 /** A node that knows p, with a limit of three peers. */

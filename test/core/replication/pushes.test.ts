@@ -103,7 +103,9 @@ describe('a node pushes', () => {
       const pushed = ' -------x--'
       const { state, sent$ } = writer(time, { writes })
       state.claim.holder = senderOf('me')
-      time.hot(settled).subscribe(() => (state.claim.holder = undefined))
+      time.hot(settled).subscribe(() => {
+        state.claim.holder = undefined
+      })
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { x: 'ab' })
     }))
 })

@@ -68,7 +68,9 @@ describe('a rumor', () => {
       const pushed = ' ------a-a-a'
       const { state, spread$ } = node(time)
       state.claim.holder = senderOf('me')
-      time.hot(settled).subscribe(() => (state.claim.holder = undefined))
+      time.hot(settled).subscribe(() => {
+        state.claim.holder = undefined
+      })
       time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))
 

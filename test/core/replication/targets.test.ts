@@ -19,7 +19,9 @@ const cluster = (live: number, seed = 1) => {
   const pushes = (count: number): string[] => Array.from({ length: count }, push).flat()
   const setStatus = (name: string, status: Status): void => peers.setStatus(peers.get(name)!, status)
   const forget = (name: string): void => peers.forget(peers.get(name)!)
-  const waitEightRounds = (): void => void (clock.frame += 8 * state.settings.roundIntervalMs)
+  const waitEightRounds = (): void => {
+    clock.frame += 8 * state.settings.roundIntervalMs
+  }
   return { state, meet, push, pushes, setStatus, forget, waitEightRounds }
 }
 

@@ -89,7 +89,8 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
       incomingDeltas(hot(marbles, arrivals), state).pipe(share()),
     /** Real exchanges, in which a host answers as its marble says. Other hosts are silent. `asked$` has the host of each. */
     network: (marbles: Record<string, string> = {}, more: Record<string, Answer> = {}) => {
-      const [requests, outcomes$] = [new Subject<Request>(), new Subject<Outcome>()]
+      const requests = new Subject<Request>()
+      const outcomes$ = new Subject<Outcome>()
       const answer$ = ({ to: { host } }: Request) => cold(marbles[host] ?? '', { ...answersOf(host), ...more })
       requests.pipe(mergeMap(exchangeOver((_, request) => answer$(request), state, scheduler))).subscribe(outcomes$)
       const asked$ = requests.pipe(map(({ to }) => to.host))

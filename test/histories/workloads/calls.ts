@@ -59,7 +59,9 @@ const start = (history: History, process: Process, all: Call[]): Application => 
       return interval(periodMs, process.time).pipe(
         take(length),
         map((i) => `${id}.${i}`),
-        finalize(() => (call.isHandlerRunning = false)),
+        finalize(() => {
+          call.isHandlerRunning = false
+        }),
       )
     })
   }

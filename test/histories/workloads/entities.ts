@@ -58,7 +58,8 @@ export const entities: Workload = {
           states$.subscribe((list) => see(id, list))
         }
         const act = (): void => {
-          const [id, token] = [history.dice.one(ids), history.dice.chance(0.75) ? operations.length : null]
+          const id = history.dice.one(ids)
+          const token = history.dice.chance(0.75) ? operations.length : null
           const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
           const calledMs = history.nowMs
           operations.push(operation)

@@ -33,7 +33,8 @@ export const jobs: Workload = {
   actEveryMs: 2000,
   settleMs: 20_000,
   begin: (history) => {
-    const [attempts, waits]: [Attempt[], Wait[]] = [[], []]
+    const attempts: Attempt[] = []
+    const waits: Wait[] = []
     return {
       start: (process) => start(history, process, attempts, waits),
       check: () => {
@@ -57,7 +58,9 @@ const start = (history: History, process: Process, attempts: Attempt[], waits: W
     history.count(scheduled.includes(run.name) ? 'scheduled runs' : 'runs of once')
     return timer(history.dice.one([0, 100, 800]), process.time).pipe(
       takeUntil(process.ended$),
-      finalize(() => (attempt.endMs = history.nowMs)),
+      finalize(() => {
+        attempt.endMs = history.nowMs
+      }),
     )
   }
   const once = (name: string): void => {
@@ -70,7 +73,9 @@ const start = (history: History, process: Process, attempts: Attempt[], waits: W
         if (!attempts.some(({ run, endMs }) => run.name === name && endMs < Infinity))
           history.violate('once resolves only after its work', `${name} on ${process.id}`)
       },
-      (cause: unknown) => (wait.outcome = String(cause)),
+      (cause: unknown) => {
+        wait.outcome = String(cause)
+      },
     )
   }
   for (const name of scheduled) jobs.schedule(name, `*/${periodMs / 1000} * * * * *`, work$)

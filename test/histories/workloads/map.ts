@@ -66,7 +66,8 @@ export const map: Workload = {
 
 const start = (history: History, process: Process, map: Numbers, writes: Write[]): Application => {
   const { dice } = history
-  const [seen, replaced] = [new Set<Write>(), new Set<Write>()]
+  const seen = new Set<Write>()
+  const replaced = new Set<Write>()
   const see = (write: Write): void => {
     if (replaced.has(write))
       history.violate('no replaced or deleted value returns', `${process.id}: ${describe(write)}`)

@@ -165,10 +165,8 @@ const checkLists = ({ history, servers, connections }: Room): void => {
     const lines = [...servers.get(observer)!.list(topic)].flatMap(({ id, metas }) =>
       metas.map((meta) => lineOf(id, meta)),
     )
-    const [extra, missing] = [
-      lines.filter((line) => !expected.includes(line)),
-      expected.filter((line) => !lines.includes(line)),
-    ]
+    const extra = lines.filter((line) => !expected.includes(line))
+    const missing = expected.filter((line) => !lines.includes(line))
     if (extra.length > 0 || missing.length > 0)
       history.violate(
         'each node lists exactly the connected users',

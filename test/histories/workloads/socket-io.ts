@@ -91,9 +91,11 @@ class User {
       await history.sleep(dice.between(1, dice.one([50, 3000])))
       const candidates = history.running.filter(({ readyMs, leaveMs }) => readyMs < Infinity && leaveMs === Infinity)
       if (candidates.length === 0) continue
-      const server = (this.#server = dice.one(candidates))
+      const server = dice.one(candidates)
+      this.#server = server
       this.#client?.reconnect(servers.get(server)!)
-      const client = (this.#client ??= this.#createClient(servers.get(server)!, index))
+      this.#client ??= this.#createClient(servers.get(server)!, index)
+      const client = this.#client
       const isOpen = (): boolean => client.socket.io.engine.readyState !== 'closed'
       const attemptMs = history.nowMs
       while (isOpen() && !client.socket.connected) await history.sleep(20)

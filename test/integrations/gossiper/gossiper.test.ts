@@ -124,7 +124,8 @@ test('a key expires on every node, also at its owner [slow]', async () => {
   const [seed, other] = await pair()
   const expiresAt = Date.now() + 2000
   const expired = Promise.all([once(seed, 'expire'), once(other, 'expire')])
-  const [sentAt, roundingMs] = [Date.now(), 50]
+  const sentAt = Date.now()
+  const roundingMs = 50
   const transitMs = once(seed, 'update').then(() => Date.now() - sentAt)
   other.setLocalState('lease', 'mine', expiresAt)
   const [there, here] = await expired
@@ -158,7 +159,8 @@ test('a restarted Gossiper keeps its local state, and its peers emit peer_failed
   expect(await failed).toEqual([name])
   expect([seed.livePeers(), seed.deadPeers()]).toEqual([[], [name]])
 
-  const [alive, updated] = [once(seed, 'peer_alive'), once(seed, 'update')]
+  const alive = once(seed, 'peer_alive')
+  const updated = once(seed, 'update')
   other.setLocalState('more', 1)
   await start(other)
   expect(other.gossip).not.toBe(former)
@@ -218,7 +220,8 @@ describe('a Gossiper with "legacy"', () => {
 
   test.each([0, 1, 2, 3, 4])('leaves no timer if it is stopped %i ticks after its start', async (ticks) => {
     const gossiper = await create({ legacy: true })
-    const [set, clear] = [jest.spyOn(globalThis, 'setInterval'), jest.spyOn(globalThis, 'clearInterval')]
+    const set = jest.spyOn(globalThis, 'setInterval')
+    const clear = jest.spyOn(globalThis, 'clearInterval')
     const started = Promise.allSettled([start(gossiper)])
     for (let i = 0; i < ticks; i++) await new Promise((resolve) => process.nextTick(resolve))
     await Promise.all([stop(gossiper), started])

@@ -36,7 +36,8 @@ test('simulation/s3.js: 100 peers with two seeds meet', async () => {
 }, 100_000)
 
 test('simulation/s2.js: a peer stops, and is back 30 seconds later', async () => {
-  const [dead, alive] = [/thinks 127\.0\.0\.1:9020 is dead$/, /thinks 127\.0\.0\.1:9020 is alive$/]
+  const dead = /thinks 127\.0\.0\.1:9020 is dead$/
+  const alive = /thinks 127\.0\.0\.1:9020 is alive$/
   // It stops after 5 s: on a busy machine not all of the 99 others have met it by then.
   const isBack = (said: string): boolean => count(said, alive) > 0 && count(said, alive) >= count(said, dead)
   const { output } = await runOld([simulation('s2.js')], 120_000, isBack)

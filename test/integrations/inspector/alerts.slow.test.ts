@@ -9,7 +9,9 @@ import { MonitoredCluster } from './monitored-cluster.js'
 const minutes = 60
 
 let shop: MonitoredCluster
-beforeEach(() => (shop = new MonitoredCluster()))
+beforeEach(() => {
+  shop = new MonitoredCluster()
+})
 
 /** Starts nodes with names of one letter, and lets them meet. */
 const startHealthy = (names: string, options: Partial<GossipOptions> = {}): void => {

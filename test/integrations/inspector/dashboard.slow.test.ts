@@ -42,7 +42,8 @@ const busyShareOf = async (page: Page): Promise<number> => {
   }
   const client = await page.context().newCDPSession(page)
   await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
-  const [before, beginMs] = [await busySeconds(), Date.now()]
+  const before = await busySeconds()
+  const beginMs = Date.now()
   await page.waitForTimeout(5000)
   return ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
 }

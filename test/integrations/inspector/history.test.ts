@@ -60,7 +60,8 @@ describe('the history of the inspector', () => {
 
   it('counts the requests of the application by their result, and no others', () => {
     const { cluster, ada, bob, history } = inspected()
-    const [asking, answering] = [createMessages(ada), createMessages(bob)]
+    const asking = createMessages(ada)
+    const answering = createMessages(bob)
     answering.answer('price', () => 19)
     answering.answer('slow', () => NEVER)
     const error = () => undefined

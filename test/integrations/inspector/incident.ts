@@ -81,7 +81,8 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
       throw new Error('the supplier answers with status 503')
   })
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
-  const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
+  const flags = createSharedMap(gossip, 'flags')
+  const secrets = createSharedMap(gossip, 'secrets')
   createEntities(gossip, 'basket', { initial: 0, reduce: (items) => ({ state: items + 1 }) })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)

@@ -136,7 +136,8 @@ it('/events streams the members and their values until the inspector closes', as
 
 it('/events has the values of members, and of shared maps only those that the option "maps" names', async () => {
   const { gossip, inspector: plain } = await inspected()
-  const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
+  const flags = createSharedMap(gossip, 'flags')
+  const secrets = createSharedMap(gossip, 'secrets')
   gossip.set('load', 0.5)
   flags.set('beta', true)
   flags.set('secret-flag', true)
@@ -245,7 +246,8 @@ describe('inspect refuses', () => {
   })
 
   it('a node that stops while the inspector starts, and releases the port and the registry', async () => {
-    const [gossip, registry] = [create('ada'), new Registry()]
+    const gossip = create('ada')
+    const registry = new Registry()
     const listen = jest.spyOn(Server.prototype, 'listen')
     await Promise.all([expect(inspect(gossip, { registry })).rejects.toThrow(LifecycleError), gossip.stop()])
     expect(listen.mock.contexts).toMatchObject([{ listening: false }])

@@ -65,7 +65,8 @@ afterAll(() => Promise.all([seed.stop(), ...instances.map(stop)]))
 
 /** Starts the standalone server of a build. Resolves as soon as it accepts connections, so that a test makes the first request. */
 const start = async (variant: Variant, seedPort?: number): Promise<Instance> => {
-  const [port, gossipPort] = [await reservePorts(), await reservePorts()]
+  const port = await reservePorts()
+  const gossipPort = await reservePorts()
   // A copy for each, as on separate machines: Next.js also caches on disk. The copy has new file times, as after many deploys.
   const cwd = join(folder, '.builds', `instance-${instances.length}`)
   const modules = join(buildOf(variant), 'node_modules')
@@ -131,7 +132,8 @@ describe('two builds during a deploy', () => {
     ['revalidatePath for a page', 'components', '/prerendered', revalidate('path=/prerendered')],
     ['revalidatePath for a route handler', 'classic', '/static-route', revalidate('path=/static-route')],
   ])('%s reaches the %s build from the other one', async (_, variant, path, act) => {
-    const [reader, writer] = [running[variant], running[variant === 'classic' ? 'components' : 'classic']]
+    const reader = running[variant]
+    const writer = running[variant === 'classic' ? 'components' : 'classic']
     const before = await priceAt(reader, path)
     expect(await priceAt(reader, path)).toBe(before)
     expect((await act(writer)).status).toBe(200)

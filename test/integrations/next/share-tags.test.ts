@@ -23,7 +23,9 @@ let a: Awaited<ReturnType<typeof start>>
 
 const revalidate = async (instance: typeof a, ...parameters: Parameters<SharedTags['publish']>): Promise<void> => {
   let isDone = false
-  void instance.tags.publish(...parameters).then(() => (isDone = true))
+  void instance.tags.publish(...parameters).then(() => {
+    isDone = true
+  })
   await cluster.runUntilAsync(() => isDone, 2000, 5)
 }
 

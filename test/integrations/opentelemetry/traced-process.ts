@@ -35,7 +35,10 @@ new NodeTracerProvider({
 
 const tracer = trace.getTracer('application')
 /** A span of the application, whose parent shows the active context. */
-const mark = (label: string): number => (tracer.startSpan(label).end(), 1)
+const mark = (label: string): number => {
+  tracer.startSpan(label).end()
+  return 1
+}
 
 @Controller()
 class Handlers {
@@ -77,7 +80,10 @@ const client = app.get(GossipClient)
 const flags = createSharedMap(gossip, 'flags')
 
 if (name === 'service') {
-  messages.answer('stock', async () => (await setImmediate(), mark('query')))
+  messages.answer('stock', async () => {
+    await setImmediate()
+    return mark('query')
+  })
   messages.answer('broken', () => Promise.reject(new RangeError('no stock')))
   messages.answerStream('ticks', () =>
     concat(
@@ -104,7 +110,11 @@ const actions = {
   nestCall: () => client.send('price', {}),
   failingNestCall: () => client.send('buy', {}),
   nestEvent: () => client.emit('user.7', {}),
-  mapWrite: () => defer(() => (flags.set('beta', true), flags.replicated())),
+  mapWrite: () =>
+    defer(() => {
+      flags.set('beta', true)
+      return flags.replicated()
+    }),
 }
 export type Action = keyof typeof actions
 

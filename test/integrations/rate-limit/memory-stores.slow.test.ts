@@ -27,7 +27,8 @@ let runs = 0
 
 test('the store of express-rate-limit answers as its MemoryStore does', async () => {
   const { cluster, gossip, settle } = startNode()
-  const [store, memory]: [Store, Store] = [createRateLimitStore(gossip, 'api'), new MemoryStore()]
+  const store: Store = createRateLimitStore(gossip, 'api')
+  const memory: Store = new MemoryStore()
   for (const one of [store, memory]) await one.init?.({ windowMs: 2000 } as Options)
   cluster.advanceBy(5000)
   const methods = fc.constantFrom('increment', 'increment', 'increment', 'decrement', 'get', 'resetKey')
@@ -50,10 +51,12 @@ test('the store of express-rate-limit answers as its MemoryStore does', async ()
 describe('the storage of @nestjs/throttler', () => {
   test('answers as its memory storage does', async () => {
     const { cluster, gossip, settle } = startNode()
-    const [storage, memory] = [createThrottlerStorage(gossip, 'api'), new ThrottlerStorageService()]
+    const storage = createThrottlerStorage(gossip, 'api')
+    const memory = new ThrottlerStorageService()
     cluster.advanceBy(5000)
     const pauses = fc.array(pausesMs, { minLength: 15, maxLength: 20 })
-    const [limits, blocksMs] = [fc.constantFrom(0, 1, 3, Infinity), fc.constantFrom(0, 1000, 2000, 3500)]
+    const limits = fc.constantFrom(0, 1, 3, Infinity)
+    const blocksMs = fc.constantFrom(0, 1000, 2000, 3500)
     const property = fc.asyncProperty(pauses, limits, blocksMs, async (pauses, limit, blockMs) => {
       const call = [`client ${++runs}`, 2000, limit, blockMs, 'default'] as const
       for (const pauseMs of pauses) {

@@ -17,7 +17,9 @@ const receivers = async (event: string, emit: () => void): Promise<number[]> => 
   return heard.sort()
 }
 
-const [a, b, c] = [0, 1, 2] as const
+const a = 0
+const b = 1
+const c = 2
 
 describe('namespaces', () => {
   test('questions in a new namespace reach the servers that have it, and do not wait for the others [slow]', async () => {

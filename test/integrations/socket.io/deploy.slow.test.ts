@@ -19,7 +19,11 @@ test.each(['websocket', 'polling'])(
       const socket = connect(nextUrl(), { transports: [transport], forceNew: true, reconnectionDelay: 20 })
       const client = { socket, heard: [] as number[], welcomes: 0 }
       socket.io.on('reconnect_attempt', () => Object.assign(socket.io, { uri: nextUrl() })) // as a load balancer
-      socket.on('welcome', () => (client.welcomes += 1)).on('x', (value: number) => client.heard.push(value))
+      socket
+        .on('welcome', () => {
+          client.welcomes += 1
+        })
+        .on('x', (value: number) => client.heard.push(value))
       return client
     })
     await until(() => clients.every(({ welcomes }) => welcomes > 0))

@@ -117,7 +117,8 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
   }
   const single = prepare(withEngine(new Server(options.recovery && { connectionStateRecovery: options.recovery })))
   const servers: Node[] = (await site.startThree()).map(prepare)
-  const [expected, actual] = [new World(site), new World(site)]
+  const expected = new World(site)
+  const actual = new World(site)
   const everybody = (): Client[] => [...expected.clients, ...actual.clients]
   const connectAll = async (): Promise<void> => {
     for (const { socket } of everybody()) if (!socket.active) socket.connect()

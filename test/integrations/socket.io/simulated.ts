@@ -84,7 +84,11 @@ export class Site {
   /** Advances until the promise has settled. */
   async settle<T>(promise: Promise<T>): Promise<T> {
     let isSettled = false
-    promise.finally(() => (isSettled = true)).catch(() => undefined)
+    promise
+      .finally(() => {
+        isSettled = true
+      })
+      .catch(() => undefined)
     await this.until(() => isSettled)
     return promise
   }

@@ -30,7 +30,9 @@ const encryptionKeys = [generateKey()]
 const maxFrameBytes = 1_000_000
 
 let authority: Awaited<ReturnType<typeof makeAuthority>>
-beforeAll(async () => (authority = await makeAuthority()))
+beforeAll(async () => {
+  authority = await makeAuthority()
+})
 const certified = async (name: string): Promise<Transport> => nssocketTransport({ tls: await authority.issue(name) })
 
 /** A node that echoes each frame, and throws at the frame `invalid`. */
@@ -138,8 +140,10 @@ test('a channel asks its writer to wait when the buffers are full, and signals w
 })
 
 test('an error of the receiver closes only that channel, and its text stays off the network', async () => {
-  const [a, b] = [await start('a'), await start('b')]
-  const [first, second] = [await dial(a, b), await dial(a, b)]
+  const a = await start('a')
+  const b = await start('b')
+  const first = await dial(a, b)
+  const second = await dial(a, b)
   expect(await first.ask('invalid')).toMatch(/refused the connection: a frame is invalid/)
   expect(await b.reported('refused-message')).toContain('a secret is invalid')
   expect(await second.ask('hello')).toBe('hello')
@@ -160,7 +164,8 @@ test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
   ['another cluster', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
   ['a name that "admit" rejects', { encryptionKeys, name: 'mallory' }, 'not-admitted', '"admit"'],
 ])('a dialler with %s is refused, and both nodes report why', async (_, options, kind, why) => {
-  const [a, b] = [await start('a', options), await start('b', { encryptionKeys, admit: ({ name }) => name === 'a' })]
+  const a = await start('a', options)
+  const b = await start('b', { encryptionKeys, admit: ({ name }) => name === 'a' })
   expect((await dial(a, b)).outcome).toContain(why)
   expect(await b.reported(kind)).toContain(why)
   expect(await a.reported('transport')).toContain(why)
@@ -176,12 +181,14 @@ test('"admit" gets the address of the dialler, and also closes an open channel',
 })
 
 test('the services of a node share its port, and each opens and closes by itself', async () => {
-  const [a, b] = [await start('a'), await start('b')]
+  const a = await start('a')
+  const b = await start('b')
   const other = { ...a, channels: await a.open('other') }
   await expect(a.open('other')).rejects.toThrow('has opened "other" already')
   expect((await dial(other, b)).outcome).toBe('closed: b has not opened "other"')
   const atB = await b.open('other')
-  const [first, second] = [await dial(a, b), await dial(other, b)]
+  const first = await dial(a, b)
+  const second = await dial(other, b)
   expect(await second.ask('hello')).toBe('hello')
   atB.close()
   expect(await next(second.events)).toMatch(/^closed/)
@@ -189,7 +196,8 @@ test('the services of a node share its port, and each opens and closes by itself
 })
 
 test('a node does not accept a channel that is meant for the former owner of its address', async () => {
-  const [a, c] = [await start('a'), await start('c')]
+  const a = await start('a')
+  const c = await start('c')
   expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: c has that address now')
   expect(c.accepted).toEqual([])
 })
@@ -232,7 +240,8 @@ test('a recorded connection is refused by its receiver, by a restarted receiver 
 })
 
 test('a channel stays open from plain through two keys, and is readable only while it is plain', async () => {
-  const [first, second] = [generateKey(), generateKey()]
+  const first = generateKey()
+  const second = generateKey()
   const keys = new BehaviorSubject(['plain', first])
   const { address, recording } = await proxyTo((await start('b', { encryptionKeys: keys })).address)
   const { ask } = await dial(await start('a', { encryptionKeys: keys }), { name: 'b', address })
@@ -250,7 +259,8 @@ test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
   ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /not accepted/],
 ])('a renewal to %s closes the open channel, and none opens in either direction [slow]', async (_, issue, why) => {
   const tls = new BehaviorSubject(await authority.issue('b'))
-  const [a, b] = [await start('a', {}, await certified('a')), await start('b', {}, nssocketTransport({ tls }))]
+  const a = await start('a', {}, await certified('a'))
+  const b = await start('b', {}, nssocketTransport({ tls }))
   const { outcome, events } = await dial(a, b)
   expect(outcome).toBe('opened')
   tls.next({ ...(await issue()), ca: tls.value.ca })
@@ -288,7 +298,9 @@ describe('if two members cannot dial each other', () => {
       const advertised = name === 'c' ? {} : { advertise: `${name}.test:${port + i}` }
       return start(name, { ...place, ...advertised, ...(!hasCertificates && { encryptionKeys }) }, transport)
     }
-    const [, a, b] = [await join('c', 0), await join('a', 1), await join('b', 2)]
+    await join('c', 0)
+    const a = await join('a', 1)
+    const b = await join('b', 2)
     await next(a.gossip.peers$, (peers) => peers.has('b'))
     /** Dials as a service does, until the outcome is not that of the direct link. */
     const redial = async (): ReturnType<typeof dial> => {

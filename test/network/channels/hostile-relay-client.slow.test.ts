@@ -58,7 +58,14 @@ const startCluster = () => {
     )
   const outcomeOf = (attempt: Observable<unknown>): string => {
     let outcome = 'waiting'
-    attempt.subscribe({ next: () => (outcome = 'opened'), error: (cause: unknown) => (outcome = String(cause)) })
+    attempt.subscribe({
+      next: () => {
+        outcome = 'opened'
+      },
+      error: (cause: unknown) => {
+        outcome = String(cause)
+      },
+    })
     cluster.advanceBy(100)
     return outcome
   }

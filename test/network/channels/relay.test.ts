@@ -18,7 +18,8 @@ const startCluster = (names: readonly string[], options: SimulatedClusterOptions
       maxFrameBytes: 1e6,
       accept,
     })
-  const [channels] = [open('a'), open('b')]
+  const channels = open('a')
+  open('b')
   cluster.advanceBy(10_000)
   const { name, address } = cluster.gossip('b')
 
@@ -142,7 +143,9 @@ test.each<[string, (applicant: { name: string; address: string }, at: string) =>
 ])('a relay does not get around "admit" if %s', (_, admits) => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })
-  const [, a, b] = [start('c'), start('a'), start('b')]
+  start('c')
+  const a = start('a')
+  const b = start('b')
   const options = { service: 'echo', maxFrameBytes: 100, accept: echo }
   const [channels] = [a, b].map((node) => openChannels(node as unknown as GossipInstance<object>, options))
   cluster.advanceBy(10_000)

@@ -5,7 +5,9 @@ import { generateKey } from '../../../src/network/security/keyring.js'
 import { VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 test.each<[string, Admit, string[]?]>([

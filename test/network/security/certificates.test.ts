@@ -20,7 +20,8 @@ import { makeAuthority } from './certificates.js'
 type Tls = Parameters<typeof nssocketTransport>[0]
 
 let authority: Awaited<ReturnType<typeof makeAuthority>>
-let [a, b]: TlsCredentials[] = []
+let a: TlsCredentials | undefined
+let b: TlsCredentials | undefined
 beforeAll(async () => {
   authority = await makeAuthority()
   ;[a, b] = await Promise.all([authority.issue('a'), authority.issue('b')])
@@ -81,7 +82,8 @@ describe('is refused, and both sides say why:', () => {
     const first = node('a', a)
     await first.start()
     const second = node('b', await issue(), first)
-    const [here, there] = [reported(first, 'not-admitted'), reported(second, 'refused-by-peer')]
+    const here = reported(first, 'not-admitted')
+    const there = reported(second, 'refused-by-peer')
     await second.start()
     expect((await here).message).toMatch(why)
     expect((await there).message).toMatch(why)
@@ -142,7 +144,8 @@ test.each([
 })
 
 test('a certificate also expires on a connection that is open', async () => {
-  const [client, server] = [await listening({ tls: a } as object), await listening({ tls: b } as object)]
+  const client = await listening({ tls: a } as object)
+  const server = await listening({ tls: b } as object)
   const send = async () => {
     client.transport.send(server.address, message(1))
     return (await next(server.transport.received$)).content

@@ -28,7 +28,8 @@ test.each<[string, unknown, string]>([
 })
 
 test('a keyring sends with its first key, and accepts only the listed keys', () => {
-  const [first, second] = [readKey(key)!, readKey(generateKey())!]
+  const first = readKey(key)!
+  const second = readKey(generateKey())!
   const keyring = new Keyring([first, second])
   expect([idOf(keyring.sending), keyring.find(second.id), keyring.acceptsPlain]).toEqual([first.id, second, false])
   keyring.keys = ['plain', first]

@@ -16,7 +16,8 @@ import type { Report } from './target-process.js'
 afterEach(closeAll)
 
 // Addresses that no other test uses, so that a port stays free during a restart.
-const [host, attackerHost] = ['127.0.30.1', '127.0.30.2']
+const host = '127.0.30.1'
+const attackerHost = '127.0.30.2'
 const common = {
   cluster: message(0).cluster,
   host,

@@ -10,7 +10,8 @@ const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([
 const nextRecord = (sender: Records): Buffer => Buffer.concat(sender.wrap(frame))
 
 const connected = () => {
-  const [dialler, acceptor] = [end('dialler'), end('acceptor')]
+  const dialler = end('dialler')
+  const acceptor = end('acceptor')
   dialler.readSalt(acceptor.saltRecord)
   acceptor.readSalt(dialler.saltRecord)
   return { dialler, acceptor }
@@ -59,7 +60,8 @@ test.each([
   ['dialler', 'acceptor'],
   ['acceptor', 'dialler'],
 ] as const)('a recording of the %s is refused by any later %s', (from, to) => {
-  const [recorded, later] = [connected()[from], end(to)]
+  const recorded = connected()[from]
+  const later = end(to)
   later.readSalt(recorded.saltRecord)
   expect(() => later.unwrap(nextRecord(recorded))).toThrow(forged)
 })
@@ -71,7 +73,8 @@ test('a salt has 128 bits, and a shorter one is refused', () => {
 })
 
 test('gossip refuses the records of a channel', () => {
-  const [dialler, acceptor] = [end('dialler'), new Records(new Keyring([key]), 'gossip', false)]
+  const dialler = end('dialler')
+  const acceptor = new Records(new Keyring([key]), 'gossip', false)
   dialler.readSalt(acceptor.saltRecord)
   acceptor.readSalt(dialler.saltRecord)
   expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)

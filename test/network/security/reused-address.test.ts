@@ -11,7 +11,8 @@ afterEach(closeAll)
 
 type Options = Partial<GossipOptions>
 
-const [key, otherKey] = [generateKey(), generateKey()]
+const key = generateKey()
+const otherKey = generateKey()
 
 const errorsOf = (nodes: readonly Pick<Gossip<object>, 'diagnostics$'>[]): string[] => {
   const errors: string[] = []
@@ -83,7 +84,9 @@ test('a node that missed a key rotation during a partition reports it, although 
 })
 
 test('a node with a certificate of another authority takes the address of a crashed peer, and is not reported [slow]', async () => {
-  const [ours, theirs, port] = [await makeAuthority(), await makeAuthority(), await reservePorts()]
+  const ours = await makeAuthority()
+  const theirs = await makeAuthority()
+  const port = await reservePorts()
   const start = async (name: string, options: Options, authority = ours): Promise<Gossip> => {
     const transport = nssocketTransport({ tls: await authority.issue(name) })
     const gossip = createGossip({ cluster: 'orders', name, tuning: { roundIntervalMs: 50 }, ...options }, { transport })
@@ -93,7 +96,8 @@ test('a node with a certificate of another authority takes the address of a cras
   }
   const a = await start('a', {})
   const seeds = [`127.0.0.1:${a.address.port}`]
-  const [, c] = [await start('b', { seeds }), await start('c', { seeds, port })]
+  await start('b', { seeds })
+  const c = await start('c', { seeds, port })
   await next(a.peers$, ({ size }) => size === 2)
   await Promise.all([next(a.failures$), c.stop()])
   const reported: unknown[] = []

@@ -3,7 +3,8 @@ import { generateKey } from '../../../src/network/security/keyring.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 
 test('100 nodes with 50 writes a second rotate a key: no failure, no refused message, and all agree within a second', () => {
-  const [oldKey, newKey] = [generateKey(), generateKey()]
+  const oldKey = generateKey()
+  const newKey = generateKey()
   const cluster = new SimulatedCluster({ link: { latencyMs: 1, jitterMs: 2 } })
   const names = Array.from({ length: 100 }, (_, i) => `n${i}`)
   const keysOf = names.map(() => new BehaviorSubject([oldKey]))

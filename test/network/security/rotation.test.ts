@@ -4,7 +4,8 @@ import type { Diagnostic, MembershipEvent } from '../../../src/index.js'
 import { type ClusterKey, generateKey, readKey } from '../../../src/network/security/keyring.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 
-const [oldKey, newKey] = [generateKey(), generateKey()]
+const oldKey = generateKey()
+const newKey = generateKey()
 const idOf = (key: string): string => (readKey(key) as ClusterKey).id
 const names = ['a', 'b', 'c', 'd', 'e']
 
@@ -78,6 +79,10 @@ describe('changing the keys of a running cluster', () => {
 
 const othersOf = ({ otherKeys$ }: Pick<Gossip<object>, 'otherKeys$'>): ReadonlyMap<string, unknown> => {
   let others: ReadonlyMap<string, unknown> = new Map([['nothing emitted', undefined]])
-  otherKeys$.subscribe((now) => (others = now)).unsubscribe()
+  otherKeys$
+    .subscribe((now) => {
+      others = now
+    })
+    .unsubscribe()
   return others
 }

@@ -8,7 +8,8 @@ import { sessionsOf } from '../../../src/network/security/session.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { message } from '../transport/messages.js'
 
-const [key, otherKey] = [readKey(generateKey())!, readKey(generateKey())!]
+const key = readKey(generateKey())!
+const otherKey = readKey(generateKey())!
 const codec = jsonCodec(1000)
 const dialled = { host: 'b', port: 1 }
 
@@ -48,7 +49,8 @@ const carry = (one: End, other: End): void => {
 
 /** Two ends, after the dialler has sent message 1 and the acceptor message 2. */
 const connected = (diallerKeys: KeyList | undefined, acceptorKeys: KeyList | undefined) => {
-  const [dialler, acceptor] = [end('dialler', diallerKeys), end('acceptor', acceptorKeys)]
+  const dialler = end('dialler', diallerKeys)
+  const acceptor = end('acceptor', acceptorKeys)
   dialler.session.send(message(1))
   carry(dialler, acceptor)
   acceptor.session.send(message(2))
@@ -106,7 +108,8 @@ test('whenever either end sends and changes its first key, all messages arrive i
 })
 
 test('a message that waits for the handshake leaves under the key of that later moment, and before the end', () => {
-  const [dialler, acceptor] = [end('dialler', [otherKey]), end('acceptor', [key])]
+  const dialler = end('dialler', [otherKey])
+  const acceptor = end('acceptor', [key])
   dialler.session.send(message(1))
   dialler.session.end()
   expect([dialler.session.waitingBytes, dialler.events]).toEqual([codec.encode(message(1)).length, []])
@@ -145,7 +148,8 @@ test.each([
   ['b:1', [1, 2, 3], 5],
   ['c:1', [1, 'closed'], 5],
 ])('once a dialler knows a peer at b:1, the node at %s receives %j', (ownAddress, events, frames) => {
-  const [dialler, acceptor] = [end('dialler', [key]), end('acceptor', [key], ownAddress)]
+  const dialler = end('dialler', [key])
+  const acceptor = end('acceptor', [key], ownAddress)
   for (const i of [1, 2, 3]) {
     dialler.session.send(message(i))
     carry(dialler, acceptor)

@@ -58,7 +58,10 @@ describe('an eavesdropper', () => {
     const startTapped = async (seeds: readonly string[]) => {
       const inner = nssocketTransport()
       let bound = { host, port: 1 }
-      const listen: Transport['listen'] = async (sessions, bind) => (bound = await inner.listen(sessions, bind))
+      const listen: Transport['listen'] = async (sessions, bind) => {
+        bound = await inner.listen(sessions, bind)
+        return bound
+      }
       const wire = await tcpProxy(() => bound)
       return {
         wire,
@@ -79,7 +82,8 @@ describe('an eavesdropper', () => {
 })
 
 describe('a wrong key', () => {
-  const [oneKey, otherKey] = [generateKey(), generateKey()]
+  const oneKey = generateKey()
+  const otherKey = generateKey()
   test('each process that a host starts with a wrong key learns the reason', async () => {
     const seed = await startNode({ encryptionKeys: [oneKey] })
     const options = {

@@ -15,7 +15,9 @@ const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
 const memory = new SimulatedNetwork({ encode: true, link: { latencyMs: 2 } })
 
 let tls: TlsCredentials
-beforeAll(async () => (tls = await (await makeAuthority()).issue('peer')))
+beforeAll(async () => {
+  tls = await (await makeAuthority()).issue('peer')
+})
 
 describe.each<[string, () => Transport, Keyring | undefined]>([
   ['TCP', () => nssocketTransport(), undefined],
@@ -32,7 +34,8 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
   }
 
   test.each([host, '::1', 'localhost'])('carries a message, its reply and the answer to that at %s', async (at) => {
-    const [a, b] = [await listening({ host: at, port: 0 }), await listening({ host: at, port: 0 })]
+    const a = await listening({ host: at, port: 0 })
+    const b = await listening({ host: at, port: 0 })
     let sent = 1
     const received$ = merge(a.transport.received$, b.transport.received$)
     const received = several(received$, 3)
@@ -49,8 +52,11 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
   })
 
   test('delivers in order what was sent before close, also on a new connection, and nothing after it', async () => {
-    const [a, b, c] = [await listening(), await listening(), await listening()]
-    const [flushed, all] = [several(b.transport.received$, 3), several(b.transport.received$, 4)]
+    const a = await listening()
+    const b = await listening()
+    const c = await listening()
+    const flushed = several(b.transport.received$, 3)
+    const all = several(b.transport.received$, 4)
     for (const i of [0, 1, 2]) a.transport.send(b.address, message(i))
     await Promise.all([a.transport.close(10_000), flushed])
     a.transport.send(b.address, message(9))
@@ -59,7 +65,8 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
   })
 
   test('reports a peer that closed and then cannot be reached, and reaches its successor', async () => {
-    const [a, first] = [await listening(), await listening()]
+    const a = await listening()
+    const first = await listening()
     a.transport.send(first.address, message(1))
     await next(first.transport.received$)
     await Promise.all([problem(a, 'disconnected'), first.transport.close()])

@@ -40,7 +40,9 @@ const newcomer = () => {
 test('the stall timeout starts with the first byte of a frame, and again after each 64 KiB', async () => {
   const { connection, says } = newcomer()
   const line = lineOf(message(1))
-  const [start, middle, rest] = [line.slice(0, 20), line.slice(20, 30), line.slice(30)]
+  const start = line.slice(0, 20)
+  const middle = line.slice(20, 30)
+  const rest = line.slice(30)
   const startMs = performance.now()
   const due = [connection.dueMs - startMs]
   for (const text of [start, middle + rest, start, middle, rest + start, 'x'.repeat(65_536)]) {
@@ -53,7 +55,8 @@ test('the stall timeout starts with the first byte of a frame, and again after e
 })
 
 test('a silent connection is reported as stalled, unless it was closed before', async () => {
-  const [silent, cut] = [newcomer(), newcomer()]
+  const silent = newcomer()
+  const cut = newcomer()
   cut.connection.destroy()
   jest.advanceTimersByTime(1_000)
   await turn()

@@ -34,9 +34,13 @@ test('a node reads a flood in parts, and lets the event loop turn in between', a
   await exchange(node, server, 1)
   const line = lineOf(message(2))
   const count = Math.ceil(3_000_000 / line.length)
-  let [inThisTurn, mostInOneTurn] = [0, 0]
+  let inThisTurn = 0
+  let mostInOneTurn = 0
   node.transport.received$.subscribe(() => {
-    if (inThisTurn++ === 0) setImmediate(() => (inThisTurn = 0))
+    if (inThisTurn++ === 0)
+      setImmediate(() => {
+        inThisTurn = 0
+      })
     mostInOneTurn = Math.max(mostInOneTurn, inThisTurn)
   })
   const last = next(node.transport.received$.pipe(skip(count - 1)))
@@ -111,17 +115,18 @@ describe('connection reuse', () => {
 })
 
 test('on a path that swallows large segments, a new route gets its answer, and the stuck connection is replaced', async () => {
-  const [node, peer] = [
-    await listening({ idleTimeoutMs: 200 }, jsonCodec(), undefined, keyring),
-    await listening({}, jsonCodec(), undefined, keyring),
-  ]
+  const node = await listening({ idleTimeoutMs: 200 }, jsonCodec(), undefined, keyring)
+  const peer = await listening({}, jsonCodec(), undefined, keyring)
   const path = await rawServer()
   path.server.on('connection', (outside) => {
     const inside = connect(peer.address).on('error', () => undefined)
     cleanUp(() => inside.destroy())
     inside.pipe(outside)
     let isStuck = false
-    outside.on('data', (chunk: Buffer) => (isStuck ||= chunk.length > 536) || inside.write(chunk))
+    outside.on('data', (chunk: Buffer) => {
+      isStuck ||= chunk.length > 536
+      if (!isStuck) inside.write(chunk)
+    })
   })
   peer.transport.received$.subscribe(({ content, reply }) => 'right' in content && reply(content.right))
   const answers = several(node.transport.received$, 2)
@@ -244,7 +249,10 @@ describe('send queues', () => {
     let given = 0
     node.transport.received$.subscribe(({ reply }) => {
       // Far more than the kernel takes: without the guard this would stay in our memory.
-      for (let i = 0; i < 500; i++, given++) reply(message(i, padding))
+      for (let i = 0; i < 500; i++) {
+        reply(message(i, padding))
+        given += 1
+      }
     })
     raw.socket.write(lineOf(message(1)))
     expect(await told).toMatchObject({ kind: 'slow-reader', outbound: false })
@@ -300,7 +308,8 @@ describe('at maxOutboundConnections', () => {
   }
 
   test('an evicted connection is destroyed without lingering', async () => {
-    const [first, second] = [await rawServer(), await rawServer()]
+    const first = await rawServer()
+    const second = await rawServer()
     first.server.on('connection', talksToTheEnd)
     const node = await listening({ maxOutboundConnections: 1, lingerMs: 1_000_000 })
     await exchange(node, first, 1)
@@ -310,7 +319,8 @@ describe('at maxOutboundConnections', () => {
   })
 
   test('a lingering connection counts, and is destroyed to make room', async () => {
-    const [first, second] = [await rawServer(), await rawServer()]
+    const first = await rawServer()
+    const second = await rawServer()
     const node = await listening({ maxOutboundConnections: 1, idleTimeoutMs: 20, lingerMs: 1_000_000 })
     const ended = once(first.server, 'connection').then(([socket]) => once(socket as Socket, 'end'))
     first.server.on('connection', talksToTheEnd)
@@ -322,7 +332,9 @@ describe('at maxOutboundConnections', () => {
   })
 
   test('the least recently used connection makes room', async () => {
-    const [first, second, third] = [await rawServer(), await rawServer(), await rawServer()]
+    const first = await rawServer()
+    const second = await rawServer()
+    const third = await rawServer()
     const node = await listening({ maxOutboundConnections: 2 })
     await exchange(node, first, 1)
     await exchange(node, second, 2)
@@ -333,7 +345,10 @@ describe('at maxOutboundConnections', () => {
   })
 
   test('two simultaneous dials each evict a connection', async () => {
-    const [first, second, third, fourth] = [await rawServer(), await rawServer(), await rawServer(), await rawServer()]
+    const first = await rawServer()
+    const second = await rawServer()
+    const third = await rawServer()
+    const fourth = await rawServer()
     const node = await listening({ maxOutboundConnections: 2, lingerMs: 1_000_000 })
     for (const server of [first, second]) {
       server.server.on('connection', talksToTheEnd)

@@ -74,7 +74,12 @@ describe('lookups', () => {
     const results = ['a', 'b', 'a', 'b', 'a'].map((host) => names.resolve(host))
     for (const host of ['a', 'b']) {
       await turn()
-      expect(asked.splice(0).map((one) => (one.answer(['127.0.0.1']), one.host))).toEqual([host])
+      expect(
+        asked.splice(0).map((one) => {
+          one.answer(['127.0.0.1'])
+          return one.host
+        }),
+      ).toEqual([host])
     }
     expect(await Promise.all(results)).toHaveLength(5)
     expect(asked).toEqual([])
@@ -83,7 +88,9 @@ describe('lookups', () => {
   it('are cancelled when the transport closes', async () => {
     let cancelled = false
     const names = make((_, signal) => {
-      signal.addEventListener('abort', () => (cancelled = true))
+      signal.addEventListener('abort', () => {
+        cancelled = true
+      })
       return new Promise(() => undefined)
     })
     const resolved = names.resolve('peer.test')

@@ -48,7 +48,9 @@ test('300 members that arrive from one sidecar address all stay connected [slow]
 
 test('at maxInboundConnections the oldest proven connection closes', async () => {
   const node = await listening({ maxInboundConnections: 2 })
-  const [first, second] = [await member(node), await member(node), await member(node)]
+  const first = await member(node)
+  const second = await member(node)
+  await member(node)
   await first.closed
   await expectServed(node, second)
 })
@@ -93,7 +95,9 @@ test('proven connections share 256 MiB, and the smallest incomplete frame gives 
     limits.hold(socket, bytes)
     return socket
   }
-  const [idle, large, small] = [holding(0), holding(200 * mebibyte), holding(56 * mebibyte)]
+  const idle = holding(0)
+  const large = holding(200 * mebibyte)
+  const small = holding(56 * mebibyte)
   expect(details).toEqual([])
 
   limits.hold(large, 200 * mebibyte + 1)

@@ -98,7 +98,9 @@ describe('closing the TCP transport', () => {
     const address = await unusedAddress()
     const bound = transport.listen(testSessions(), address)
     let settled = false
-    bound.catch(() => (settled = true))
+    bound.catch(() => {
+      settled = true
+    })
     await transport.close()
     expect(settled).toBe(true)
     await expect(bound).rejects.toThrow(BindError)

@@ -10,7 +10,8 @@ const bind = { host: '10.0.0.1', port: 9000 }
 test('messages arrive after the handshake and the latency, in virtual time', async () => {
   const scheduler = new VirtualTimeScheduler()
   const network = new SimulatedNetwork({ scheduler, link: { latencyMs: 5 } })
-  const [a, b] = [network.transport(), network.transport()]
+  const a = network.transport()
+  const b = network.transport()
   await a.listen(testSessions(), bind)
   const to = await b.listen(testSessions(), { host: '10.0.0.2', port: 9000 })
   const arrivals: number[] = []
@@ -44,7 +45,8 @@ test('the memory network delivers the same object, unless it encodes messages', 
 test('two memory networks are separate, and a wildcard listener is reached at any host', async () => {
   const scheduler = new VirtualTimeScheduler()
   const one = new SimulatedNetwork({ scheduler })
-  const [a, b] = [one.transport(), one.transport()]
+  const a = one.transport()
+  const b = one.transport()
   const stranger = new SimulatedNetwork({ scheduler }).transport()
   await a.listen(testSessions(), bind)
   await b.listen(testSessions(), { host: '0.0.0.0', port: 9001 })

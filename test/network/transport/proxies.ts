@@ -15,7 +15,9 @@ export const tcpProxy: Proxy = async (backend) => {
     const close = () => [outside, inside].map((socket) => socket.destroy())
     cleanUp(close)
     for (const socket of [outside, inside]) {
-      socket.on('error', close).on('data', (chunk: Buffer) => (heard += chunk.toString('latin1')))
+      socket.on('error', close).on('data', (chunk: Buffer) => {
+        heard += chunk.toString('latin1')
+      })
     }
     outside.pipe(inside).pipe(outside)
   })

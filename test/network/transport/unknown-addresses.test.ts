@@ -5,7 +5,8 @@ import { closeAll, listening, next } from './sockets.js'
 afterEach(closeAll)
 
 test('a node does not flood a host at which somebody invents peers', async () => {
-  const [node, peer] = [await listening(), await listening()]
+  const node = await listening()
+  const peer = await listening()
   const known = next(peer.transport.received$)
   node.transport.send(peer.address, message(1))
   ;(await known).reply(message(2))

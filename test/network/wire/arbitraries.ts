@@ -108,7 +108,10 @@ const content: fc.Arbitrary<Content> = fc.oneof(
 
 const rising = (first: number, steps: readonly number[]): number[] => {
   const versions: number[] = []
-  for (const step of steps) versions.push((first += step))
+  for (const step of steps) {
+    first += step
+    versions.push(first)
+  }
   return versions
 }
 

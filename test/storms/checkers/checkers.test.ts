@@ -44,7 +44,8 @@ const update = (kind: Update['kind'], version: number, more: Partial<Update> = {
 
 test('an honest exchange breaks no rule', () => {
   const check = safetyCheckers(() => settings, codec)
-  const [a, b] = [nodeNamed('a'), nodeNamed('b')]
+  const a = nodeNamed('a')
+  const b = nodeNamed('b')
   expect(check(stepOf(b, set('k', 'k1')))).toEqual([])
   expect(check(stepOf(a, news(delta([entry(1, 'k')]))))).toEqual([])
 })
@@ -259,7 +260,11 @@ describe('the checker of indexes reports', () => {
   }
 
   test('a peer in the wrong group', () => {
-    expect(tampered(({ replica }) => (replica.status = 'failed'))).toMatch(/b stands among the alive/)
+    expect(
+      tampered(({ replica }) => {
+        replica.status = 'failed'
+      }),
+    ).toMatch(/b stands among the alive/)
   })
 })
 
@@ -353,7 +358,8 @@ describe('no false name conflicts', () => {
 
   test('a node may give up its name to a concurrent process', () => {
     const check = noFalseNameConflicts()
-    const [one, other] = [nodeNamed('a'), nodeNamed('a')]
+    const one = nodeNamed('a')
+    const other = nodeNamed('a')
     for (const node of [one, other]) check(forged(node))
     expect(check(forged(one, yields))).toBeUndefined()
   })

@@ -36,9 +36,15 @@ export class Ledger {
 
   #run(name: string, generation: number): Run {
     let runs = this.#runs.get(name)
-    if (runs === undefined) this.#runs.set(name, (runs = new Map<number, Run>()))
+    if (runs === undefined) {
+      runs = new Map<number, Run>()
+      this.#runs.set(name, runs)
+    }
     let run = runs.get(generation)
-    if (run === undefined) runs.set(generation, (run = { writes: new Map(), recorded: 0, heartbeat: 0, left: false }))
+    if (run === undefined) {
+      run = { writes: new Map(), recorded: 0, heartbeat: 0, left: false }
+      runs.set(generation, run)
+    }
     return run
   }
 }

@@ -15,7 +15,10 @@ export const noFalseNameConflicts = (): Checker => {
     const runners = byName.get(name) ?? []
     byName.set(name, runners)
     let runner = runners.find((one) => one.node === node)
-    if (runner === undefined) runners.push((runner = { node, hadRival: false }))
+    if (runner === undefined) {
+      runner = { node, hadRival: false }
+      runners.push(runner)
+    }
     for (const other of runners) if (other !== runner) other.hadRival = true
     const yields = only(effects, 'yielded').length > 0
     return yields && !runner.hadRival ? `${name} yielded its name, and nobody else has it` : undefined

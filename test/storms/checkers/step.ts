@@ -20,7 +20,10 @@ export class PerPeer<T> {
 
   of(node: GossipNode): Map<string, T> {
     let byName = this.#byNode.get(node)
-    if (byName === undefined) this.#byNode.set(node, (byName = new Map<string, T>()))
+    if (byName === undefined) {
+      byName = new Map<string, T>()
+      this.#byNode.set(node, byName)
+    }
     return byName
   }
 }

@@ -80,6 +80,9 @@ const texts = new WeakMap<Entry, string>()
 
 const textOf = (entry: Entry): string => {
   let text = texts.get(entry)
-  if (text === undefined) texts.set(entry, (text = JSON.stringify(entry.value)))
+  if (text === undefined) {
+    text = JSON.stringify(entry.value)
+    texts.set(entry, text)
+  }
   return text
 }

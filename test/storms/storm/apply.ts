@@ -186,7 +186,10 @@ export class FaultInjector {
 
   #note(host: string): Map<string, Json | undefined> {
     let written = this.#written.get(host)
-    if (written === undefined) this.#written.set(host, (written = new Map<string, Json | undefined>()))
+    if (written === undefined) {
+      written = new Map<string, Json | undefined>()
+      this.#written.set(host, written)
+    }
     return written
   }
 }

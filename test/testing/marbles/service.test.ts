@@ -48,7 +48,8 @@ describe('inside withCluster', () => {
 
   test('a prepared cluster brings its messages along, and can be advanced again afterwards', () => {
     const cluster = new SimulatedCluster()
-    const [a, b] = [createMessages(cluster.start('a')), createMessages(cluster.start('b'))]
+    const a = createMessages(cluster.start('a'))
+    const b = createMessages(cluster.start('b'))
     cluster.advanceBy(5000)
     withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
       timeline('                                                   -m---', { m: () => a.broadcast('chat', 'hello') })

@@ -5,7 +5,8 @@ import { meet, stateOn } from '../../support/state.js'
 const node = () => {
   const clock = new VirtualTimeScheduler()
   const state = stateOn(clock)
-  const [a, b] = [meet(state, 'a'), meet(state, 'b')]
+  const a = meet(state, 'a')
+  const b = meet(state, 'b')
   const declineAt = (nowMs: number, peer = a): void => {
     clock.frame = nowMs
     peer.decline()

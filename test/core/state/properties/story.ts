@@ -98,7 +98,8 @@ export class Story {
   }
 
   #advance(ms: number): void {
-    const nowMs = (this.#nowMs += ms)
+    this.#nowMs += ms
+    const nowMs = this.#nowMs
     const due = ({ entries }: OwnPeer | Replica) => [...entries].filter(({ deadlineMs }) => deadlineMs <= nowMs)
     for (const entry of due(this.owner)) this.owner.expire(entry, nowMs)
     for (const { replica, changes } of this.copies.values())

@@ -49,7 +49,8 @@ const theirs =
     old.handleMessage(message)
 
 test('a legacy exchange has the same message format as grapevine 1.x', () => {
-  const [old, third] = [new OldGossiper({ port: 7300 }), new OldGossiper({ port: 7300 })]
+  const old = new OldGossiper({ port: 7300 })
+  const third = new OldGossiper({ port: 7300 })
   const other = new OldGossiper({ port: 7301, seeds: [oldName] })
   for (const each of [old, third, other]) each.my_state.beatHeart()
   const among = exchange(travelled(other.requestMessage()), theirs(old), theirs(other))
@@ -157,7 +158,9 @@ test('a peer whose heartbeat does not rise for 30 seconds has failed, and is bac
 })
 
 test('a heartbeat tells whether its process also speaks the new protocol', () => {
-  const [our, another, old] = [node(newName, []), node('127.0.0.1:7302', []), new OldGossiper({ port: 7300 })]
+  const our = node(newName, [])
+  const another = node('127.0.0.1:7302', [])
+  const old = new OldGossiper({ port: 7300 })
   old.my_state.beatHeart()
   for (const [request, speaker] of [
     [another.node.request(), ours(another)],

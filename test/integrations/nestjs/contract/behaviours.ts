@@ -160,7 +160,9 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     observe: async (setup) => {
       const { client, noted, outcomeOf } = setup
       await outcomeOf(client.send('metadata', {}))
-      client.setOnDispatchHook((packet) => (packet.metadata = { tenant: 'acme' }))
+      client.setOnDispatchHook((packet) => {
+        packet.metadata = { tenant: 'acme' }
+      })
       await outcomeOf(client.send('metadata', {}))
       await emitting('metadata', {}, 3)(setup)
       return noted

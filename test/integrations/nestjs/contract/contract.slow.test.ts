@@ -48,7 +48,8 @@ describe.each(transports)('the %s transport of NestJS', (transport) => {
   const observe = async (title: string): Promise<unknown> => {
     if (runner?.connected !== true) {
       const options = { execArgv: nssocketFlags, serialization: 'advanced' } as const
-      running.push((runner = fork(join(folder, 'main.mjs'), [natsPort], options)))
+      runner = fork(join(folder, 'main.mjs'), [natsPort], options)
+      running.push(runner)
     }
     runner.send([transport, title])
     for await (const [answer] of on(runner, 'message', { close: ['exit'] })) return (answer as unknown[])[0]

@@ -36,7 +36,11 @@ const networks: Record<TransportName, () => Network | Promise<Network>> = {
     return {
       imports: () => [],
       serverOptions: () => options(0),
-      reach: (service) => Promise.resolve(({ port } = (service.unwrap() as Server).address() as AddressInfo)),
+      reach: (service) => {
+        const address = (service.unwrap() as Server).address() as AddressInfo
+        port = address.port
+        return Promise.resolve(address)
+      },
       newClient: () => Promise.resolve(ClientProxyFactory.create(options(port))),
     }
   },
@@ -93,7 +97,10 @@ const startService = async (
   await (worker?.startAllMicroservices() ?? service.listen())
   await network.reach(service)
   let closed: Promise<void> | undefined
-  const close = (): Promise<void> => (closed ??= (worker ?? service).close())
+  const close = (): Promise<void> => {
+    closed ??= (worker ?? service).close()
+    return closed
+  }
   closers.push(close)
   return { status: service.status, on: (event, callback) => service.on(event, callback), close }
 }
@@ -113,7 +120,8 @@ const observe = async (transport: TransportName, title: string): Promise<unknown
     return plain(await behaviours[title]?.observe({ service, client, noted, logged, outcomeOf, until, ...more }))
   } finally {
     await Promise.all(closers.splice(0).map((close) => close()))
-    noted.length = logged.length = 0
+    noted.length = 0
+    logged.length = 0
   }
 }
 

@@ -36,7 +36,8 @@ class StaffGateway {
 
 const startServer = async (platform: Platform, seed: Gossip, name: string) => {
   const hooks: string[] = []
-  const [entered, slow] = [gate(), gate()]
+  const entered = gate()
+  const slow = gate()
 
   @Controller()
   class Routes {
@@ -89,7 +90,9 @@ export const shutdown = async (platform: Platform) => {
   stays.app.get<MessagesService>(MessagesService).answer('ping', () => 'pong')
   const clientOf = (url: string) => io(url, { transports: ['websocket'], forceNew: true, reconnection: false })
   const heard = { online: 0, offline: 0 }
-  const witness = clientOf(stays.url).onAny((event: keyof typeof heard) => (heard[event] += 1))
+  const witness = clientOf(stays.url).onAny((event: keyof typeof heard) => {
+    heard[event] += 1
+  })
   await until(async () => (await ends.app.get(Gateway).server.fetchSockets()).length === 1)
   for (let i = 0; i < 5; i++) clientOf(ends.url)
   await until(() => heard.online === 6)

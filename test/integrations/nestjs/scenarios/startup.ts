@@ -37,7 +37,9 @@ export const slowProvider = async () => {
     seed.set('load', 2)
     await until(() => gossip.value('seed', 'load') === 2)
     let hasArrived = false
-    messages.of$('last').subscribe(() => (hasArrived = true))
+    messages.of$('last').subscribe(() => {
+      hasArrived = true
+    })
     seedMessages.send('app', 'hello', 'early')
     answer = outcomeOf(seedMessages.request('app', 'double', 21, { timeoutMs: 100_000 }))
     seedMessages.send('app', 'last')

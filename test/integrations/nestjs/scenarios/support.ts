@@ -34,7 +34,12 @@ export const until = async (holds: () => boolean | Promise<boolean>): Promise<vo
 /** A promise that the scenario resolves. */
 export const gate = (): { readonly passed: Promise<void>; readonly open: () => void } => {
   let open = (): void => undefined
-  return { passed: new Promise<void>((resolve) => (open = resolve)), open }
+  return {
+    passed: new Promise<void>((resolve) => {
+      open = resolve
+    }),
+    open,
+  }
 }
 
 /** All values of a stream, and its error. */
