@@ -18,7 +18,7 @@ const rowsPerPage = 50
       <input
         type="search"
         aria-label="Search members"
-        placeholder="Search names, roles and values"
+        placeholder="Search names, roles, zones and values"
         (input)="search.set(field.value.toLowerCase())"
         #field
       />
@@ -29,6 +29,7 @@ const rowsPerPage = 50
           <th scope="col">Name</th>
           <th scope="col">Status</th>
           <th scope="col" class="optional">Roles</th>
+          <th scope="col" class="optional">Zone</th>
           <th scope="col" class="optional">Address</th>
           <th scope="col" class="optional number">Phi</th>
           <th scope="col" class="optional number">Lag</th>
@@ -44,6 +45,7 @@ const rowsPerPage = 50
             </th>
             <td [class]="node.condition"><i class="mark"></i>{{ node.summary }}</td>
             <td class="optional">{{ node.roles.join(', ') }}</td>
+            <td class="optional">{{ node.zone }}</td>
             <td class="optional">{{ node.address }}</td>
             <td class="optional number">{{ node.phi?.toFixed(1) }}</td>
             <td class="optional number">{{ node.lagMs > 0 ? formatDuration(node.lagMs) : '' }}</td>
@@ -59,7 +61,7 @@ const rowsPerPage = 50
           </tr>
         } @empty {
           <tr>
-            <td colspan="7" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
+            <td colspan="8" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
           </tr>
         }
       </tbody>
@@ -92,7 +94,7 @@ export class Members {
           first: firstEntries(entries(), text, maxValues),
           count: entries().size,
         })
-        const texts = [node.name, node.status, node.condition, node.address, ...node.roles]
+        const texts = [node.name, node.status, node.condition, node.address, node.zone, ...node.roles]
         if (texts.some((text) => text.toLowerCase().includes(wanted)))
           return [{ node, values: computed(() => valuesWith('')) }]
         const found = untracked(() => valuesWith(wanted))

@@ -45,13 +45,14 @@ export class NodeDetails {
   readonly facts = computed((): readonly (readonly [string, string])[] => {
     const node = this.node()
     if (node === undefined) return []
-    const { name, address, roles, status, since, phi, lagMs } = node
+    const { name, address, zone, roles, status, since, phi, lagMs } = node
     const lost = this.#history
       .events()
       .reduce((sum, { peer, lostMessages = 0 }) => sum + (peer === name ? lostMessages : 0), 0)
     const facts: (readonly [string, string])[] = [
       ['Status', `${status} since ${this.timeOf(since)}${status === 'alive' ? `, ${stateOf(node)}` : ''}`],
       ['Address', address],
+      ['Zone', zone],
       ['Roles', roles.join(', ') || 'none'],
     ]
     if (phi !== undefined) facts.push(['Phi', phi.toFixed(1)], ['Replication lag', formatDuration(lagMs)])

@@ -78,9 +78,22 @@ const idOf = ({ list, name }: FeedMap): string => `${list} ${name}`
 /** `since` is left out: it is computed from two clocks, and varies by a millisecond. */
 const textOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
 
+/** A new field of `Peer` does not compile until it is either sent to browsers, or left out here. */
+type SentField = Exclude<keyof Peer, 'generation'>
+
 const viewOf = (peer: Peer): MemberView => {
-  const { name, address, status, since, roles, isReady, isDraining, lastFailure } = peer
-  return { name, address: formatAddress(address), status, since, roles, isReady, isDraining, lastFailure }
+  const { name, address, zone, status, since, roles, isReady, isDraining, lastFailure } = peer
+  return {
+    name,
+    address: formatAddress(address),
+    zone,
+    status,
+    since,
+    roles,
+    isReady,
+    isDraining,
+    lastFailure,
+  } satisfies Record<SentField, unknown>
 }
 
 /** A page ends with the value that reaches this size. */

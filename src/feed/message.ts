@@ -7,6 +7,8 @@ export interface MemberView {
   readonly name: string
   /** `host:port` */
   readonly address: string
+  /** Its option `zone`, or else its host. */
+  readonly zone: string
   readonly status: Status
   /** Since when the member has this status, in Unix ms by the clock of the node that serves the feed. */
   readonly since: number

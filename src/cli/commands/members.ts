@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander'
 import { debounceTime, filter, map, merge, type Observable, startWith, takeUntil } from 'rxjs'
-import { formatAddress } from '../../core/lib/address.js'
+import { formatAddress, parseAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import { type Json, jsonEqual } from '../../core/lib/json.js'
 import { generationStartMs } from '../../core/state/generation.js'
@@ -114,19 +114,26 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
     })
 }
 
-export type Member = ReturnType<typeof membersOf>[number]
+/** A member as the commands print it. It has each field of `Peer` that is not left out here, so none is forgotten. */
+export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 'since' | 'lastFailure'> {
+  /** `host:port` */
+  readonly address: string
+  /** Until now, or until the member failed or left. */
+  readonly uptimeMs: number
+  readonly values: UnknownValues
+}
 
-export const membersOf = (gossip: Gossip, isSelected: MemberFilter) =>
+export const membersOf = (gossip: Gossip, isSelected: MemberFilter): Member[] =>
   [...gossip.members.values()]
     .filter((member) => isSelected(member, gossip))
-    .map(({ name, address, status, isReady, isDraining, roles, since, generation }) => ({
+    .map(({ name, address, zone, status, isReady, isDraining, roles, since, generation }) => ({
       name,
       address: formatAddress(address),
+      zone,
       status,
       isReady,
       isDraining,
       roles,
-      /** Until now, or until the member failed or left. */
       uptimeMs: Math.max(0, (status === 'alive' ? Date.now() : since) - generationStartMs(generation)),
       values: Object.fromEntries(gossip.entries(name)),
     }))
@@ -134,6 +141,8 @@ export const membersOf = (gossip: Gossip, isSelected: MemberFilter) =>
 export const memberColumns = {
   NAME: ({ name }) => name,
   ADDRESS: ({ address }) => address,
+  /** The default zone would only repeat the address. */
+  ZONE: ({ address, zone }) => (parseAddress(address)?.host === zone ? undefined : keyText(zone)),
   STATUS: stateOf,
   ROLES: ({ roles }) => roles.map(keyText).join(','),
   UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),

@@ -8,6 +8,7 @@ const memberOf = (name: string, rest?: Partial<TopMember>): TopMember => ({
   isReady: true,
   isDraining: false,
   roles: [],
+  zone: '10.0.0.1',
   uptimeMs: 5000,
   values: {},
   share: undefined,

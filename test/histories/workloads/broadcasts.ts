@@ -41,7 +41,9 @@ export const broadcasts: Workload = {
   begin: (history) => {
     const logs: Log[] = []
     // A small queue overflows during a long fault, which gives gaps with a count.
-    const maxUnconfirmedBytes = history.dice.one([undefined, 24_000])
+    const isSmall = history.dice.one([false, true])
+    // A peak would fill it without any fault of the receiver.
+    const maxUnconfirmedBytes = isSmall && history.plan.fault.kind !== 'peak' ? 24_000 : undefined
     return {
       start: (process) => {
         const log = { process, readyMs: Infinity, sentMs: [], seen: [] }
