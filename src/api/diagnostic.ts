@@ -1,5 +1,4 @@
 import type { CoreDiagnosticKind, Diagnostic as DiagnosticOf } from '../core/state/events.js'
-import { show } from '../lib/show.js'
 
 /** A diagnostic as a part of the library reports it. Its kind determines the severity. */
 export type Report = DiagnosticOf<keyof typeof diagnosticKinds>
@@ -121,7 +120,7 @@ export const diagnosticKinds = table({
   // Jobs
   'job-failed': {
     severity: 'warning',
-    redacted: ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
+    redacted: ({ key }) => `${key === undefined ? 'a job' : `the job ${JSON.stringify(key)}`} failed on this node`,
   },
   'job-late': { severity: 'warning', redacted: false },
   'job-repeated': { severity: 'warning', redacted: false },
@@ -135,7 +134,7 @@ export const diagnosticKinds = table({
   'entities-conflict': { severity: 'error', redacted: false },
   'entities-store': {
     severity: 'error',
-    redacted: ({ key }) => `this node cannot load or save the entities ${show(key)}`,
+    redacted: ({ key }) => `this node cannot load or save the entities ${JSON.stringify(key)}`,
   },
   'entities-not-handed-over': { severity: 'warning', redacted: false },
   'rate-limit-local': { severity: 'warning', redacted: false },
