@@ -28,7 +28,9 @@ test('a feed gives a browser the state of its server after any writes, expiries,
     }
     cluster.advanceBy(20_500)
     const { members, values } = state
-    expect([...members.values()]).toMatchObject([...a.members.values()].map(({ name, status }) => ({ name, status })))
+    expect([...members.values()]).toMatchObject(
+      [...a.members.values()].map(({ name, zone, status }) => ({ name, zone, status })),
+    )
     for (const name of ['a:7000', 'b:7000']) expect(new Map(values.get(name))).toEqual(a.entries(name))
   })
   fc.assert(property, { numRuns: 40 })

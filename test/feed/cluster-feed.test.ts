@@ -45,7 +45,7 @@ describe('the feed of members', () => {
       {
         format: 1,
         kind: 'all',
-        members: [{ name: 'a:7000', status: 'alive' }, { name: 'b:7000' }],
+        members: [{ name: 'a:7000', zone: 'a', status: 'alive' }, { name: 'b:7000' }],
         values: [whole('a:7000', { load: 1 }), whole('b:7000', { load: 2 })],
       },
     ])

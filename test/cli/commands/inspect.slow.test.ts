@@ -123,7 +123,7 @@ const mixedCluster = async () => {
   const ada = await startNode('ada')
   const seeds = [`127.0.0.1:${ada.address.port}`]
   const [web1, web2, worker] = await Promise.all([
-    startNode('web-1', { seeds, roles: ['web', 'cache'] }),
+    startNode('web-1', { seeds, roles: ['web', 'cache'], zone: 'east' }),
     startNode('web-2', { seeds, roles: ['web'] }),
     startNode('worker-1', { seeds, roles: ['worker'] }),
   ])
@@ -159,7 +159,7 @@ test('members and top show only the members that fit all filters', async () => {
   for (const [filters, names] of Object.entries(expected))
     expect([filters, await namesWith(filters)]).toEqual([filters, names])
   const { out } = await run(['members', '--role', 'web', ...flags])
-  expect(out).toMatch(/STATUS +ROLES .*\nweb-1 .* ready +web,cache .*\nweb-2 .* draining +web .*\n$/)
+  expect(out).toMatch(/ZONE +STATUS +ROLES .*\nweb-1 .* east +ready +web,cache .*\nweb-2 .* draining +web .*\n$/)
   const screen = await run(['top', '--status', 'failed', ...flags], { columns: 80, until: /q quit/ })
   expect(screen.out.match(/(web|worker)-\d/g)).toEqual(['worker-1'])
 })

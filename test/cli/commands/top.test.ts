@@ -36,6 +36,15 @@ test('top shows failed members first, cuts long lines, and scrolls up to the las
   expect(view.visibleNames).toEqual(['ada', 'bob', 'dan'])
 })
 
+test('top shows the zone of a member, unless that only repeats its host', () => {
+  const screen = screenOf(newView(), [memberOf('ada', { zone: 'east' }), memberOf('bob')])
+  expect(screen.slice(1, 4)).toEqual([
+    'NAME  ZONE  STATUS  UPTIME',
+    'ada   east  ready   5 s',
+    'bob         ready   5 s',
+  ])
+})
+
 test('top shows rates from two answers, none for a member that has stopped answering, and failed jobs first', () => {
   const view = newView()
   const figures = { atMs: 0, lagMs: 1500, messages: 100, requests: 10, errors: 3, relayedPeers: 1 }

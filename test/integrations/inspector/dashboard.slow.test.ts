@@ -52,7 +52,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
   await ada.start()
-  await using bob = createGossip({ ...options, name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
+  await using bob = createGossip({ ...options, name: 'bob', zone: 'east', seeds: [`127.0.0.1:${ada.address.port}`] })
   bob.set('load', 0.5)
   await bob.start()
   const inspector = await inspect(ada)
@@ -62,6 +62,8 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
     .getByRole('row', { name: /bob ready/ })
     .getByText('load: 0.5')
     .waitFor()
+  // A phone has no room for this column.
+  await page.locator('member-table td', { hasText: 'east' }).waitFor({ state: 'attached' })
   await page.locator('time-chart', { hasText: /Suspicion.*bob\s+max \d/ }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 
