@@ -57,7 +57,8 @@ const rejectOverflow = (_key: string, value: unknown): unknown => {
 export const parseAssignment = (text: string): [key: string, value: Json] => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
-  const [key, value] = [text.slice(0, end), text.slice(end + 1)]
+  const key = text.slice(0, end)
+  const value = text.slice(end + 1)
   try {
     return [key, JSON.parse(value, rejectOverflow) as Json]
   } catch {

@@ -90,6 +90,7 @@ type Shares = Partial<Record<TimeName, number>>
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`
 
+/** Takes one simulated cluster through the experiments, and adds what it observes to the measures. */
 class SimulationRun {
   readonly #cluster: SimulatedCluster
   /** The peers on one side of the split, while it lasts. */
@@ -105,7 +106,8 @@ class SimulationRun {
   }
 
   measure(onPhase: (phase: string) => void): void {
-    const [{ setup, measures }, cluster] = [this, this.#cluster]
+    const { setup, measures } = this
+    const cluster = this.#cluster
     const { traffic } = cluster.network
     onPhase('start')
     this.#start()
@@ -122,16 +124,20 @@ class SimulationRun {
   }
 
   #start(): void {
-    const [{ nodes }, cluster] = [this.setup, this.#cluster]
+    const { nodes } = this.setup
+    const cluster = this.#cluster
     cluster.startMany(Array.from({ length: nodes }, (_, i) => `n${i}`))
     this.#time({ allKnowAllMs: 1 }, cluster.names, (name) => cluster.node(name).peers.live.size === nodes - 1)
     for (const name of cluster.names) this.#countFalseFailures(name)
-    interval(100, cluster.scheduler).subscribe(() => (this.measures.nodeHours += cluster.names.length / 36_000))
+    interval(100, cluster.scheduler).subscribe(() => {
+      this.measures.nodeHours += cluster.names.length / 36_000
+    })
   }
 
   #idle(): void {
     const { nodes, durationS, repeats } = this.setup
-    const [{ idle }, { core, network }] = [this.measures, this.#cluster]
+    const { idle } = this.measures
+    const { core, network } = this.#cluster
     const { traffic } = network
     const before = { bytes: traffic.bytes, messages: traffic.messages, busyMs: core.busyMs, cpu: process.cpuUsage() }
     traffic.largestBytes = 0
@@ -146,10 +152,12 @@ class SimulationRun {
   }
 
   #writes(): void {
-    const [{ writes, nodes, repeats }, cluster] = [this.setup, this.#cluster]
+    const { writes, nodes, repeats } = this.setup
+    const cluster = this.#cluster
     const { rumorBytes } = cluster.network.traffic
     for (let i = 0; i < writes; i++) {
-      const [key, writer] = [`write-${i}`, pickOne(cluster.random, cluster.names) as string]
+      const key = `write-${i}`
+      const writer = pickOne(cluster.random, cluster.names) as string
       this.#waitAtRandom()
       cluster.gossip(writer).set(key, i)
       const hasWrite = (name: string): boolean => cluster.gossip(name).value(peerName(writer), key) !== undefined
@@ -179,7 +187,8 @@ class SimulationRun {
     const { splitS, splitShare } = this.setup
     const { network, names, scheduler } = this.#cluster
     const size = Math.max(1, Math.min(names.length - 1, Math.round(names.length * splitShare)))
-    const [one, other] = [names.slice(0, size), names.slice(size)]
+    const one = names.slice(0, size)
+    const other = names.slice(size)
     const pairsOf = (side: string[], peers: string[]) => side.flatMap((name) => peers.map((peer) => ({ name, peer })))
     const pairs = [...pairsOf(one, other.map(peerName)), ...pairsOf(other, one.map(peerName))]
     const isApart = ({ name, peer }: (typeof pairs)[number]): boolean => this.#statusAt(name, peer) !== 'alive'

@@ -125,7 +125,8 @@ export class Links {
 
   /** Cuts the link between two hosts. TCP needs both directions, so the order of the hosts does not matter. */
   cut(one: string, other: string): void {
-    const [from, to] = [this.hostOf(one), this.hostOf(other)]
+    const from = this.hostOf(one)
+    const to = this.hostOf(other)
     this.#cuts.add(linkKey(from, to)).add(linkKey(to, from))
   }
 

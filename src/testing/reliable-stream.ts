@@ -121,10 +121,16 @@ export class ReliableStream {
   #travelMs(segment: Segment): number | undefined {
     const { links, from, to } = this
     const { bytes } = segment
-    if (this.#isCutOff(segment)) return void (links.traffic.cutOff += 1)
+    if (this.#isCutOff(segment)) {
+      links.traffic.cutOff += 1
+      return undefined
+    }
     const { latencyMs, jitterMs, loss, mtuBytes } = links.ruleOf(from, to)
     const losesAny = (packets: number): boolean => loss > 0 && packets > 0 && links.random() >= (1 - loss) ** packets
-    if (bytes > mtuBytes || losesAny(1)) return void (links.traffic.lost += 1)
+    if (bytes > mtuBytes || losesAny(1)) {
+      links.traffic.lost += 1
+      return undefined
+    }
     const travelMs = latencyMs + (jitterMs > 0 ? randomBelow(links.random, jitterMs + 1) : 0)
     if (!losesAny(Math.ceil(bytes / packetBytes) - 1)) return travelMs
     // The last packet shows the gap, so an earlier packet is sent again after one round trip.

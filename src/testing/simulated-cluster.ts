@@ -265,7 +265,9 @@ export class SimulatedCluster<S extends object = Schema> {
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream must fail the test
     const result = isObservable(work$) ? firstValueFrom(work$) : Promise.resolve(work$)
     let isSettled = false
-    const end = (): void => void (isSettled = true)
+    const end = (): void => {
+      isSettled = true
+    }
     result.then(end, end)
     if (await this.scheduler.advanceUntil(() => isSettled, withinMs)) return result
     throw new Error(

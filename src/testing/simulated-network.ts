@@ -127,7 +127,10 @@ export class SimulatedTransport implements Transport {
     this.connections = {
       listen: (take) => {
         this.listeners.channel = { ...this.#owner, accept: (socket) => channelOn(socket, take) }
-        return Promise.resolve(() => Promise.resolve((this.listeners.channel = undefined)))
+        return Promise.resolve(() => {
+          this.listeners.channel = undefined
+          return Promise.resolve()
+        })
       },
       dial$: (to) =>
         attempt$((succeed, failed) => {
@@ -205,7 +208,8 @@ export class SimulatedTransport implements Transport {
 
   /** An inbound connection has neither `dialled` nor `route`. */
   #gossipOn(socket: SimulatedSocket, sessions: Sessions, dialled?: Address, route?: Route): SimulatedGossip {
-    const [from, remote] = [formatAddress(dialled ?? socket.remote), formatAddress(socket.remote)]
+    const from = formatAddress(dialled ?? socket.remote)
+    const remote = formatAddress(socket.remote)
     const gossip: SimulatedGossip = new SimulatedGossip(socket, sessions, {
       dialled,
       isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),

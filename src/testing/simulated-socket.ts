@@ -81,7 +81,9 @@ export class SimulatedSocket {
       if (this.#stage !== 'connecting') return
       this.#dialTimer?.unsubscribe()
       this.#stage = 'open'
-      this.#whenReading(() => (this.#events = connected()))
+      this.#whenReading(() => {
+        this.#events = connected()
+      })
     }
     this.#outgoing.send(0, () => {
       const listener = this.owner.links.blocks.get(this.remote.host) === 'reject' ? undefined : findListener()
@@ -173,7 +175,8 @@ export class SimulatedSocket {
   /** The other end may be kept for long, and must not keep this process in memory. */
   #markClosed(): void {
     this.#stage = 'closed'
-    this.#events = this.#dialTimer = undefined
+    this.#events = undefined
+    this.#dialTimer = undefined
   }
 
   #stopWriting(): void {

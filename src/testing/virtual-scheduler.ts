@@ -22,7 +22,9 @@ export class VirtualScheduler implements SchedulerLike {
   readonly #timers: Timers<Timer> = {
     start: (run, delayMs) => this.#enqueue(run, delayMs),
     // A cancelled timer may stay in the queue for long. It must not keep a stopped node in memory.
-    cancel: (timer) => (timer.run = undefined),
+    cancel: (timer) => {
+      timer.run = undefined
+    },
   }
   #nowMs = 0
   #enqueued = 0
@@ -89,7 +91,8 @@ export class VirtualScheduler implements SchedulerLike {
    */
   follow(scheduler: SchedulerLike, durationMs: number): Subscription {
     this.#refuseWhileFollowing()
-    const [offsetMs, endMs] = [this.#nowMs - scheduler.now(), this.#nowMs + durationMs]
+    const offsetMs = this.#nowMs - scheduler.now()
+    const endMs = this.#nowMs + durationMs
     let alarm: Subscription | undefined
     const following = new Subscription(() => {
       this.#nowMs = this.now()

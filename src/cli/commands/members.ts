@@ -43,7 +43,8 @@ export const watch: AddCommand = (program, environment) =>
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
     .action((keys: readonly string[], flags: Flags) => {
-      const [isSelected, keyTests] = [memberFilter(flags), keys.map(matching)]
+      const isSelected = memberFilter(flags)
+      const keyTests = keys.map(matching)
       return observe(flags, environment, ({ gossip, sourceName, replies$ }) => {
         const { length } = membersOf(gossip, isSelected)
         environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${sourceName}\n`)

@@ -32,7 +32,9 @@ const maxNodes = 1000
 export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }) => {
   const { nodes, seed, repeats, durationS, writes, newcomers, crashes, splitShare, withinS, latencyMs, jitterMs } =
     defaultSetup
-  const [share, delayMs, seconds] = [numberIn(0, 1), numberIn(0, 60_000), numberIn(1, 1e6)]
+  const share = numberIn(0, 1)
+  const delayMs = numberIn(0, 60_000)
+  const seconds = numberIn(1, 1e6)
   return program
     .command('simulate')
     .summary('try a configuration on a simulated cluster')

@@ -55,6 +55,7 @@ const jobColumns = (nowMs: number): Table<JobStatus> => ({
   },
 })
 
+/** What `top` knows of the cluster, and the lines of the screen that show it. */
 export class TopView {
   jobs: readonly JobStatus[] = []
   visibleNames: readonly string[] = []
@@ -157,7 +158,9 @@ export const askMembers$ = (observer: Observer, view: TopView): Observable<unkno
   )
   const jobs$ = timer(0, askIntervalMs).pipe(
     exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),
-    tap((records) => (view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? []))),
+    tap((records) => {
+      view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? [])
+    }),
   )
   return merge(figures$, jobs$)
 }

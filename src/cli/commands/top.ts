@@ -12,11 +12,14 @@ import { askMembers$, type TopMember, TopView } from './top-view.js'
 const refreshMs = 500
 /** A burst of events causes one redraw. */
 const collectMs = 20
-const [minColumns, minRows] = [30, 6]
+const minColumns = 30
+const minRows = 6
 
 /** The alternate screen, without a cursor and without line wrapping: wide characters must not break the layout. */
-const [enterScreen, leaveScreen] = ['\u001b[?1049h\u001b[?25l\u001b[?7l', '\u001b[?7h\u001b[?25h\u001b[?1049l']
-const [home, clearLine] = ['\u001b[H', '\u001b[2K']
+const enterScreen = '\u001b[?1049h\u001b[?25l\u001b[?7l'
+const leaveScreen = '\u001b[?7h\u001b[?25h\u001b[?1049l'
+const home = '\u001b[H'
+const clearLine = '\u001b[2K'
 
 const description = `Shows the members of a running cluster, the jobs and the latest events. Failed members come first. Filters apply to the members only. The arrow keys scroll, q quits.
 
@@ -34,7 +37,8 @@ export const top: AddCommand = (program, environment) =>
     .summary('show a live view of the cluster')
     .description(description)
     .action(async (flags: ClusterFlags & FilterFlags) => {
-      const [{ stdin, stdout }, isSelected] = [environment, memberFilter(flags)]
+      const { stdin, stdout } = environment
+      const isSelected = memberFilter(flags)
       if (!stdout.isTTY) throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
       const size = () => ({ width: stdout.columns ?? 80, height: stdout.rows ?? 24 })
       if (size().width < minColumns || size().height < minRows) {

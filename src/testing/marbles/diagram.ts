@@ -35,7 +35,7 @@ export const readDiagram = (
   if (marbles.includes('^') || marbles.includes('!')) {
     throw new SyntaxError(`"${marbles}": "^" and "!" are not supported, because a diagram begins when the cluster does`)
   }
-  // a subclass, so that the frame length of other TestSchedulers does not change
+  /** A subclass, so that the frame length of other TestSchedulers does not change. */
   class Marbles extends TestScheduler {
     static override frameTimeFactor = columnMs
   }
