@@ -1,17 +1,4 @@
-import {
-  concatWith,
-  EMPTY,
-  exhaustMap,
-  filter,
-  NEVER,
-  retry,
-  startWith,
-  Subject,
-  type Subscription,
-  takeUntil,
-  tap,
-  timer,
-} from 'rxjs'
+import { concatWith, EMPTY, exhaustMap, filter, NEVER, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
@@ -49,8 +36,8 @@ export class Routes {
   #suspensions = 0
   /** Until when the tables are known to be current. */
   #leaseEndMs = 0
-  /** Renews the lease, from the moment that a server has sent its rooms. */
-  #renewals: Subscription | undefined
+  /** The lease is renewed from the moment that a server has sent its rooms. */
+  #isRenewing = false
 
   constructor(
     private readonly servers: Servers,
@@ -134,19 +121,18 @@ export class Routes {
     for (const hash of added) table.add(hash)
     for (const hash of removed) table.delete(hash)
     this.#tables.set(peer, table)
-    this.#renewals ??= this.#keepRenewing()
+    if (!this.#isRenewing) this.#keepRenewing()
   }
 
   /** A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables. */
-  #keepRenewing(): Subscription {
+  #keepRenewing(): void {
+    this.#isRenewing = true
     const { servers } = this
     const renewLease = async (): Promise<void> => {
       const { nowMs } = servers
       if (await servers.sync()) this.#leaseEndMs = nowMs + leaseMs
     }
-    return timer(0, renewalMs, servers.keys.scheduler)
-      .pipe(exhaustMap(renewLease), takeUntil(servers.closed$))
-      .subscribe()
+    timer(0, renewalMs, servers.keys.scheduler).pipe(exhaustMap(renewLease), takeUntil(servers.closed$)).subscribe()
   }
 }
 

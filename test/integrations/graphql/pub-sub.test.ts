@@ -58,12 +58,12 @@ test('a payload arrives as JSON with its dates, also in its own process, and one
 })
 
 test('a reviver restores other types, and an event for which it throws counts as missed', async () => {
-  const { cluster, a, b } = startTwo({ reviver: (key, value) => (key === 'link' ? new URL(value as string) : value) })
+  const { cluster, a, b } = startTwo({ reviver: (key, value) => (key === 'page' ? new URL(value as string) : value) })
   const seen = collect(b.asyncIterableIterator('x'))
-  await a.publish('x', { link: new URL('http://a/'), at: new Date(0) })
-  await a.publish('x', { link: 'no URL' })
+  await a.publish('x', { page: new URL('http://a/'), at: new Date(0) })
+  await a.publish('x', { page: 'no URL' })
   await cluster.advanceByAsync(100)
-  expect(seen).toEqual([{ link: new URL('http://a/'), at: new Date(0) }, 'MISSED_EVENTS'])
+  expect(seen).toEqual([{ page: new URL('http://a/'), at: new Date(0) }, 'MISSED_EVENTS'])
 })
 
 test('calls of next() that precede the first event get the events in order', async () => {
