@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import { defer, type Observable, of, retry, take, timer } from 'rxjs'
+import { defer, type Observable, of, retry, timer } from 'rxjs'
 import type { Command } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
