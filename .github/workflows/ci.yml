@@ -10,10 +10,15 @@ permissions:
   contents: read
 
 jobs:
-  all:
-    name: .ci/run
+  checks:
+    name: .ci/run ${{ matrix.steps }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
+    strategy:
+      fail-fast: false
+      matrix:
+        # The two jobs below run the steps `test` and `workflows`.
+        steps: [format types, lint, api package, demo hosts, example drill, slow]
     # The script installs Debian's packages, and makes network namespaces. Some tests use IPv6 on loopback.
     container:
       image: node:20-bookworm
@@ -23,7 +28,7 @@ jobs:
         with:
           persist-credentials: false
       - run: npm install --global npm@11
-      - run: .ci/run
+      - run: .ci/run ${{ matrix.steps }}
 
   test:
     name: Fast tests on Node ${{ matrix.node }}

@@ -1,0 +1,61 @@
+// Installs the packages that `npm ci` leaves out: `npm run extras -- build frameworks`, or all groups without arguments.
+//
+// Each folder of extras/ is a group with a lock file of its own. Its packages are installed there, and linked into the
+// node_modules of the repository, where all code finds them. The commands that need a group run this script first.
+import { execSync } from 'node:child_process'
+import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+
+const root = join(import.meta.dirname, '..')
+const modules = join(root, 'node_modules')
+
+const manifestIn = (folder) => JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+
+const hasVersion = (folder, version) =>
+  existsSync(join(folder, 'package.json')) && manifestIn(folder).version === version
+
+function fail(message) {
+  console.error(message)
+  process.exit(1)
+}
+
+function link(target, path) {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isDirectory()) {
+    fail(
+      `${path} has another version. Run \`npm ci\`. If that does not help, move the package to the root package.json.`,
+    )
+  }
+  mkdirSync(dirname(path), { recursive: true })
+  rmSync(path, { force: true })
+  symlinkSync(target, path, 'junction')
+}
+
+/** Links a package of a group, and its commands. */
+function linkPackage(groupModules, name) {
+  link(join(groupModules, name), join(modules, name))
+  const { bin = {} } = manifestIn(join(groupModules, name))
+  const commands = typeof bin === 'string' ? [name.split('/').at(-1)] : Object.keys(bin)
+  for (const command of commands) link(join(groupModules, '.bin', command), join(modules, '.bin', command))
+}
+
+function install(group) {
+  const folder = join(root, 'extras', group)
+  const wanted = Object.entries(manifestIn(folder).devDependencies)
+  const missingIn = (place) => wanted.flatMap(([name, version]) => (hasVersion(join(place, name), version) ? [] : name))
+  const missing = missingIn(modules)
+  if (missing.length === 0) return
+
+  // `npm ci` and `npm install` in the root remove the links, but leave the packages of the group.
+  const groupModules = join(folder, 'node_modules')
+  if (missingIn(groupModules).length > 0) {
+    console.error(`Installing extras/${group}`)
+    // The output goes to stderr, because the command that follows may print JSON.
+    execSync('npm ci --no-audit --no-fund --prefer-offline', { cwd: folder, stdio: ['ignore', 2, 2] })
+  }
+  for (const name of missing) linkPackage(groupModules, name)
+}
+
+const groups = readdirSync(join(root, 'extras')).filter((name) => !name.startsWith('.'))
+const named = process.argv.slice(2)
+if (!named.every((group) => groups.includes(group))) fail(`Usage: npm run extras -- [${groups.join('] [')}]`)
+for (const group of named.length > 0 ? named : groups) install(group)
