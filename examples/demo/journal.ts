@@ -1,10 +1,12 @@
 import {
+  debounceTime,
   filter,
   lastValueFrom,
   map,
   merge,
   type Observable,
   ReplaySubject,
+  startWith,
   take,
   takeUntil,
   timer,
@@ -33,8 +35,11 @@ export interface Outcome {
   readonly missing: readonly string[]
 }
 
-/** The time limit of the whole demo. */
-const wholeMs = 55_000
+/**
+ * A wait ends as soon as its reports have arrived, however busy the machine is. This limit only ends a demo that hangs.
+ * Each event in any process starts it again.
+ */
+const maxSilenceMs = 120_000
 
 /** Stores all reports, so that a wait also finds those that arrived before it began. */
 export class Journal {
@@ -50,9 +55,13 @@ export class Journal {
     this.#sightings.error(cause)
   }
 
-  /** Waits until all expectations have come true after `sinceMs`, at most until `withinMs` later. */
-  async expect(expectations: readonly Expectation[], sinceMs: number, withinMs: number): Promise<Outcome> {
-    const givenUp$ = timer(Math.max(0, Math.min(sinceMs + withinMs, wholeMs) - performance.now()))
+  /** Waits until all expectations have come true after `sinceMs`, or until the processes have fallen silent. */
+  async expect(expectations: readonly Expectation[], sinceMs: number): Promise<Outcome> {
+    const givenUp$ = this.sightings$.pipe(
+      filter(({ report }) => report.kind !== 'diagnostic'), // a warning may repeat without end
+      startWith(undefined),
+      debounceTime(maxSilenceMs),
+    )
     const waits = expectations.map(({ by, matches }, index) =>
       this.sightings$.pipe(
         filter((sighting) => sighting.by === by && sighting.atMs >= sinceMs && matches(sighting.report)),

@@ -1,6 +1,6 @@
 // `npm run demo`: five processes on this machine find each other, write, fail, come back and leave.
 // All processes use the default settings. The parent measures each time from its order to the report, so the times are
-// upper bounds. The demo takes about half a minute, and exits with 0 only if all checks pass.
+// upper bounds. The demo takes about half a minute, or longer on a busy machine, and exits with 0 only if all checks pass.
 import { defaults } from 'grapevine-rx'
 import { falseAlarms } from './chapters/false-alarms.js'
 import { expire } from './chapters/expire.js'
@@ -51,8 +51,8 @@ async function main(): Promise<number> {
   if (failed !== undefined) console.log(`\n${colors.red(failed)}`)
   stage.results.print()
   const ok = failed === undefined && stage.results.ok
-  const verdict = ok ? colors.green('All checks passed') : colors.red('Some checks failed')
-  console.log(`\n${verdict}, in ${(performance.now() / 1000).toFixed(0)} s.`)
+  const summary = ok ? colors.green('All checks passed') : colors.red('Some checks failed')
+  console.log(`\n${summary}, in ${(performance.now() / 1000).toFixed(0)} s.`)
   return ok ? 0 : 1
 }
 

@@ -11,9 +11,9 @@ export async function expire({ fleet, journal, timeline, results }: Stage): Prom
   const setMs = fleet.order('dan', { kind: 'set', key: 'lease', value: 'mine', ttlMs })
   timeline.mark(setMs, 'the set')
   const readers = others('dan')
-  const came = journal.expect(each(readers, "learn dan's lease", isUpdate('set', 'dan', 'lease', 'mine')), setMs, ttlMs)
+  const came = journal.expect(each(readers, "learn dan's lease", isUpdate('set', 'dan', 'lease', 'mine')), setMs)
   const gone = isUpdate('expired', 'dan', 'lease')
-  const went = journal.expect(each(readers, "see dan's lease expire", gone), setMs, ttlMs + 5000)
+  const went = journal.expect(each(readers, "see dan's lease expire", gone), setMs)
   const coming = await came
   results.check('came', coming.missing)
   results.measured('learnt an expiring key', msAfter(setMs, coming.seen), 'after the set')

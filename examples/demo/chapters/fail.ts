@@ -10,11 +10,7 @@ export async function fail({ fleet, journal, timeline, results }: Stage): Promis
   const killMs = await fleet.kill(victim)
   timeline.mark(killMs, 'the kill')
   const failed = isMembership('failed', victim)
-  const { seen, missing } = await journal.expect(
-    each(others(victim), `report that ${victim} failed`, failed),
-    killMs,
-    20_000,
-  )
+  const { seen, missing } = await journal.expect(each(others(victim), `report that ${victim} failed`, failed), killMs)
   const failures = seen.flatMap(({ report }) =>
     report.kind === 'membership' && report.event.kind === 'failed' ? [report.event] : [],
   )

@@ -7,7 +7,7 @@ export async function findEachOther({ fleet, journal, timeline, results }: Stage
     'Each knows one address, that of ada. The rest they learn by gossip.',
   )
   for (const name of names) fleet.launch(name)
-  need(await journal.expect(each(names, 'come up', isKind('ready')), 0, 20_000))
+  need(await journal.expect(each(names, 'come up', isKind('ready')), 0))
 
   const orderedMs = fleet.order(seed, { kind: 'start', port: 0, seeds: [], values: {} })
   const seeds = [await addressOf(journal, seed, orderedMs)]
@@ -20,7 +20,7 @@ export async function findEachOther({ fleet, journal, timeline, results }: Stage
   const meetings = names.flatMap((by) =>
     others(by).map((peer) => ({ by, what: `meet ${peer}`, matches: isMembership('joined', peer) })),
   )
-  const { seen, missing } = await journal.expect(meetings, startMs, 15_000)
+  const { seen, missing } = await journal.expect(meetings, startMs)
   const metAll = names.map((name) =>
     Math.max(
       ...msAfter(

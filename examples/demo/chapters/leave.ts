@@ -12,7 +12,7 @@ export async function leave({ fleet, journal, timeline, results }: Stage): Promi
   timeline.mark(leaveMs, 'the order to leave')
   const rest = others(seed)
   const left = isMembership('left', seed)
-  const { seen, missing } = await journal.expect(each(rest, `see that ${seed} has left`, left), leaveMs, 10_000)
+  const { seen, missing } = await journal.expect(each(rest, `see that ${seed} has left`, left), leaveMs)
   results.measured('saw it leave', msAfter(leaveMs, seen), 'after the order to leave')
   const exit = await fleet.exit(seed)
   results.check('left', [...missing, ...(exit === 0 ? [] : [`the process of ${seed} ended with ${exit}`])])

@@ -24,7 +24,7 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   const seeds = [await addressOf(journal, seed, 0)]
   const launchMs = performance.now()
   fleet.launch(victim)
-  need(await journal.expect(each([victim], 'come up again', isKind('ready')), launchMs, 20_000))
+  need(await journal.expect(each([victim], 'come up again', isKind('ready')), launchMs))
 
   const startMs = fleet.order(victim, { kind: 'start', port, seeds, values: { mood: 'rested' } })
   timeline.mark(startMs, 'its start')
@@ -32,7 +32,6 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   const returned = journal.expect(
     each(others(victim), `see that ${victim} has restarted`, isMembership('restarted', victim)),
     startMs,
-    15_000,
   )
   const told = journal.expect(
     [
@@ -41,7 +40,6 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
       ...each([victim], "learn bob's mood", isUpdate('set', 'bob', 'mood', 'curious')),
     ],
     startMs,
-    15_000,
   )
   const { seen, missing } = await returned
   results.measured('saw it restarted', msAfter(startMs, seen), 'after its start')

@@ -52,7 +52,7 @@ export const need = ({ seen, missing }: Outcome): readonly Sighting[] => {
 
 /** Where a process listens, as it reported after `sinceMs`. */
 export async function addressOf(journal: Journal, name: Name, sinceMs: number): Promise<string> {
-  const [sighting] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs, 10_000))
+  const [sighting] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs))
   if (sighting?.report.kind !== 'started') throw new Error(`${name} has no address`)
   return `${sighting.report.host}:${sighting.report.port}`
 }
@@ -64,7 +64,7 @@ export async function look(
 ): Promise<Map<Name, Readonly<Record<string, View>>>> {
   const askedMs = performance.now()
   for (const name of by) fleet.order(name, { kind: 'look' })
-  const { seen } = await journal.expect(each(by, 'answer', isKind('looked')), askedMs, 5000)
+  const { seen } = await journal.expect(each(by, 'answer', isKind('looked')), askedMs)
   return new Map(seen.flatMap(({ by: name, report }) => (report.kind === 'looked' ? [[name, report.peers]] : [])))
 }
 

@@ -8,7 +8,7 @@ export async function write({ fleet, journal, timeline, results }: Stage): Promi
   const setMs = fleet.order('bob', { kind: 'set', key: 'mood', value })
   timeline.mark(setMs, 'the set')
   const learnt = isUpdate('set', 'bob', 'mood', value)
-  const { seen, missing } = await journal.expect(each(others('bob'), "learn bob's mood", learnt), setMs, 10_000)
+  const { seen, missing } = await journal.expect(each(others('bob'), "learn bob's mood", learnt), setMs)
   results.check('write', missing)
   results.measured('learnt a write', msAfter(setMs, seen), 'after the set')
 }
