@@ -19,5 +19,6 @@ export default {
   testMatch: files.map((file) => `<rootDir>/test/${file}`),
   testEnvironment: '<rootDir>/test/suites/environment.js',
   testEnvironmentOptions: { suite: 'slow' },
+  testSequencer: '<rootDir>/test/suites/long-files-first.js',
   testTimeout: 180_000,
 }
