@@ -58,7 +58,7 @@ const isOk = (url: string): Promise<boolean> =>
 export const isReady = ({ url }: Pod): Promise<boolean> => isOk(`${url}/ready`)
 
 /** The processes of the example behind HAProxy, which does what a Kubernetes service or a cloud's load balancer would. */
-export class Deployment {
+export class DeployedExample {
   readonly pods = new Set<Pod>()
   readonly lines: Line[] = []
   readonly url: string
@@ -69,9 +69,9 @@ export class Deployment {
   #lastSlot = -1
 
   /** @param preload A CommonJS file that each process loads first. */
-  static async create(preload?: string): Promise<Deployment> {
+  static async create(preload?: string): Promise<DeployedExample> {
     if (spawnSync('haproxy', ['-v']).status !== 0) throw new Error('the drill needs HAProxy: apt install haproxy')
-    return new Deployment(await reservePorts(), await reservePorts(), preload)
+    return new DeployedExample(await reservePorts(), await reservePorts(), preload)
   }
 
   private constructor(

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import { Command } from 'commander'
 import { markdown, seconds } from '../../bench/lib/report.js'
-import { Deployment, type Role } from './deployment.js'
+import { DeployedExample, type Role } from './deployment.js'
 import { type DrillEvent, kill, pause, rollingDeploy, wrongKey } from './events.js'
 import { buildServer } from './example.js'
 import { cellOf, damageOf, marginMs, observe, type Outcome, settleMs } from './observe.js'
@@ -74,7 +74,7 @@ const stage = async (
   log?: string,
 ): Promise<Outcome[]> => {
   if (events.length === 0) return []
-  const deployment = await Deployment.create(drains ? undefined : 'test/drill/without-draining.cjs')
+  const deployment = await DeployedExample.create(drains ? undefined : 'test/drill/without-draining.cjs')
   const outcomes: Outcome[] = []
   let users: Users | undefined
   try {

@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Fault } from './damage.js'
-import { type Deployment, isReady, type Pod, type Role, until, within } from './deployment.js'
+import { type DeployedExample, isReady, type Pod, type Role, until, within } from './deployment.js'
 import type { Users } from './users.js'
 
 /** Something that happens to the running application. */
 export interface DrillEvent {
   readonly title: string
   /** Resolves to the process that it has harmed, if any. Afterwards there are as many processes as before. */
-  readonly run: (deployment: Deployment, users: Users) => Promise<Fault | undefined>
+  readonly run: (deployment: DeployedExample, users: Users) => Promise<Fault | undefined>
 }
 
 const pauseMs = 8000
@@ -64,7 +64,7 @@ export const wrongKey: DrillEvent = {
 }
 
 /** The process whose fault does the most harm: the one with the most users, or the one that has just begun a run of the job. */
-const busiest = async (role: Role, deployment: Deployment, { residents }: Users): Promise<Pod> => {
+const busiest = async (role: Role, deployment: DeployedExample, { residents }: Users): Promise<Pod> => {
   const usersOf = ({ name }: Pod): number => residents.filter(({ server }) => server === name).length
   if (role === 'web') return deployment.of('web').sort((a, b) => usersOf(b) - usersOf(a))[0]!
   const from = deployment.lines.length

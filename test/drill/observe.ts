@@ -11,7 +11,7 @@ import {
   wrongRuns,
   wrongState,
 } from './damage.js'
-import { type Deployment, within } from './deployment.js'
+import { type DeployedExample, within } from './deployment.js'
 import type { DrillEvent } from './events.js'
 import type { Users } from './users.js'
 
@@ -32,7 +32,7 @@ export const damageOf = ({ counts }: Outcome): string[] => counts.flatMap(({ oth
 /** Runs one event under load. Waits up to `waitMs` for late messages, runs and state. */
 export const observe = async (
   { title, run }: DrillEvent,
-  deployment: Deployment,
+  deployment: DeployedExample,
   users: Users,
   waitMs: number,
 ): Promise<Outcome> => {

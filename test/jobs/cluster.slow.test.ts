@@ -5,7 +5,7 @@ import { createGossip } from 'grapevine-rx'
 import { createJobs, JobError, type JobLock, type OnceOptions } from 'grapevine-rx/jobs'
 import { concat, throwError } from 'rxjs'
 import { Replica } from '../../src/shared-map/replica.js'
-import { Fleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
+import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const everySecond = '* * * * * *'
 const every10s = '*/10 * * * * *'
@@ -30,7 +30,7 @@ describe('a long job', () => {
   })
 
   test('makes up for the runs of the last minute by default, and for the newest one before them', () => {
-    const fleet: Fleet = new Fleet(({ jobs, work }) =>
+    const fleet: JobFleet = new JobFleet(({ jobs, work }) =>
       jobs.schedule('report', every10s, (run) => work(fleet.calls.length === 0 ? 95_000 : 0)(run)),
     )
     fleet.startThree().cluster.advanceBy(109_000)
@@ -56,7 +56,7 @@ describe('a long job', () => {
 })
 
 describe('an interrupted run', () => {
-  test.each<[string, (fleet: Fleet, node: string) => unknown]>([
+  test.each<[string, (fleet: JobFleet, node: string) => unknown]>([
     ['crashes', ({ cluster }, node) => cluster.crash(node)],
     ['outlasts the timeout of leave', ({ cluster }, node) => cluster.gossip(node).leave({ timeoutMs: 500 })],
     [
@@ -115,7 +115,7 @@ describe('an interrupted run', () => {
   })
 
   test('that fails after a pause does not end the attempt that replaces it', () => {
-    const fleet: Fleet = new Fleet(({ jobs, work }) => {
+    const fleet: JobFleet = new JobFleet(({ jobs, work }) => {
       const fail$ = throwError(() => new Error('timeout'))
       jobs.schedule('report', '10 0 * * * *', (run) =>
         run.attempt === 1 ? concat(work(1000)(run), fail$) : work(10_000)(run),
@@ -131,7 +131,7 @@ describe('an interrupted run', () => {
 
   test.each([-50, 50])('is not begun by a node that pauses %i ms after its time and is replaced', (afterMs) => {
     const link = { latencyMs: 40 }
-    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
+    const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
     const { node } = fleet.untilNextCall()
     fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
     fleet.cluster.pause(node)
@@ -147,7 +147,7 @@ test('a run that throws is reported once, no node repeats it, and the next run s
   const fail = (): never => {
     throw error
   }
-  const fleet = new Fleet(({ jobs }) => jobs.schedule('report', every10s, fail)).startThree()
+  const fleet = new JobFleet(({ jobs }) => jobs.schedule('report', every10s, fail)).startThree()
   fleet.cluster.advanceBy(25_000)
   expect(kindsOf(fleet.events)).toEqual(['started', 'failed', 'started', 'failed'])
   expect(fleet.events[1]?.error).toBe(error)
@@ -157,7 +157,7 @@ test('a run that throws is reported once, no node repeats it, and the next run s
 
 describe('the nodes that run a job', () => {
   test.each(['a', 'b', 'c'])('are those that have registered it: only %s', (only) => {
-    const fleet = new Fleet(({ name, jobs, work }) => name === only && jobs.schedule('report', every10s, work()))
+    const fleet = new JobFleet(({ name, jobs, work }) => name === only && jobs.schedule('report', every10s, work()))
     fleet.startThree().cluster.advanceBy(25_000)
     expect(fleet.calls.map(({ node }) => node)).toEqual([only, only])
   })
@@ -173,7 +173,7 @@ describe('the nodes that run a job', () => {
 
   test('exclude a node that has unsubscribed, after its run', () => {
     const removals = new Map<string, () => void>()
-    const fleet = new Fleet(({ name, jobs, work }) => {
+    const fleet = new JobFleet(({ name, jobs, work }) => {
       const job = jobs.schedule('report', everySecond, work(2000))
       removals.set(name, () => job.unsubscribe())
     }).startThree()
@@ -196,7 +196,7 @@ describe('the nodes that run a job', () => {
 })
 
 test('a deploy that changes the expression does not make up for earlier times of the new one', () => {
-  const fleet = new Fleet(({ name, jobs, work }) =>
+  const fleet = new JobFleet(({ name, jobs, work }) =>
     jobs.schedule('report', `${name === 'old' ? 10 : 20} * * * * *`, work()),
   )
   fleet.start('old')
@@ -209,7 +209,7 @@ test('a deploy that changes the expression does not make up for earlier times of
 })
 
 test('a job that is scheduled anew during its run follows the new expression after that run', () => {
-  const fleet = new Fleet(() => undefined)
+  const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const first = jobs.schedule('report', every10s, work(3000))
   fleet.untilNextCall()
@@ -220,7 +220,7 @@ test('a job that is scheduled anew during its run follows the new expression aft
 })
 
 test('two nodes that register a due job at the same moment and both claim it run it once', () => {
-  const fleet = new Fleet(() => undefined, { link: { latencyMs: 150 } })
+  const fleet = new JobFleet(() => undefined, { link: { latencyMs: 150 } })
   const members = [fleet.start('a'), fleet.start('b')]
   fleet.cluster.advanceBy(9990)
   for (const { jobs, work } of members) jobs.schedule('report', every10s, work())
@@ -229,7 +229,7 @@ test('two nodes that register a due job at the same moment and both claim it run
 })
 
 test('the first run of a job is not lost if its only node is replaced at that time', () => {
-  const fleet = new Fleet(({ name, jobs, work }) => name !== 'web' && jobs.schedule('report', every10s, work()))
+  const fleet = new JobFleet(({ name, jobs, work }) => name !== 'web' && jobs.schedule('report', every10s, work()))
   for (const name of ['web', 'old']) fleet.start(name)
   fleet.cluster.advanceBy(9000)
   fleet.cluster.leave('old')
@@ -250,7 +250,7 @@ describe('once', () => {
   /** Each node calls `once` at its start, and logs how that ended. */
   const calling = (options: OnceOptions = {}, fails = false) => {
     const outcomes = new Map<string, unknown>()
-    const fleet: Fleet = new Fleet(({ name, jobs, work }) =>
+    const fleet: JobFleet = new JobFleet(({ name, jobs, work }) =>
       jobs.once('import', fails ? () => Promise.reject(new Error('no file')) : work(2000), options).then(
         () => outcomes.set(name, fleet.nowMs),
         (error: unknown) => outcomes.set(name, error),
@@ -335,7 +335,7 @@ describe('once', () => {
       seconds.push(fleet.nowMs / 1000)
       throw new Error('no database')
     }
-    const fleet: Fleet = new Fleet(() => undefined)
+    const fleet: JobFleet = new JobFleet(() => undefined)
     const { jobs, work } = fleet.start('a')
     const outcome = jobs.once('import', work(), { lock }).catch(String)
     await fleet.cluster.advanceByAsync(60_000)

@@ -1,7 +1,7 @@
 import { createJobs, type JobStatus, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
 import { NEVER, Observable } from 'rxjs'
-import { Fleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
+import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const every10s = '*/10 * * * * *'
 const dayMs = 86_400_000
@@ -23,7 +23,7 @@ describe('a claim', () => {
 
   test('beats its rivals if all claims cross on slow links', () => {
     const link = { latencyMs: 900 }
-    const fleet = new Fleet(() => undefined, { link })
+    const fleet = new JobFleet(() => undefined, { link })
     const members = ['a', 'b', 'c'].map((name) => fleet.start(name))
     fleet.cluster.advanceBy(41_000)
     for (const { jobs, work } of members) jobs.schedule('report', every10s, work())
@@ -32,7 +32,9 @@ describe('a claim', () => {
   })
 
   test('passes to the next node if its node begins to drain before the peers have confirmed it', () => {
-    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link: { latencyMs: 80 } })
+    const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), {
+      link: { latencyMs: 80 },
+    })
     const { node } = fleet.startThree().untilNextCall()
     fleet.cluster.scheduler.advanceTo(20_050)
     void fleet.cluster.gossip(node).drain()
@@ -41,7 +43,7 @@ describe('a claim', () => {
   })
 
   test('waits for running members after the restart of the only seed', () => {
-    const fleet = new Fleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
+    const fleet = new JobFleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
     for (const name of ['a', 'b', 'c']) fleet.start(name, { seeds: ['a'] })
     fleet.cluster.advanceBy(5000)
     fleet.cluster.leave('a')
@@ -55,7 +57,7 @@ describe('a claim', () => {
 describe('one node cannot stop a job', () => {
   test('with an old expression', () => {
     const first = scheduling(every10s, 0).untilNextCall().node
-    const fleet = new Fleet(({ name, jobs, work }) =>
+    const fleet = new JobFleet(({ name, jobs, work }) =>
       jobs.schedule('report', name === first ? '0 3 * * *' : every10s, work()),
     )
     fleet.startThree().cluster.advanceBy(35_000)
@@ -68,7 +70,7 @@ describe('one node cannot stop a job', () => {
     ['ab', dayMs],
     ['ab', -dayMs],
   ])('of the nodes %s with a clock that is off by %i ms for a while', (names, stepMs) => {
-    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
+    const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
     for (const name of names) fleet.start(name)
     const { node } = fleet.untilNextCall()
     fleet.cluster.time(node).step(stepMs)
@@ -79,7 +81,7 @@ describe('one node cannot stop a job', () => {
   })
 
   test('with a wrong clock, although no other node has the job', () => {
-    const fleet = new Fleet(({ name, jobs, work }) => name === 'c' && jobs.schedule('report', every10s, work()))
+    const fleet = new JobFleet(({ name, jobs, work }) => name === 'c' && jobs.schedule('report', every10s, work()))
     for (const name of ['a', 'b']) fleet.start(name)
     fleet.cluster.advanceBy(2000)
     fleet.start('c', { clockOffsetMs: -dayMs })
@@ -88,7 +90,7 @@ describe('one node cannot stop a job', () => {
   })
 
   test.each([dayMs, -dayMs])('that joins a single node with a clock that is off by %i ms', (clockOffsetMs) => {
-    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
+    const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
     fleet.start('a')
     fleet.untilNextCall()
     fleet.start('b', { clockOffsetMs })
@@ -121,7 +123,7 @@ describe('one node cannot stop a job', () => {
 
   test('with a lock that fails only there', async () => {
     const first = scheduling(every10s, 0).untilNextCall().node
-    const fleet = new Fleet(({ name, jobs, work }) =>
+    const fleet = new JobFleet(({ name, jobs, work }) =>
       jobs.schedule('report', every10s, work(), {
         lock: (_, locked) => (name === first ? Promise.reject(new Error('no route')) : locked()),
       }),
@@ -132,8 +134,8 @@ describe('one node cannot stop a job', () => {
 })
 
 describe('a job that blocks its process', () => {
-  const blocking = (durationMs: number, options?: ScheduleOptions): Fleet => {
-    const fleet: Fleet = new Fleet(({ name, jobs, work }) => {
+  const blocking = (durationMs: number, options?: ScheduleOptions): JobFleet => {
+    const fleet: JobFleet = new JobFleet(({ name, jobs, work }) => {
       const block$ = new Observable((subscriber) => {
         fleet.cluster.pause(name)
         return fleet.cluster.scheduler.schedule(() => {
@@ -207,7 +209,7 @@ test('each side of a partition runs the job; afterwards one node does, and the r
 })
 
 test('a node that reads the answers of its peers after a pause does not take its clock for wrong', () => {
-  const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work(1000)), {
+  const fleet = new JobFleet(({ jobs, work }) => jobs.schedule('report', every10s, work(1000)), {
     link: { latencyMs: 40 },
   })
   const { node } = fleet.startThree().untilNextCall()
@@ -223,7 +225,9 @@ test('a node that reads the answers of its peers after a pause does not take its
 test('a node that is not first in line catches up without waiting before each run', () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const only = first === 'a' ? 'b' : 'a'
-  const fleet = new Fleet(({ name, jobs, work }) => name === only && jobs.schedule('report', '* * * * * *', work(900)))
+  const fleet = new JobFleet(
+    ({ name, jobs, work }) => name === only && jobs.schedule('report', '* * * * * *', work(900)),
+  )
   fleet.startThree().cluster.advanceBy(20_990)
   expect(fleet.seconds).toEqual(range(1, 20))
 })
@@ -235,7 +239,7 @@ test('an attempt that a leave interrupts does not count towards maxAttempts', ()
 })
 
 test('the record of a removed job expires after a week, and the job then returns without a stale run', () => {
-  const fleet = new Fleet(() => undefined)
+  const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const nextRunsAfter = (stepMs: number): JobStatus['nextRunAt'][] => {
     const times: JobStatus['nextRunAt'][] = []
@@ -254,7 +258,7 @@ test('the record of a removed job expires after a week, and the job then returns
 })
 
 test('a job whose new expression has no time for a week keeps its next run', () => {
-  const fleet = new Fleet(() => undefined)
+  const fleet = new JobFleet(() => undefined)
   const { jobs, work } = fleet.start('a')
   const daily = jobs.schedule('report', '10 0 0 * * *', work())
   fleet.untilNextCall()
@@ -270,7 +274,7 @@ test('while two expressions are in use, each of their times either runs or is re
   const first = scheduling(every10s, 0).untilNextCall().node
   const other = first === 'a' ? 'b' : 'a'
   const expressions = { [first]: '10,14 * * * * *', [other]: '12,20 * * * * *' }
-  const fleet = new Fleet(({ name, jobs, work }) =>
+  const fleet = new JobFleet(({ name, jobs, work }) =>
     jobs.schedule('report', expressions[name] ?? '10,14 * * * * *', work(5000)),
   )
   fleet.startThree().cluster.advanceBy(30_000)
@@ -292,7 +296,7 @@ test('if a partition heals while both sides do the same run, one of them finishe
 })
 
 test('a new node does not take a runner for restarted while it still fetches the values of that node', () => {
-  const fleet = new Fleet(() => undefined, { link: { latencyMs: 40 } })
+  const fleet = new JobFleet(() => undefined, { link: { latencyMs: 40 } })
   const runner = fleet.cluster.prepare('runner')
   for (const i of range(1, 1000)) runner.set(`key-${i}`, 'x'.repeat(4000))
   const work = jest.fn(() => NEVER)

@@ -27,7 +27,7 @@ export interface Member {
 }
 
 /** Simulated processes that run the same code at their start, and all that their jobs did. */
-export class Fleet {
+export class JobFleet {
   readonly cluster: SimulatedCluster
   readonly calls: Call[] = []
   readonly events: (JobEvent & { readonly node: string })[] = []
@@ -94,8 +94,8 @@ export class Fleet {
 }
 
 /** Three nodes with one job. */
-export const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): Fleet =>
-  new Fleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
+export const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): JobFleet =>
+  new JobFleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
 
 export const range = (first: number, last: number): number[] =>
   Array.from({ length: last - first + 1 }, (_, i) => first + i)

@@ -13,7 +13,7 @@ import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
 import { Timetable } from '../../src/jobs/timetable.js'
 import { countPerTurn } from '../support/turns.js'
-import { Fleet } from './fleet.js'
+import { JobFleet } from './fleet.js'
 
 const nothing = (): void => undefined
 
@@ -198,7 +198,7 @@ test('a starting node runs only the jobs with whileStarting, and says why the ot
 })
 
 test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
-  const fleet = new Fleet(() => undefined)
+  const fleet = new JobFleet(() => undefined)
   const a = fleet.start('a')
   const b = fleet.start('b')
   const outcome = a.jobs.once('import', a.work(60_000)).catch((error: unknown) => error)

@@ -3,7 +3,7 @@ import type { JobLock } from 'grapevine-rx/jobs'
 import { postgresLock } from '../../examples/jobs/postgres-lock.js'
 import { read } from '../docs/support.js'
 import { usePostgres } from '../support/postgres.js'
-import { Fleet, overlapping } from './fleet.js'
+import { JobFleet, overlapping } from './fleet.js'
 
 const { connectionString, admin } = usePostgres(
   /CREATE TABLE job_runs .*\)/.exec(read('docs/guides/scheduled-jobs.md'))![0],
@@ -18,7 +18,7 @@ const scheduling = (name: string, durationMs: number) => {
       openLocks -= 1
     })
   }
-  const fleet = new Fleet(({ jobs, work }) =>
+  const fleet = new JobFleet(({ jobs, work }) =>
     jobs.schedule(name, '*/10 * * * * *', work(durationMs), { lock }),
   ).startThree()
   const isWorking = (): boolean => fleet.calls.some(({ endMs }) => endMs === Infinity)

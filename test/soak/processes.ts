@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { mean, progress, sum } from '../../bench/lib/report.js'
-import { Deployment, type Pod, until } from '../drill/deployment.js'
+import { DeployedExample, type Pod, until } from '../drill/deployment.js'
 import { damageOf, observe, type Outcome, settleMs } from '../drill/observe.js'
 import { Users } from '../drill/users.js'
 import { describeSample, replacementMs, type Result, type Sample } from './result.js'
@@ -25,7 +25,7 @@ const maxFlags = 100
  * in a process that lives long. The other three are replaced in turn.
  */
 export const soakProcesses = async (minutes: number, log: string | undefined): Promise<Result> => {
-  const deployment = await Deployment.create('test/soak/probe.cjs')
+  const deployment = await DeployedExample.create('test/soak/probe.cjs')
   let users: Users | undefined
   try {
     await deployment.start(['web', 'worker', 'web', 'worker', 'web'])
@@ -43,7 +43,7 @@ class Soak {
   readonly #outcomes: Outcome[] = []
 
   constructor(
-    private readonly deployment: Deployment,
+    private readonly deployment: DeployedExample,
     private readonly users: Users,
     private readonly log: string | undefined,
   ) {

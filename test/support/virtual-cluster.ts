@@ -10,7 +10,10 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 /** Unix ms at which virtual time begins. */
 const epochMs = 1_700_000_000_000
 
-/** Nodes from `createGossip` on the network and in the time of a simulated cluster. Unlike its own nodes, they go through `start()`. */
+/**
+ * For tests of `createGossip`, `start()` and `stop()` themselves: the test makes and starts each node as an application
+ * would, on the network and in the time of a simulated cluster. Other tests use `SimulatedCluster`, which does that for them.
+ */
 export class VirtualCluster {
   readonly #cluster = new SimulatedCluster({ encode: true })
   readonly network = this.#cluster.network

@@ -13,7 +13,7 @@ const actual = jest.requireActual<typeof Session>('../../../src/network/security
 const hosts = ['a', 'b', 'c']
 
 /** A cluster with keys in which each node runs this release or a later one. */
-class Deployment {
+class MixedReleases {
   readonly cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] } })
   /** The failures that any node saw, and the diagnostics of the nodes that run this release. */
   readonly problems: string[] = []
@@ -51,50 +51,50 @@ class Deployment {
 }
 
 test('a rolling upgrade and its rollback keep all values flowing, and cause no failure or diagnostic [slow]', () => {
-  const deployment = new Deployment()
-  for (const host of hosts) deployment.deploy(host)
+  const releases = new MixedReleases()
+  for (const host of hosts) releases.deploy(host)
   for (const release of [[1, 2] as const, undefined]) {
     for (const host of hosts) {
-      deployment.deploy(host, release)
-      deployment.expectReplication()
+      releases.deploy(host, release)
+      releases.expectReplication()
     }
   }
-  expect(deployment.problems).toEqual([])
+  expect(releases.problems).toEqual([])
 })
 
 test('each pair of nodes uses the highest version that both speak', () => {
-  const deployment = new Deployment()
-  deployment.deploy('a')
-  deployment.deploy('b', [1, 2])
-  deployment.deploy('c', [1, 3])
-  deployment.expectReplication()
-  expect(['a', 'b', 'c'].map((host) => deployment.versionsSentTo(host))).toEqual([[1], [2], [2]])
+  const releases = new MixedReleases()
+  releases.deploy('a')
+  releases.deploy('b', [1, 2])
+  releases.deploy('c', [1, 3])
+  releases.expectReplication()
+  expect(['a', 'b', 'c'].map((host) => releases.versionsSentTo(host))).toEqual([[1], [2], [2]])
 })
 
 test('a seed that is rolled back and contacts nobody makes its peers return to version 1', () => {
-  const deployment = new Deployment()
-  for (const host of hosts) deployment.deploy(host, [1, 2])
-  expect(deployment.versionsSentTo('a')).toContain(2)
-  deployment.deploy('a', undefined, [])
-  deployment.expectReplication()
-  expect(deployment.versionsSentTo('a')).toEqual([1])
-  expect(deployment.problems).toEqual([])
+  const releases = new MixedReleases()
+  for (const host of hosts) releases.deploy(host, [1, 2])
+  expect(releases.versionsSentTo('a')).toContain(2)
+  releases.deploy('a', undefined, [])
+  releases.expectReplication()
+  expect(releases.versionsSentTo('a')).toEqual([1])
+  expect(releases.problems).toEqual([])
 })
 
 test('a node bootstraps no cluster beside a seed without a common version', () => {
-  const deployment = new Deployment()
-  deployment.deploy('a', [2, 3])
-  deployment.deploy('b', undefined, ['a', 'b'])
-  deployment.cluster.advanceBy(12_000)
-  expect(deployment.cluster.gossip('b').status.kind).toBe('joining')
+  const releases = new MixedReleases()
+  releases.deploy('a', [2, 3])
+  releases.deploy('b', undefined, ['a', 'b'])
+  releases.cluster.advanceBy(12_000)
+  expect(releases.cluster.gossip('b').status.kind).toBe('joining')
 })
 
 test('a node without a common version cannot join, and the diagnostic names both ranges', () => {
-  const deployment = new Deployment()
-  deployment.deploy('a')
-  deployment.deploy('b', [2, 3])
-  expect(['a', 'b'].map((host) => deployment.cluster.gossip(host).peers.size)).toEqual([0, 0])
-  expect(deployment.problems[0]).toContain(
+  const releases = new MixedReleases()
+  releases.deploy('a')
+  releases.deploy('b', [2, 3])
+  expect(['a', 'b'].map((host) => releases.cluster.gossip(host).peers.size)).toEqual([0, 0])
+  expect(releases.problems[0]).toContain(
     'b:7000: it speaks protocol versions 2 to 3, this node protocol version 1; upgrade',
   )
 })

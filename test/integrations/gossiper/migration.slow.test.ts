@@ -15,7 +15,7 @@ const until = async <T>(read: () => Promise<T>, isExpected: (value: T) => boolea
 }
 
 /** Old processes that are replaced one by one, all of which write without a pause. */
-class Cluster {
+class RollingMigration {
   readonly members = ports.map((port) => new Member('old', optionsOf(port)))
   readonly failures: string[] = []
   /** The last number that each process wrote. */
@@ -96,7 +96,7 @@ class Cluster {
 }
 
 test('old processes are replaced one by one: no value is lost, and no process is reported failed', async () => {
-  const cluster = new Cluster()
+  const cluster = new RollingMigration()
   try {
     await cluster.start()
     for (const port of ports) await cluster.untilSeen(`127.0.0.1:${port}`)

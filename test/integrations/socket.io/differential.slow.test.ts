@@ -33,11 +33,11 @@ type Operation = typeof operation extends fc.Arbitrary<infer T> ? T : never
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never
 
 /** The clients of one server or of a cluster, and all that they and the application observe. */
-class World {
+class ObservedServers {
   readonly clients: Client[] = []
   readonly results: Promise<unknown>[] = []
 
-  /** Socket ids differ between the worlds. A label has the number of the client, and how many ids it has had. */
+  /** Socket ids differ between the two setups. A label has the number of the client, and how many ids it has had. */
   readonly #labels = new Map<string, string>()
 
   constructor(readonly site: Site) {}
@@ -117,8 +117,8 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
   }
   const single = prepare(withEngine(new Server(options.recovery && { connectionStateRecovery: options.recovery })))
   const servers: Node[] = (await site.startThree()).map(prepare)
-  const expected = new World(site)
-  const actual = new World(site)
+  const expected = new ObservedServers(site)
+  const actual = new ObservedServers(site)
   const everybody = (): Client[] => [...expected.clients, ...actual.clients]
   const connectAll = async (): Promise<void> => {
     for (const { socket } of everybody()) if (!socket.active) socket.connect()
