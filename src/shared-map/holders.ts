@@ -6,6 +6,7 @@ import {
   EMPTY,
   filter,
   interval,
+  map,
   merge,
   NEVER,
   type Observable,
@@ -118,7 +119,8 @@ export class Holders {
     this.#update(name)
     const isLatest = (): boolean => this.#newcomers.get(name) === newcomer
     const probes$ = interval(newcomerMs, this.context.space.scheduler).pipe(
-      takeWhile(() => isLatest() && this.#listedId(name) !== id),
+      map(() => isLatest() && this.#listedId(name) !== id),
+      takeWhile((isUnlisted) => isUnlisted),
       switchMap(() => probe$),
       catchError(() => EMPTY),
     )

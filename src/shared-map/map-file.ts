@@ -2,7 +2,7 @@ import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/pro
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, interval, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
+import { auditTime, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
 import { ConfigError } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { messageOf } from '../lib/show.js'
@@ -63,7 +63,8 @@ export class MapFile {
   load$(): Observable<unknown> {
     return interval(0, this.context.space.scheduler).pipe(
       tap(() => this.#loadSlice()),
-      takeWhile(() => !this.#isLoaded),
+      map(() => this.#isLoaded),
+      takeWhile((isLoaded) => !isLoaded),
     )
   }
 

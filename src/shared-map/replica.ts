@@ -4,6 +4,7 @@ import {
   EMPTY,
   filter,
   firstValueFrom,
+  map,
   merge,
   type Observable,
   ReplaySubject,
@@ -196,7 +197,10 @@ export class Replica implements MapContext {
     return defer(() => {
       const { ownWrites, file } = this
       const lastWrite = ownWrites.addWholeStore()
-      const confirmed$ = ownWrites.progress$.pipe(takeWhile(() => ownWrites.lacking(lastWrite).length > 0))
+      const confirmed$ = ownWrites.progress$.pipe(
+        map(() => ownWrites.lacking(lastWrite)),
+        takeWhile((lacking) => lacking.length > 0),
+      )
       const saved$ = file?.isSaved === false ? file.trySave() : EMPTY
       return merge(confirmed$, saved$)
     })

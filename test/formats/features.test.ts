@@ -97,7 +97,7 @@ describe('the format of the file of a map', () => {
     const later = text.replace('"format":1', '"format":2')
     writeFileSync(file, later)
     const create = () => createSharedMap(cluster.prepare('a'), 'flags', { file })
-    expect(create).toThrow(expect.objectContaining({ name: ConfigError.name, message: bothVersions }))
+    expect(create).toThrow(expect.objectContaining({ name: ConfigError.name, message: bothVersions }) as Error)
     expect(readFileSync(file, 'utf8')).toBe(later)
   })
 })
