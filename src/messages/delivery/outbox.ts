@@ -39,6 +39,8 @@ interface Posting {
 const stalledShare = 1 / 8
 /** An envelope that follows the last write within this time is part of a burst. */
 const burstMs = 1
+/** After a write of this many envelopes, the next one probably begins a further burst. */
+const minBurstSends = 4
 
 /** Takes all that a node sends, and holds the queues for all peers within their limits. */
 export class Outbox {
@@ -49,7 +51,9 @@ export class Outbox {
   #earlyBytes = 0
   #hasDiscarded = false
   #lastQueueId = 0
-  #flushedMs = -Infinity
+  #unflushedSends = 0
+  /** From this time on, an envelope counts as a single one. */
+  #quietFromMs = -Infinity
   #plannedFlush: Subscription | undefined
   #isClosed = false
 
@@ -240,15 +244,17 @@ export class Outbox {
    * because each write is a system call.
    */
   #flushSoon(isFollowed = false): void {
+    this.#unflushedSends += 1
     if (this.#plannedFlush !== undefined) return
     const { scheduler } = this.context
-    if (!isFollowed && scheduler.now() - this.#flushedMs >= burstMs) return this.#flush()
+    if (!isFollowed && scheduler.now() >= this.#quietFromMs) return this.#flush()
     this.#plannedFlush = scheduler.schedule(() => this.#flush())
   }
 
   #flush(): void {
     this.#plannedFlush = undefined
-    this.#flushedMs = this.context.scheduler.now()
+    this.#quietFromMs = this.#unflushedSends >= minBurstSends ? Infinity : this.context.scheduler.now() + burstMs
+    this.#unflushedSends = 0
     const toFrame = this.#unflushed.size > 1 ? sharedFrames() : frameOf
     for (const sender of this.#unflushed) sender.flush(toFrame)
     this.#unflushed.clear()
