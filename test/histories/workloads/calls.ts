@@ -136,8 +136,9 @@ const checkCall = (history: History, call: Call): void => {
   )
   expect('a handler ends with its call', !call.isHandlerRunning || handlers[0]!.endMs < Infinity)
   expect('each call ends', endMs < Infinity)
+  // On a slow core, the timer waits for the CPU like all other work.
   if (kind === 'request' && history.fault?.kind !== 'pause')
-    expect('a request ends within its timeout', endMs <= startMs + timeoutMs)
+    expect('a request ends within its timeout', endMs <= startMs + timeoutMs + history.longestCpuWaitMs)
   // The end of a process ends its calls.
   if (endMs >= caller.endMs) return
   if (error === undefined) return expect('a call completes only after its last value', values.length === call.length)
