@@ -1,5 +1,6 @@
 import { subscribe } from 'node:diagnostics_channel'
 import { Socket } from 'node:net'
+import { GCProfiler, getHeapStatistics } from 'node:v8'
 
 /**
  * Counts the bytes that this process hands to its sockets, whoever opened them: the payload of TCP, without the
@@ -48,6 +49,18 @@ const patch = <T extends object>(of: T, method: keyof T, before: (self: T) => vo
 export const cpuMs = (): number => {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1000
+}
+
+const collections = { profiler: new GCProfiler(), isWatched: false, freedBytes: 0 }
+
+/** Grows by the bytes that this process allocates on its heap, from the first call on. */
+export const allocatedBytes = (): number => {
+  const { profiler, isWatched } = collections
+  for (const { beforeGC, afterGC } of isWatched ? profiler.stop().statistics : [])
+    collections.freedBytes += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize
+  profiler.start()
+  collections.isWatched = true
+  return collections.freedBytes + getHeapStatistics().used_heap_size
 }
 
 /** The current heap and external memory, garbage included. */

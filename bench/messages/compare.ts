@@ -5,17 +5,20 @@ const warmUpTurns = 2
 interface Sample {
   readonly perSecond: number
   readonly cpuUs: number
+  readonly allocatedKb: number
 }
 
-/** Returns a function that measures `count` operations. `cpuMs` reads the CPU time of all processes. */
+/** Returns a function that measures `count` operations. Its arguments read the sums of all processes. */
 export const samplerFor =
-  (cpuMs: () => Promise<number>) =>
+  (cpuMs: () => Promise<number>, allocatedBytes: () => Promise<number>) =>
   async (count: number, work: () => Promise<void>): Promise<Sample> => {
+    const bytesBefore = await allocatedBytes()
     const cpuBeforeMs = await cpuMs()
     const startMs = performance.now()
     await work()
     const perSecond = (1000 * count) / (performance.now() - startMs)
-    return { perSecond, cpuUs: (1000 * ((await cpuMs()) - cpuBeforeMs)) / count }
+    const cpuUs = (1000 * ((await cpuMs()) - cpuBeforeMs)) / count
+    return { perSecond, cpuUs, allocatedKb: ((await allocatedBytes()) - bytesBefore) / 1000 / count }
   }
 
 /** The candidates take short turns, so that other work on the machine disturbs all of them alike. The first is the baseline. */
@@ -30,12 +33,13 @@ export const compare = async (
   const typical = (row: number, figure: keyof Sample) =>
     median(rows[row]!.samples.slice(warmUpTurns).map((one) => one[figure]))
   return markdown(
-    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU for each'],
+    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU for each', 'allocated by Node'],
     rows.map(({ name }, i) => [
       name,
       digits(typical(i, 'perSecond')),
       ratio(typical(i, 'perSecond') / typical(0, 'perSecond')),
       `${digits(typical(i, 'cpuUs'))} µs`,
+      `${digits(typical(i, 'allocatedKb'))} kB`,
     ]),
   )
 }

@@ -59,7 +59,9 @@ const startThree = async (system: System, broker: Broker) => {
     ports.push(await call(child, 'start', system, name, ports, broker.port))
   const cpuMs = async () =>
     broker.cpuMs() + sum(await Promise.all(Object.values(processes).map((child) => call(child, 'cpuMs'))))
-  const sample = samplerFor(cpuMs)
+  const allocatedBytes = async () =>
+    sum(await Promise.all(Object.values(processes).map((child) => call(child, 'allocatedBytes'))))
+  const sample = samplerFor(cpuMs, allocatedBytes)
   return {
     request: () => sample(requests, () => call(caller, 'request', requests, inFlight)),
     receive: (by: 'send' | 'stream') => sample(values, () => call(caller, 'receive', values, by)),

@@ -7,7 +7,7 @@ import { type ClientProxy, ClientProxyFactory, MessagePattern, Transport } from 
 import { lastValueFrom } from 'rxjs'
 import { GossipModule, GossipService } from '../../src/integrations/nestjs/index.js'
 import { GossipClient, gossipTransport } from '../../src/integrations/nestjs/microservices/index.js'
-import { cpuMs } from '../lib/usage.js'
+import { allocatedBytes, cpuMs } from '../lib/usage.js'
 import { serve } from './processes.js'
 
 const value = { sku: 'tea-4711', quantity: 3 }
@@ -76,6 +76,7 @@ const commands = {
   },
 
   cpuMs,
+  allocatedBytes,
 }
 
 export type System = 'ours' | 'nats' | 'tunedNats' | 'tcp'

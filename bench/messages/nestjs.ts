@@ -31,8 +31,9 @@ const startTwo = async (system: System) => {
   const service = startProcess('nestjs-peer.js')
   const caller = startProcess('nestjs-peer.js')
   await call(caller, 'startCaller', system, await call(service, 'startService', system, broker?.port ?? 0))
-  const sample = samplerFor(async () =>
-    sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),
+  const sample = samplerFor(
+    async () => sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),
+    async () => sum([await call(service, 'allocatedBytes'), await call(caller, 'allocatedBytes')]),
   )
   return () => sample(calls, () => call(caller, 'send', calls, inFlight))
 }

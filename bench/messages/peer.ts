@@ -5,7 +5,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { filter, firstValueFrom, lastValueFrom, Observable, take } from 'rxjs'
 import { createGossip } from '../../src/index.js'
 import { createMessages, type Messages } from '../../src/messages/index.js'
-import { cpuMs } from '../lib/usage.js'
+import { allocatedBytes, cpuMs } from '../lib/usage.js'
 import { loadClient } from './brokers.js'
 import { serve } from './processes.js'
 
@@ -153,6 +153,7 @@ const commands = {
   },
 
   cpuMs,
+  allocatedBytes,
 }
 
 export type System = keyof typeof systems
