@@ -57,11 +57,11 @@ test('a peer without messages gets no broadcasts, and a request to it fails with
   expect([outcome, a.lost]).toMatchObject([['GONE'], []])
 })
 
-test('a peer that publishes an invalid endpoint id is ignored', async () => {
+test('a peer that publishes an invalid endpoint id still counts as present', async () => {
   const { cluster, a, b, c } = startThree()
   cluster.start('d').namespace('messages').set('endpoint', 7)
   cluster.advanceBy(3000)
-  expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
+  expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name, cluster.gossip('d').name])])
 })
 
 describe('a node that drains or leaves', () => {

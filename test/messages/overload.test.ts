@@ -46,7 +46,7 @@ describe('a slow link', () => {
     expect([b.received.length, a.lost, a.diagnostics, dials()]).toEqual([1, [], [], 0])
   })
 
-  test('to a relay carries a long message, too', () => {
+  test('to a relay carries a long message, too [slow]', () => {
     const { cluster, a, b } = startThree()
     cluster.network.cut('a', 'b')
     a.send(b.name, 'x', 'first')
@@ -106,7 +106,7 @@ describe('messages and timers', () => {
     expect(requests(20) - requests(10)).toBe(10 * 6)
   })
 
-  test('a further connection costs its handshake and its end, and no timer while it is idle', () => {
+  test('a further connection costs its handshake and its end, and no timer while it is idle [slow]', () => {
     const sends = (peers: number): number =>
       costOf(5, 12_000, ({ first, members }) =>
         first.send(
