@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto'
 import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import { prefixOf } from '../../api/namespace.js'
