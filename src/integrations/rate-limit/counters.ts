@@ -25,7 +25,8 @@ interface Counted<S> {
  * An entity is a bucket of counters, not a single one. So the memory has a fixed bound, however many keys arrive and however long their
  * windows are. A full bucket refuses new keys: if it dropped old ones, a flood of keys would lift the limit of a client.
  */
-const [bucketCount, maxCountersPerBucket] = [16_384, 32]
+const bucketCount = 16_384
+const maxCountersPerBucket = 32
 /** While an owner does not answer, this node goes on from the counters that it has seen last. */
 const maxLocalCounters = 10_000
 /** Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities. */
@@ -65,7 +66,7 @@ export const createCounters = <S extends { readonly endsMs: number }, C>(
   const { timeoutMs = 1000 } = options
   const buckets = createEntities(gossip, `${prefix}.${name}`, {
     initial: {},
-    reduce: (bucket: Readonly<Record<string, S>>, [hash, command]: readonly [string, C], { nowMs }) => {
+    reduce: (bucket: Readonly<Record<string, S>>, { hash, command }: { hash: string; command: C }, { nowMs }) => {
       const live = Object.fromEntries(Object.entries(bucket).filter(([, { endsMs }]) => endsMs > nowMs))
       if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) throw new Error(noRoom)
       const counter = step(live[hash], command, nowMs)
@@ -80,12 +81,14 @@ export const createCounters = <S extends { readonly endsMs: number }, C>(
 
   const count = async (key: string, command: C): Promise<Counted<S>> => {
     const digest = createHash('sha256').update(key).digest()
-    const [id, hash] = [String(digest.readUInt16BE() % bucketCount), digest.toString('base64', 2, 14)]
+    const id = String(digest.readUInt16BE() % bucketCount)
+    const hash = digest.toString('base64', 2, 14)
     let counted: Counted<S>
     try {
-      counted = await buckets.dispatch(id, [hash, command])
+      counted = await buckets.dispatch(id, { hash, command })
     } catch (cause) {
-      const [last, nowMs] = [local.get(hash), node.clock().wallMs]
+      const last = local.get(hash)
+      const nowMs = node.clock().wallMs
       counted = { counter: step(last !== undefined && last.endsMs > nowMs ? last : undefined, command, nowMs), nowMs }
       if (reports.tryAcquire(name, node.scheduler.now())) {
         const message = `the rate limit ${show(name)} counts some requests on this node alone, so the cluster may allow too many: ${reasonFor(cause, timeoutMs)}`

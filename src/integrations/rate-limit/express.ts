@@ -54,7 +54,9 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
   return {
     ...closable,
     prefix: name,
-    init: (limiter) => void ({ windowMs } = limiter),
+    init: (limiter) => {
+      windowMs = limiter.windowMs
+    },
     get: (key) => add(key, 0).then((window) => (window.endsMs === noWindow.endsMs ? undefined : infoOf(window))),
     increment: async (key) => infoOf(await add(key, 1)),
     decrement: (key) => add(key, -1).then(() => undefined),

@@ -14,7 +14,10 @@ export interface GossipThrottlerStorage extends Closable {
 }
 
 /** A number of requests that count until the same time. All times are in Unix ms. */
-type Group = readonly [endsMs: number, hits: number]
+interface Group {
+  readonly endsMs: number
+  readonly hits: number
+}
 
 /** A sliding window, with the rules of the library's memory storage. */
 interface Window {
@@ -38,13 +41,13 @@ interface Command {
 /** Beyond this many groups, the requests within each hundredth of the window share one. So a high limit needs no larger counter. */
 const exactGroups = 100
 
-const hitsOf = (groups: readonly Group[]): number => groups.reduce((sum, [, hits]) => sum + hits, 0)
+const hitsOf = (groups: readonly Group[]): number => groups.reduce((sum, { hits }) => sum + hits, 0)
 
 const withHit = (groups: readonly Group[], endsMs: number, ttlMs: number): readonly Group[] => {
   const slotOf = (ms: number): number => Math.floor((ms * exactGroups) / ttlMs)
-  const [lastMs, hits] = groups.at(-1) ?? [0, 0]
-  const joinsLast = groups.length >= exactGroups && slotOf(lastMs) === slotOf(endsMs)
-  return joinsLast ? groups.with(-1, [endsMs, hits + 1]) : [...groups, [endsMs, 1]]
+  const last = groups.at(-1)
+  const joinsLast = last !== undefined && groups.length >= exactGroups && slotOf(last.endsMs) === slotOf(endsMs)
+  return joinsLast ? groups.with(-1, { endsMs, hits: last.hits + 1 }) : [...groups, { endsMs, hits: 1 }]
 }
 
 const noWindow: Window = { groups: [], resetMs: 0, blockEndsMs: 0, retryMs: 0, endsMs: 0 }
@@ -52,12 +55,12 @@ const noWindow: Window = { groups: [], resetMs: 0, blockEndsMs: 0, retryMs: 0, e
 const step = (last = noWindow, { ttlMs, limit, blockMs }: Command, nowMs: number): Window => {
   const resetMs = last.resetMs > nowMs ? last.resetMs : nowMs + ttlMs
   const endsMs = Math.max(last.endsMs, nowMs + ttlMs)
-  const live = last.groups.filter(([groupEndsMs]) => groupEndsMs > nowMs)
+  const live = last.groups.filter((group) => group.endsMs > nowMs)
   if (last.blockEndsMs > nowMs) return { ...last, groups: live, resetMs, endsMs }
   // The end of a block clears the window.
   const groups = last.blockEndsMs === 0 ? live : []
   const isAllowed = hitsOf(groups) < limit
-  if (!isAllowed && blockMs <= 0) return { ...noWindow, groups, resetMs, endsMs, retryMs: groups[0]?.[0] ?? resetMs }
+  if (!isAllowed && blockMs <= 0) return { ...noWindow, groups, resetMs, endsMs, retryMs: groups[0]?.endsMs ?? resetMs }
   const blockEndsMs = isAllowed ? 0 : nowMs + blockMs
   const counted = withHit(groups, nowMs + ttlMs, ttlMs)
   return { groups: counted, resetMs, blockEndsMs, retryMs: blockEndsMs, endsMs: Math.max(endsMs, blockEndsMs) }
