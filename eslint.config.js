@@ -36,10 +36,9 @@ export default defineConfig(
   { ignores: ['dist/', 'coverage/', 'examples/nest-and-angular/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
-  { plugins: { legibility } },
   {
     name: 'a change of state is a statement',
-    files: ['src/**'],
+    plugins: { legibility },
     rules: {
       'legibility/no-nested-assignment': 'error',
       'legibility/no-comma-operator': 'error',

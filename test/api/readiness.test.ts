@@ -4,14 +4,17 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
-beforeEach(() => (cluster = new VirtualCluster()))
+beforeEach(() => {
+  cluster = new VirtualCluster()
+})
 afterEach(() => cluster.stop())
 
 describe('delayReady', () => {
   test('keeps a node starting: it exchanges values, but owns no key until all work has succeeded', async () => {
     const a = await cluster.start('a')
     const b = cluster.make('b', { seeds: ['a:9000'] })
-    const [cache, server] = [new Subject<void>(), new Subject<void>()]
+    const cache = new Subject<void>()
+    const server = new Subject<void>()
     b.delayReady('cache', cache)
     b.delayReady(
       'server',

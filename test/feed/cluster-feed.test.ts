@@ -175,7 +175,8 @@ describe('a mistake in the options of a feed', () => {
 describe('the feed of a shared map', () => {
   it.each([[['beta', 'dark']], [(key: string) => key !== 'internal']])('sends only the keys %p', (keys) => {
     const { cluster, a, b } = twoNodes()
-    const [from, remote] = [createSharedMap(a, 'flags'), createSharedMap(b, 'flags')]
+    const from = createSharedMap(a, 'flags')
+    const remote = createSharedMap(b, 'flags')
     remote.set('beta', true)
     remote.set('internal', 1)
     cluster.advanceBy(1000)
@@ -200,7 +201,8 @@ describe('the feed of presence', () => {
   }
   const withPresence = () => {
     const { cluster, a, b } = twoNodes()
-    const [from, remote] = [createPresence<Meta>(a), createPresence<Meta>(b)]
+    const from = createPresence<Meta>(a)
+    const remote = createPresence<Meta>(b)
     cluster.advanceBy(100) // until the lists are complete
     const options = (others: Partial<PresenceFeedOptions<Meta>>) => ({
       presence: { from, url: '/feed?topic=lobby', allow: () => true, select: 'all' as const, ...others },

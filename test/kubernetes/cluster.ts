@@ -7,8 +7,10 @@ import { pauseImage } from './images.js'
 import { shell, startServer, untilSucceeds } from './programs.js'
 import { tools } from './tools.js'
 
-const [nodeIp, dnsIp] = ['10.77.0.1', '10.77.0.10']
-const [podRange, serviceRange] = ['10.77.0.0/24', '10.96.0.0/24']
+const nodeIp = '10.77.0.1'
+const dnsIp = '10.77.0.10'
+const podRange = '10.77.0.0/24'
+const serviceRange = '10.96.0.0/24'
 
 /** As in a cluster that kubeadm has set up. */
 export const dnsCacheSeconds = 30

@@ -96,7 +96,8 @@ const onePodBlocked: KubernetesEvent = {
   isFault: true,
   recoveryMs: 10_000,
   run: async () => {
-    const [startMs, alert] = [Date.now(), 'GrapevineRelayInUse']
+    const startMs = Date.now()
+    const alert = 'GrapevineRelayInUse'
     const [pod] = await listPods()
     progress(`waiting for ${alert}, which takes more than two minutes`)
     const hasFired = await whileDropping(`ip daddr ${pod!.ip} tcp dport 9000`, () =>

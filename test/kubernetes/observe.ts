@@ -73,7 +73,8 @@ const lostWrites = async (requests: readonly Request[]): Promise<string[]> => {
 
 /** The job must run once for each second. Late runs follow in order, so the last one shows that none is still to come. */
 const wrongRuns = async (logs: Logs, startMs: number, endMs: number): Promise<string[]> => {
-  const [first, last] = [Math.ceil(startMs / 1000), Math.floor(endMs / 1000)]
+  const first = Math.ceil(startMs / 1000)
+  const last = Math.floor(endMs / 1000)
   const runsOf = (second: number, all: readonly Line[]): Line[] => all.filter(({ text }) => text === `job ${second}000`)
   await within(30_000, () => runsOf(last, logs()).length > 0)
   const all = logs()

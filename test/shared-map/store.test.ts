@@ -8,7 +8,8 @@ const hourMs = 3_600_000
 /** A store whose horizon follows a clock that the test sets. */
 const ageingStore = (startMs: number) => {
   const cluster = new SimulatedCluster()
-  const [store, time] = [new Store(startMs), { wallMs: startMs, monotonicMs: 0 }]
+  const store = new Store(startMs)
+  const time = { wallMs: startMs, monotonicMs: 0 }
   store.ageing$({ scheduler: cluster.scheduler, clock: () => time }).subscribe()
   const moveTo = (wallMs: number): void => {
     time.wallMs = wallMs
@@ -31,7 +32,8 @@ describe('the store of a shared map', () => {
       { requiredKeys: ['key', 'stamp', 'writerId', 'value'] },
     )
     const property = fc.property(fc.array(fc.oneof(entry, hours)), hours, (steps, endMs) => {
-      const [{ store, moveTo }, fresh] = [ageingStore(0), new Store(endMs)]
+      const { store, moveTo } = ageingStore(0)
+      const fresh = new Store(endMs)
       for (const step of [...steps, endMs]) {
         if (typeof step === 'number') moveTo(step)
         else store.put(step)

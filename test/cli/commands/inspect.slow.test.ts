@@ -207,7 +207,8 @@ test('owner prints what the seed computes, and explains why nobody owns a key', 
 
 test('map prints the newest values of a shared map, also after their writer has crashed, and no member sees it', async () => {
   const { ada, bob, flags } = await twoNodes()
-  const [ofAda, ofBob] = [createSharedMap(ada, 'flags'), createSharedMap(bob, 'flags')]
+  const ofAda = createSharedMap(ada, 'flags')
+  const ofBob = createSharedMap(bob, 'flags')
   ofAda.set('beta', false)
   ofAda.set('old', 1)
   ofAda.set('banner', 'hello')

@@ -81,13 +81,19 @@ const start = (history: History, log: Log, maxUnconfirmedBytes: number | undefin
     messages.broadcast('number', { sender: process.id, number })
   }
   act() // before the node has joined
-  return { ready: messages.ready().then(() => (log.readyMs = history.nowMs)), act }
+  return {
+    ready: messages.ready().then(() => {
+      log.readyMs = history.nowMs
+    }),
+    act,
+  }
 }
 
 const isBroadcast = (event: Broadcast | Gap): event is Broadcast => 'sender' in event
 
 const checkPair = (history: History, logs: readonly Log[], sender: Log, receiver: Log): void => {
-  const [from, to] = [sender.process, receiver.process]
+  const from = sender.process
+  const to = receiver.process
   const received = numbersOf(sender, receiver)
   if (received.some((number, i) => number <= (received[i - 1] ?? -1)))
     return history.violate('broadcasts arrive at most once and in order', `${from.id} to ${to.id}: ${received.join()}`)
@@ -121,11 +127,13 @@ const numbersOf = ({ process }: Log, { seen }: Log): number[] =>
 
 const holesOf = ({ process, sentMs }: Log, { seen }: Log): Hole[] => {
   const holes: Hole[] = []
-  let [next, gaps]: [number, Timed<Gap>[]] = [0, []]
+  let next = 0
+  let gaps: Timed<Gap>[] = []
   const endHoleAt = (number: number): void => {
     const missing = Array.from({ length: number - next }, (_, i) => next + i)
     if (missing.length > 0 || gaps.length > 0) holes.push({ missing, gaps, isLast: number === sentMs.length })
-    ;[next, gaps] = [number + 1, []]
+    next = number + 1
+    gaps = []
   }
   for (const event of seen) {
     if (!isBroadcast(event)) gaps.push(...(event.peer === undefined || event.peer === process.name ? [event] : []))

@@ -16,7 +16,9 @@ import { install } from '../../support/install.js'
 
 const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-angular-'))
 let browser: Browser
-beforeAll(async () => (browser = await startBrowser()), 60_000)
+beforeAll(async () => {
+  browser = await startBrowser()
+}, 60_000)
 afterAll(async () => {
   await browser.close()
   rmSync(temp, { recursive: true, force: true })
@@ -99,12 +101,14 @@ it.each([
     await bob.joined()
     bob.set('load', 0.5)
     ada.set('load', 0.25)
-    const [presence, bobsPresence] = [createPresence<string>(ada), createPresence<string>(bob)]
+    const presence = createPresence<string>(ada)
+    const bobsPresence = createPresence<string>(bob)
     presence.track('lobby', 'eve', 'desktop')
     bobsPresence.track('lobby', 'eve', 'phone')
     presence.track('a&b', 'fay', 'tablet')
     presence.track('staff', 'gus', 'desktop')
-    const [flags, bobsFlags] = [createSharedMap(ada, 'flags'), createSharedMap(bob, 'flags')]
+    const flags = createSharedMap(ada, 'flags')
+    const bobsFlags = createSharedMap(bob, 'flags')
     bobsFlags.set('internal', 1)
     bobsFlags.set('beta', true)
     const requests: string[] = []

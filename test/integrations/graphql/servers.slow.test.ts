@@ -65,7 +65,8 @@ test('a mutation on one server reaches the subscribers of both, over real connec
   const second = createGossip({ cluster: 'graphql', name: 'b', seeds: [`127.0.0.1:${first.address.port}`] })
   cleanups.push(() => Promise.all([first.stop(), second.stop()]))
   await second.start()
-  const [a, b] = [await serve(first), await serve(second)]
+  const a = await serve(first)
+  const b = await serve(second)
   await Promise.all([a.pubsub.ready(), b.pubsub.ready()])
   await a.post('hello')
   await until(() => b.seen.length === 1)
@@ -84,7 +85,8 @@ describe('while the publishers are replaced, and any possible loss ends a subscr
       return server
     }
     const reader = await start('reader')
-    const [a, b] = [await start('a'), await start('b')]
+    const a = await start('a')
+    const b = await start('b')
     const c = await start('c')
     await a.post('1')
     cluster.leave('a')

@@ -25,7 +25,10 @@ const startApp = async (folder: string, name: string, seedPort: number): Promise
   const child = spawn(process.execPath, [...nssocketFlags, script, name, String(seedPort)], { stdio: 'pipe' })
   running.push(child)
   let output = ''
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (text: Buffer) => {
+      output += text.toString()
+    })
   const ready = /^ready (.*)$/m
   while (!ready.test(output)) {
     if (child.exitCode !== null) throw new Error(`${name} ended with ${child.exitCode}:\n${output}`)
@@ -83,8 +86,8 @@ describe.each([11, 12])('NestJS %i', (major) => {
     name: K,
     ...parameters: Parameters<Scenarios[K]>
   ): Promise<unknown> => {
-    if (runner?.connected !== true)
-      running.push((runner = fork(join(folder, 'scenarios/main.mjs'), { execArgv: nssocketFlags })))
+    if (runner?.connected !== true) runner = fork(join(folder, 'scenarios/main.mjs'), { execArgv: nssocketFlags })
+    running.push(runner)
     runner.send([name, ...parameters])
     // The first message answers. If the process ends before, the iteration ends without one.
     for await (const [answer] of on(runner, 'message', { close: ['exit'] })) return (answer as unknown[])[0]
@@ -140,7 +143,8 @@ describe.each([11, 12])('NestJS %i', (major) => {
   })
 
   it('becomes ready and owns keys only when it listens, and without listen as a worker or in a test', async () => {
-    const [starting, ready] = ['starting,down,false', 'ready,up,true']
+    const starting = 'starting,down,false'
+    const ready = 'ready,up,true'
     expect(await observe('readiness')).toEqual({
       created: starting,
       initialized: starting,

@@ -149,7 +149,8 @@ describe.each([
 
   test('a crash disconnects no client of another server, and recovery resumes after 45 s', async () => {
     const { client, a, b, c } = await start({ routeByRoom })
-    const [early, away] = [await site.connect(a), await site.connect(a)]
+    const early = await site.connect(a)
+    const away = await site.connect(a)
     c.to('room').emit('x', 1)
     await site.advance(20)
     site.cluster.crash('c')
@@ -284,7 +285,10 @@ describe.each([
       }
       site.cluster.network.heal()
       await site.settle(Promise.all(deploys))
-      await site.until(() => (reconnectAll(1), clients.every(({ socket }) => socket.connected)))
+      await site.until(() => {
+        reconnectAll(1)
+        return clients.every(({ socket }) => socket.connected)
+      })
       await site.advance(1000)
 
       const bySender = (events: typeof sent) => events.toSorted((x, y) => x.from.localeCompare(y.from))
@@ -471,7 +475,10 @@ describe('a client is not recovered', () => {
     ['after maxDisconnectionDuration', () => site.advance(3100)],
     [
       'after maxDisconnectionDuration, although its session has moved',
-      ({ a }) => (void site.shutDown(a), site.advance(3100)),
+      ({ a }) => {
+        void site.shutDown(a)
+        return site.advance(3100)
+      },
     ],
     ['if its server has crashed', () => site.cluster.crash('a')],
     ['if it was removed from a room meanwhile', ({ c }) => c.socketsLeave('room')],

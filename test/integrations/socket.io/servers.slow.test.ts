@@ -8,7 +8,10 @@ import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 let site: Site
 afterEach(() => site.close())
 
-const start = (options?: SiteOptions) => (site = new Site(options)).startThree()
+const start = (options?: SiteOptions) => {
+  site = new Site(options)
+  return site.startThree()
+}
 
 describe('servers that come and go', () => {
   test('the first client of a new server gets an event that is sent right after it has connected', async () => {
@@ -134,7 +137,8 @@ describe('bursts', () => {
   test('messages that the application loses disconnect no client', async () => {
     const [a, b] = await start({ recovery: {} })
     const client = await site.connect(b)
-    const [sender, receiver] = [createMessages(a.gossip, { maxUnconfirmedBytes: 65_536 }), createMessages(b.gossip)]
+    const sender = createMessages(a.gossip, { maxUnconfirmedBytes: 65_536 })
+    const receiver = createMessages(b.gossip)
     const gap = jest.fn()
     receiver.gaps$.subscribe(gap)
     await site.settle(Promise.all([sender.ready(), receiver.ready()]))
@@ -180,9 +184,11 @@ describe('two servers on one node', () => {
 
   test('servers with different names stay apart', async () => {
     const [a, b] = await start()
-    const [staffA, staffB] = [second(a, { name: 'staff' }), second(b, { name: 'staff' })]
+    const staffA = second(a, { name: 'staff' })
+    const staffB = second(b, { name: 'staff' })
     await site.advance(1000)
-    const [customer, colleague] = [await site.connect(b), await site.connect(staffB)]
+    const customer = await site.connect(b)
+    const colleague = await site.connect(staffB)
     staffA.emit('x', 'for staff')
     a.emit('x', 'for customers')
     const found = await site.settle(staffA.fetchSockets())
@@ -246,7 +252,8 @@ describe('routing by room', () => {
 
   test('an emit after an awaited join arrives, also over a slow link and for the second socket in the room', async () => {
     const [a, b] = await start({ routeByRoom: true })
-    const [first, second] = [await site.connect(b), await site.connect(b)]
+    const first = await site.connect(b)
+    const second = await site.connect(b)
     site.cluster.network.setLink('b', 'a', { latencyMs: 300 })
     void first.onServer().join('room')
     void second
@@ -358,7 +365,8 @@ describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeBy
     const servers = await start({ routeByRoom, recovery: {} })
     const [a, b] = servers
     const long = 'x'.repeat(50_000)
-    const [client, other] = [await site.connect(a, [long]), site.client(a)]
+    const client = await site.connect(a, [long])
+    const other = site.client(a)
     other.socket.auth = { long }
     await site.advance(50)
     const bytes = await bytesDuring(servers, async () => {

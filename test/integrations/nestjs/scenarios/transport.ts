@@ -241,7 +241,8 @@ export const callBeforeWildcard = async () => {
 
 export const queueDuringDeploy = async () => {
   const seed = await startSeed()
-  const [old, crashing] = [await startService(seed, 'old'), await startService(seed, 'crashing')]
+  const old = await startService(seed, 'old')
+  const crashing = await startService(seed, 'crashing')
   const { app, client } = await startCaller(seed, 2)
   await old.get<GossipService>(GossipService).drain()
   await crashing.get<GossipService>(GossipService).stop()
