@@ -12,6 +12,7 @@ export interface MessagesSettings {
   readonly topics: Topics
   readonly maxPayloadBytes: number
   readonly maxUnconfirmedBytes: number
+  readonly asksSilentPeers: boolean
 }
 
 /** Messages and calls are `waiting` until the node has joined, because it knows no peers before. */

@@ -2,7 +2,7 @@ import type { Observable } from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
 import { unreserved } from '../api/namespace.js'
 import { type AnyValues, type Gossip, ValueError } from '../index.js'
-import { checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
+import { aFlag, checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
@@ -30,6 +30,13 @@ export interface MessagesOptions {
    * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
    */
   readonly maxUnconfirmedBytes?: number | undefined
+  /**
+   * Whether `ready` also waits for an exchange of gossip with each peer that seems to have sent no broadcast. Then this node misses no
+   * peer's first one. The adapters set it. It costs a connection to each such peer.
+   *
+   * @internal
+   */
+  readonly asksSilentPeers?: boolean | undefined
 }
 
 const MiB = 1024 * 1024
@@ -64,12 +71,21 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     ),
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
     maxUnconfirmedBytes: wholeNumberIn(minBytes),
+    asksSilentPeers: aFlag,
   })
-  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
+  const {
+    namespace,
+    schema,
+    maxPayloadBytes = 8 * MiB,
+    maxUnconfirmedBytes = 64 * MiB,
+    asksSilentPeers = false,
+  } = options
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
   const topics = new Topics(schema)
-  return messagesOf(new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes }))
+  return messagesOf(
+    new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes, asksSilentPeers }),
+  )
 }
 
 /** The methods that the application calls. They check their arguments, and pass them to the parts of the node. */

@@ -24,6 +24,7 @@ import { Directory } from './delivery/directory.js'
 import { Inbox } from './delivery/inbox.js'
 import { Losses } from './delivery/losses.js'
 import { Outbox } from './delivery/outbox.js'
+import { introduce$ } from './introduction.js'
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
@@ -122,7 +123,9 @@ export class MessageNode {
 
   #open(): void {
     if (this.#subscriptions.closed) return
-    const greeted$ = race(this.inbox.greeted$(), timer(silentPeerMs, this.context.scheduler))
+    const { gossip, keys, scheduler, asksSilentPeers } = this.context
+    const asked$ = asksSilentPeers ? introduce$(gossip, keys, (peer) => this.inbox.expectsGreeting(peer)) : EMPTY
+    const greeted$ = race(concat(asked$, this.inbox.greeted$()), timer(silentPeerMs, scheduler))
     this.#subscriptions.add(greeted$.pipe(take(1)).subscribe(() => this.#becomeReady()))
     this.context.phase.next('open')
   }

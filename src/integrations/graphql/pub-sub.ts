@@ -1,13 +1,12 @@
 import { GraphQLError } from 'graphql'
 import { PubSubEngine } from 'graphql-subscriptions'
-import { merge, noop, Subject, type Subscription } from 'rxjs'
+import { merge, Subject, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { aFunction, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
 import { Format, versionOf } from '../../lib/format.js'
 import { messageOf } from '../../lib/show.js'
 import { createMessages, type TypedMessages } from '../../messages/index.js'
-import { introduce$ } from '../introduction.js'
 import { EventIterator } from './event-iterator.js'
 import { decodePayload, encodePayload } from './payload.js'
 
@@ -58,7 +57,6 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   readonly #options: PubSubOptions
   readonly #keys: Namespace
   readonly #messages: TypedMessages<{ event: Event }>
-  readonly #introduced: Promise<void>
   readonly #payloads = new KeyedSubject<unknown>()
   /** Emits when the iterators must end because of missed events, and completes at the close. */
   readonly #losses = new Subject<void>()
@@ -75,13 +73,12 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     })
     this.#options = options
     this.#keys = gossip.namespace('graphql')
-    this.#messages = createMessages<{ event: Event }>(gossip, { namespace: 'graphql' })
+    this.#messages = createMessages<{ event: Event }>(gossip, { namespace: 'graphql', asksSilentPeers: true })
     this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
     this.#messages.gaps$.subscribe({
       next: ({ count }) => this.#miss(count === undefined ? 'possible-loss' : 'loss'),
       complete: () => this.#losses.complete(),
     })
-    this.#introduced = introduce$(gossip, this.#keys).forEach(noop)
   }
 
   /**
@@ -125,7 +122,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   }
 
   /** Resolves when the node has joined, and this PubSub and the others know each other. A peer reports an earlier event that it misses. */
-  readonly ready = (): Promise<void> => this.#messages.ready().then(() => this.#introduced)
+  readonly ready = (): Promise<void> => this.#messages.ready()
   /** Ends all subscriptions of this process. The end of the node does it, too. Idempotent. */
   readonly close = (): Promise<void> => this.#messages.close()
   readonly [Symbol.asyncDispose] = this.close

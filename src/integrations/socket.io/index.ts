@@ -56,7 +56,7 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
     maxUnconfirmedBytes: anything,
   })
   const { name = 'main', routeByRoom = false, ...limits } = options
-  const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
+  const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}`, asksSilentPeers: true })
   const parts = createParts(new Servers(gossip, messages), routeByRoom)
   let server: IoServer | undefined
 

@@ -4,7 +4,6 @@ import {
   endWith,
   firstValueFrom,
   ignoreElements,
-  noop,
   type Observable,
   race,
   share,
@@ -22,8 +21,8 @@ import {
   type RequestHandler,
   type StreamHandler,
 } from '../../messages/index.js'
+import { startTimeoutMs } from '../../messages/introduction.js'
 import { Gate } from '../gate.js'
-import { introduce$, startTimeoutMs } from '../introduction.js'
 import { Positions, senderOf } from './positions.js'
 import { type Absence, lastEventsMs, returnMs, Roster, type ServerProcess } from './roster.js'
 import { asJson } from './socket-io.js'
@@ -186,7 +185,6 @@ export class Servers {
     this.#isConnected = true
     // Another server may report this one as absent.
     this.roster.synced(this.#processOf(this.gossip.name), senderOf(this.positions.idOf()), false)
-    await introduce$(this.gossip, this.keys, (peer) => this.live.includes(peer)).forEach(noop)
     await this.sync()
   }
 

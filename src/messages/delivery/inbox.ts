@@ -93,12 +93,18 @@ export class Inbox {
     })
   }
 
+  /** Whether gossip shows that a peer has broadcast. It then tells each new endpoint its number. */
+  expectsGreeting(peer: PeerName): boolean {
+    const listing = this.context.directory.sightings.get(peer)?.listing
+    return listing !== undefined && listing.broadcasts !== 0 && !listing.isUnreadable
+  }
+
   /** Emits when each live peer that broadcasts has told this node how many broadcasts came before. */
   greeted$(): Observable<unknown> {
     const { directory } = this.context
     const hasGreeted = (peer: PeerName): boolean => {
       const listing = directory.sightings.get(peer)?.listing
-      if (listing === undefined || listing.broadcasts === 0 || listing.isUnreadable) return true
+      if (listing === undefined || !this.expectsGreeting(peer)) return true
       return (this.#progress.get(keyOf(peer, listing.endpointId))?.broadcasts ?? 0) > 0
     }
     return merge(directory.peers$, this.#skipped).pipe(filter(() => [...directory.livePeers].every(hasGreeted)))

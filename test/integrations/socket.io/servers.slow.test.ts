@@ -56,6 +56,18 @@ describe('servers that come and go', () => {
     expect([heard.sort(), site.diagnostics]).toEqual([['ab', 'ac', 'ba', 'bc', 'ca', 'cb'], []])
   })
 
+  test.each([2, 6, 10, 14, 18, 22])(
+    'a new server reports no loss for the first event of another, %i ms after its start',
+    async (ms) => {
+      const [, b] = await start()
+      site.start('d')
+      await site.advance(ms)
+      b.emit('x', 1)
+      await site.advance(1000)
+      expect(site.diagnostics).toEqual([])
+    },
+  )
+
   test('a new server accepts clients after 5 s if it cannot reach the cluster', async () => {
     await start()
     site.cluster.network.partition(['a', 'b', 'c'], ['d'])

@@ -10,7 +10,7 @@ import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Gossip, Json, Namespace, PeerName } from '../../../index.js'
 import { Format, versionOf } from '../../../lib/format.js'
 import { createMessages, type Messages } from '../../../messages/index.js'
-import { introduce$ } from '../../introduction.js'
+import { introduce$ } from '../../../messages/introduction.js'
 import type { GossipFeatureOptions } from '../options.js'
 
 /** The values of `status` of the client and the server, and the events of their `on`. */

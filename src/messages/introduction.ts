@@ -14,13 +14,13 @@ import {
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 
-/** The start of an adapter waits at most this long for its peers, so a cluster that cannot be reached does not block it. */
+/** A start waits at most this long for the peers, so a cluster that cannot be reached does not block it. */
 export const startTimeoutMs = 5000
 
 /**
  * Waits for the join, and then gossips once with each live peer, also with those of which it learns meanwhile. When it completes, they
- * have what this node has announced, and this node has what they had announced. Until then, a peer that seems to lack an adapter may
- * have created it a moment ago. It gives up after `startTimeoutMs`.
+ * have what this node has announced, and this node has what they had announced. Until then, a peer that seems to have no messages, or to
+ * have sent no broadcast, may have changed that a moment ago. It gives up after `startTimeoutMs`.
  *
  * @param isKnown Spares the peers that the caller asks in another way.
  */
