@@ -145,6 +145,7 @@ export class PeerChannel implements Channel, Link {
 
   #limitHandshake(timeoutMs: number): Subscription {
     const timeout$ = patientTimer$(timeoutMs, this.context.scheduler)
+    // eslint-disable-next-line rxjs-x/no-ignored-error -- a timer never errors
     const timeout = timeout$.subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`))
     this.#opening.add(timeout)
     return timeout
