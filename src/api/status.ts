@@ -1,4 +1,14 @@
-import { distinctUntilChanged, filter, firstValueFrom, type Observable, take, takeUntil, takeWhile, timer } from 'rxjs'
+import {
+  distinctUntilChanged,
+  filter,
+  firstValueFrom,
+  type Observable,
+  switchMap,
+  take,
+  takeUntil,
+  takeWhile,
+  timer,
+} from 'rxjs'
 import { reportIntervalMs } from '../core/joining/joining.js'
 import { formatDuration } from '../core/lib/clock.js'
 import { LifecycleError } from '../lib/errors.js'
@@ -8,7 +18,7 @@ import type { Driver } from './driver.js'
 import type { NodeStatus, Work } from './lifecycle-types.js'
 import { changes, type Streams } from './streams.js'
 
-/** Earlier than the first `not-joined`, which allows for the caches of DNS. */
+/** Counted from the join, because the work may wait for that, and a healthy first start behind a DNS cache takes longer. */
 const firstReportMs = 15_000
 
 /** A node may skip a status, but never returns to one. */
@@ -110,8 +120,11 @@ export class StatusTracker {
     if (this.#pending.size === 0) return
     this.driver.command({ kind: 'starting', isOver: false })
     const { scheduler } = this.driver.environment
-    // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- the timer only counts the reports
-    const reports$ = timer(firstReportMs, reportIntervalMs, scheduler).pipe(takeWhile(() => this.#pending.size > 0))
+    const reports$ = this.joined$.pipe(
+      switchMap(() => timer(firstReportMs, reportIntervalMs, scheduler)),
+      // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- the timer only counts the reports
+      takeWhile(() => this.#pending.size > 0),
+    )
     this.driver.follow(reports$, (count) => {
       const reason = this.#failure?.message ?? `it waits for ${this.#names.map(show).join(', ')} (delayReady)`
       const waited = formatDuration(firstReportMs + count * reportIntervalMs)

@@ -75,6 +75,17 @@ describe('delayReady', () => {
     ])
   })
 
+  test('reports no work while the node waits to join, as behind a DNS cache', () => {
+    const simulation = new SimulatedCluster()
+    simulation.network.setDns('pods', [])
+    const a = simulation.prepare('a', { seeds: ['pods'] })
+    const kinds = record(a.diagnostics$, ({ kind }) => kind)
+    a.delayReady('map', a.namespace('test').membersKnown$)
+    simulation.run('a')
+    simulation.advanceBy(30_000)
+    expect([a.status.kind, kinds.includes('not-ready')]).toEqual(['joining', false])
+  })
+
   test('names the work after 15 s and then each minute, until the node is ready', async () => {
     const a = cluster.make('a')
     const messages = record(a.diagnostics$, ({ message }) => message)
