@@ -2,21 +2,32 @@
 import { DiscoveryV1Api, KubeConfig, Observable, type ObservableMiddleware } from '@kubernetes/client-node'
 import type { SeedFunction } from 'grapevine-rx'
 
-/** The pods of a service in the namespace of this pod, ready or not. The service must have a port named "gossip". */
-export const podsOf = (service: string): SeedFunction => {
+/**
+ * The pods of a service in the namespace of this pod, ready or not. The service must have a port named "gossip".
+ *
+ * A pod on a lost machine stays terminating, so it is left out after `graceMs`, its `terminationGracePeriodSeconds`.
+ */
+export const podsOf = (service: string, graceMs = 30_000): SeedFunction => {
   const config = new KubeConfig()
   config.loadFromCluster()
   const api = config.makeApiClient(DiscoveryV1Api)
   const namespace = config.getContextObject(config.currentContext)?.namespace ?? 'default'
   const query = { namespace, labelSelector: `kubernetes.io/service-name=${service}` }
+  let endsMs = new Map<string, number>()
   return async (signal) => {
     const { items } = await api.listNamespacedEndpointSlice(query, { middleware: [abortedBy(signal)] })
-    return items.flatMap(({ addressType, ports, endpoints }) => {
+    const pods = items.flatMap(({ addressType, ports, endpoints }) => {
       const port = ports?.find(({ name }) => name === 'gossip')?.port
       if (port === undefined) return []
-      const hosts = endpoints.flatMap(({ addresses }) => addresses)
-      return hosts.map((host) => (addressType === 'IPv6' ? `[${host}]:${port}` : `${host}:${port}`))
+      const seedOf = (host: string): string => (addressType === 'IPv6' ? `[${host}]:${port}` : `${host}:${port}`)
+      return endpoints.flatMap(({ addresses, conditions }) =>
+        addresses.map((host) => ({ seed: seedOf(host), isTerminating: conditions?.terminating === true })),
+      )
     })
+    const nowMs = performance.now()
+    const terminating = pods.filter(({ isTerminating }) => isTerminating)
+    endsMs = new Map(terminating.map(({ seed }) => [seed, endsMs.get(seed) ?? nowMs + graceMs]))
+    return pods.map(({ seed }) => seed).filter((seed) => nowMs < (endsMs.get(seed) ?? Infinity))
   }
 }
 

@@ -24,7 +24,7 @@ export interface ShutdownOptions {
   /**
    * How long to wait for running requests and for the work of the node, after `delayMs`. Then all connections are closed.
    *
-   * @defaultValue `6000`, so that both times end before Docker kills the process
+   * @defaultValue `25000`, so that both times end before Kubernetes kills the process
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -63,7 +63,7 @@ export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, event
 export const shutDownOnSignal = (gossip: Gossip, server: HttpServer, options: ShutdownOptions = {}): Promise<void> => {
   checkNode('shutDownOnSignal', gossip)
   checkOptions('shutDownOnSignal', options, { ...shutdownTimes, signals: anything, close: aFunction })
-  const { delayMs, timeoutMs = 6000, eventStreamsMs = 1000 } = options
+  const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
   const { signals = ['SIGTERM', 'SIGINT'], close = () => closeServer(server) } = options
   const connections = HttpConnections.of(server)
   if (connections === undefined) {

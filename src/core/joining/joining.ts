@@ -250,7 +250,7 @@ const reasonToWait = (state: JoinState): string => {
   if (silent.length > 0) {
     return (
       `a cluster may run at ${listOf(silent)}, which is listed but does not answer; let firewalls and network policies pass this ` +
-      'port, remove the address from the list, or set "bootstrap.aloneAfterMs"'
+      'port, or if that machine is lost, remove it from the list (as "kubectl delete node" does) or set "bootstrap.aloneAfterMs"'
     )
   }
   return listed.length > 0 && seeds.firstContactMs === Infinity

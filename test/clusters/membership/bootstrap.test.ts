@@ -118,6 +118,19 @@ describe('a pod whose seed lists other pods', () => {
     expect(joinOf(cluster, pod, 3000).members).toBe(3)
   })
 
+  test('waits for the pods of a lost machine until DNS drops them, and names that remedy [slow]', () => {
+    const cluster = newCluster()
+    cluster.startMany(['a', 'b'], { machine: 'm1' })
+    cluster.switchOff('m1')
+    cluster.network.setDns('pods', ['a', 'b', 'new'])
+    const pod = cluster.start('new', behindDns)
+    const warnings = warningsOf(pod)
+    expect(joinOf(cluster, pod, 120_000).afterMs).toBeUndefined()
+    expect(warnings.at(-1)).toMatch(/if that machine is lost, .*"kubectl delete node".*"bootstrap.aloneAfterMs"/)
+    cluster.network.setDns('pods', ['new'])
+    expect(joinOf(cluster, pod, 10_000).afterMs).toBeDefined()
+  })
+
   test('warns of nothing while a DNS cache of 30 s hides the first pods [slow]', () => {
     const cluster = newCluster()
     cluster.network.setDns('pods', [])
