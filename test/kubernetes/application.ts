@@ -1,18 +1,29 @@
-/** What the drill adds to the server of the Docker guide: requests between pods, a shared map and a job. */
+/** What the drill adds to the server of the Docker guide: requests between pods, entities, a rate limit, a shared map and a job. */
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
+import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { firstValueFrom } from 'rxjs'
 
-/** Serves `/ROUTE/ID`. The response is JSON, or status 500 with the error. */
+// A slow start, as when an image is pulled or much code is loaded. The server has neither a node nor a signal handler yet.
+await delay(Number(process.env['START_MS'] ?? 0))
+
+/** Serves `/ROUTE/KEY/ID`. The response is JSON, or status 500 with the error. */
 export const createHandler = (gossip: Gossip): RequestListener => {
   const messages = createMessages(gossip)
   messages.answer('order', (id: string) => delay(20, id))
   const orders = createSharedMap(gossip, 'orders')
   gossip.delayReady('orders', orders.ready())
+  const lists = createEntities(gossip, 'list', {
+    initial: [] as readonly string[],
+    reduce: (list, id: string | null) => (id === null ? { reply: list } : { state: [...list, id], reply: [] }),
+  })
+  const limit = createRateLimitStore(gossip, 'api')
+  limit.init({ windowMs: 60_000 })
   const jobs = createJobs(gossip)
   // Scheduled earlier, the job would make up for each second of the first start, and rightly report those runs as late.
   void gossip.joined().then(
@@ -24,18 +35,21 @@ export const createHandler = (gossip: Gossip): RequestListener => {
     () => undefined,
   )
 
-  const routes: Readonly<Record<string, (id: string) => Promise<unknown>>> = {
-    owner: (id) => firstValueFrom(messages.request(gossip.owner(id), 'order', id)),
-    any: (id) => firstValueFrom(messages.requestAny('order', id)),
-    write: (id) => {
-      orders.set(id, true)
+  const routes: Readonly<Record<string, (key: string, id: string) => Promise<unknown>>> = {
+    owner: (key) => firstValueFrom(messages.request(gossip.owner(key), 'order', key)),
+    any: (key) => firstValueFrom(messages.requestAny('order', key)),
+    write: (key) => {
+      orders.set(key, true)
       return orders.replicated()
     },
+    command: (key, id) => lists.dispatch(key, id),
+    list: (key) => lists.dispatch(key, null),
+    hit: async (key) => (await limit.increment(key)).totalHits,
     written: () => Promise.resolve([...new Map(orders.entries()).keys()]),
   }
   const serve = async (url = ''): Promise<string> => {
-    const [, route = '', id = ''] = url.split('/')
-    return JSON.stringify(await routes[route]!(id))
+    const [, route = '', key = '', id = ''] = url.split('/')
+    return JSON.stringify(await routes[route]!(key, id))
   }
   return ({ url }, response) =>
     void serve(url).then(

@@ -1,24 +1,22 @@
-/** A Kubernetes cluster of one node inside the sandbox. Its files go into the working directory. */
+/**
+ * A Kubernetes cluster of three machines. The sandbox of the drill has the control plane, DNS and kube-proxy, and routes between the
+ * machines. All files go into the working directory.
+ */
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
-import { dirname, join, resolve } from 'node:path'
+import { writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { stringify } from 'yaml'
-import { pauseImage } from './images.js'
+import { controlIp, dnsIp, machines } from './machines.js'
 import { shell, startServer, untilSucceeds } from './programs.js'
-import { tools } from './tools.js'
 
-const nodeIp = '10.77.0.1'
-const dnsIp = '10.77.0.10'
-const podRange = '10.77.0.0/24'
 const serviceRange = '10.96.0.0/24'
 
 /** As in a cluster that kubeadm has set up. */
 export const dnsCacheSeconds = 30
 
-/** Resolves when the node can run pods. From then on, `kubectl` has the rights of the administrator. */
+/** Resolves when the machines can run pods. From then on, `kubectl` has the rights of the administrator. */
 export const startCluster = async (): Promise<void> => {
   await createNetwork()
-  startContainerd()
   const kubeconfig = resolve('kubeconfig')
   Object.assign(process.env, { KUBECONFIG: kubeconfig, KUBECACHEDIR: resolve('kubectl-cache') })
   startApiServer(kubeconfig)
@@ -30,13 +28,11 @@ export const startCluster = async (): Promise<void> => {
     'flex-volume-plugin-dir': resolve('plugins'),
   })
   startServer('kube-scheduler', { kubeconfig, 'leader-elect': false })
-  startKubelet(kubeconfig)
   startDns(kubeconfig)
-  await untilSucceeds('the node is ready', 'kubectl wait --for=condition=Ready node/drill')
+  await Promise.all(machines.map((machine) => machine.switchOn()))
   startServer('kube-proxy', {
     kubeconfig,
     'proxy-mode': 'nftables',
-    'cluster-cidr': podRange,
     // Other values would change settings of the whole machine.
     'oom-score-adj': 0,
     'conntrack-max-per-core': 0,
@@ -46,42 +42,22 @@ export const startCluster = async (): Promise<void> => {
   await untilSucceeds('pods have a service account', 'kubectl get serviceaccount/default configmap/kube-root-ca.crt')
 }
 
-/** A bridge takes the lowest MAC address of its ports unless it has one, and each change would interrupt the pods. */
+/** The Services need a route, and kube-proxy then changes the address of each packet. */
 const createNetwork = (): Promise<string> =>
   shell(`
-    hostname drill
+    hostname control
     ip link set lo up
+    ip address add ${controlIp}/32 dev lo
     ip address add ${dnsIp}/32 dev lo
-    ip link add cni0 address 02:00:0a:4d:00:01 up type bridge
-    ip address add ${nodeIp}/24 dev cni0
-    ip route add ${serviceRange} dev cni0
+    ip link add services up type bridge
+    ip route add ${serviceRange} dev services src ${controlIp}
     echo 1 >/proc/sys/net/ipv4/ip_forward
     printf 'nameserver ${dnsIp}\\n' >resolv.conf && mount --bind resolv.conf /etc/resolv.conf`)
-
-const startContainerd = (): void => {
-  const ipam = { type: 'host-local', ranges: [[{ subnet: podRange, rangeStart: '10.77.0.20', gateway: nodeIp }]] }
-  const bridge = { type: 'bridge', bridge: 'cni0', isDefaultGateway: true, hairpinMode: true, ipam }
-  mkdirSync('cni')
-  writeFileSync('cni/pods.conflist', JSON.stringify({ cniVersion: '1.0.0', name: 'pods', plugins: [bridge] }))
-  const plugin = readdirSync(tools.conda, { recursive: true, encoding: 'utf8' }).find((path) =>
-    path.endsWith('/bridge'),
-  )!
-  writeFileSync(
-    'containerd.toml',
-    `version = 2
-    [plugins."io.containerd.grpc.v1.cri"]
-    sandbox_image = "${pauseImage}"
-    restrict_oom_score_adj = true
-    disable_apparmor = true
-    cni = { bin_dir = "${dirname(join(tools.conda, plugin))}", conf_dir = "${resolve('cni')}" }`,
-  )
-  startServer('containerd', { config: 'containerd.toml' })
-}
 
 const startApiServer = (kubeconfig: string): void => {
   const token = randomUUID()
   const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
-  const cluster = { server: `https://${nodeIp}:6443`, 'certificate-authority': resolve('apiserver.crt') }
+  const cluster = { server: `https://${controlIp}:6443`, 'certificate-authority': resolve('apiserver.crt') }
   writeFileSync('accounts.key', privateKey.export({ type: 'pkcs1', format: 'pem' }))
   writeFileSync('tokens.csv', `${token},admin,admin,system:masters\n`)
   writeFileSync(
@@ -96,7 +72,7 @@ const startApiServer = (kubeconfig: string): void => {
   startServer('etcd', { 'data-dir': '/run/etcd' })
   startServer('kube-apiserver', {
     'etcd-servers': 'http://127.0.0.1:2379',
-    'advertise-address': nodeIp,
+    'advertise-address': controlIp,
     'cert-dir': resolve(),
     'token-auth-file': 'tokens.csv',
     'authorization-mode': 'RBAC',
@@ -107,33 +83,6 @@ const startApiServer = (kubeconfig: string): void => {
     'kubelet-preferred-address-types': 'InternalIP',
     'feature-gates': 'SizeBasedListCostEstimate=false', // it needs a newer etcd
   })
-}
-
-const startKubelet = (kubeconfig: string): void => {
-  writeFileSync(
-    'kubelet.yaml',
-    stringify({
-      apiVersion: 'kubelet.config.k8s.io/v1beta1',
-      kind: 'KubeletConfiguration',
-      address: nodeIp,
-      authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
-      authorization: { mode: 'AlwaysAllow' },
-      clusterDNS: [dnsIp],
-      clusterDomain: 'cluster.local',
-      resolvConf: '',
-      volumePluginDir: resolve('plugins'),
-      cgroupDriver: 'cgroupfs',
-      // The kubelet takes the machine as it is.
-      failSwapOn: false,
-      failCgroupV1: false,
-      makeIPTablesUtilChains: false,
-      protectKernelDefaults: true,
-      oomScoreAdj: 0,
-      evictionHard: { 'memory.available': '0%', 'nodefs.available': '0%', 'imagefs.available': '0%' },
-      imageGCHighThresholdPercent: 100,
-    }),
-  )
-  startServer('kubelet', { config: 'kubelet.yaml', kubeconfig, 'node-ip': nodeIp })
 }
 
 const startDns = (kubeconfig: string): void => {

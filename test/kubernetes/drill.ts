@@ -2,12 +2,14 @@
 import assert from 'node:assert/strict'
 import { lookup } from 'node:dns/promises'
 import { writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join, resolve } from 'node:path'
 import { markdown, paragraphs, progress } from '../../bench/lib/report.js'
 import { withResult } from '../../bench/main.js'
 import { read, root } from '../docs/support.js'
 import { dnsCacheSeconds, startCluster } from './cluster.js'
-import { events } from './events.js'
+import type { KubernetesEvent } from './event.js'
+import { events, groups } from './events.js'
 import { parseFlags } from './flags.js'
 import { allManifests, fromGuide, kubernetesGuide } from './guides.js'
 import { buildBaseImages, buildImage } from './images.js'
@@ -20,13 +22,17 @@ import { startPrometheus } from './prometheus.js'
 const [folder = '', ...args] = process.argv.slice(2)
 const { names, write, log, cpuShares } = parseFlags(args)
 process.chdir(folder)
+if (cpuShares !== undefined) writeFileSync('/sys/fs/cgroup/cpu/cpu.shares', cpuShares)
 
 const announce = (step: string): void => console.error(`${new Date().toTimeString().slice(0, 8)} ${step}`)
 const secondsSince = (startMs: number): number => Math.round((Date.now() - startMs) / 1000)
 
 const problems: string[] = []
+/** The lines of the drill itself in the file of `--log`. */
+const details: string[] = []
 const report = (name: string, found: readonly string[]): void => {
   for (const problem of found.slice(0, 10)) progress(`FAILED: ${problem}`)
+  details.push(...found.map((problem) => `${name} FAILED: ${problem}\n`))
   if (found.length > 0) problems.push(`${name} (${found.length})`)
 }
 
@@ -37,7 +43,9 @@ const firstStart = async (logs: Logs): Promise<number> => {
   // The slowest case: a pod that starts early finds no address, and the DNS cache keeps that answer.
   await assert.rejects(lookup('orders-gossip.default.svc.cluster.local'), { code: 'ENOTFOUND' })
   const startMs = Date.now()
-  await apply(`${fromGuide('kind: Service')}---\n${fromGuide('kind: Deployment')}`)
+  await apply(
+    `${fromGuide('kind: Service')}---\n${fromGuide('kind: Deployment')}---\n${fromGuide('kind: PodDisruptionBudget')}`,
+  )
   await rolledOut()
   const readySeconds = secondsSince(startMs)
   progress(`ready after ${readySeconds} s`)
@@ -54,19 +62,18 @@ await buildBaseImages()
 await buildImage('dns', /image: (.*)/.exec(fromGuide('kind: Deployment'))![1]!)
 
 const logs = followLogs()
-if (log !== undefined) {
-  process.on('exit', () => {
-    const lines = logs().map(({ atMs, pod, text }) => `${new Date(atMs).toISOString()} ${pod} ${text}\n`)
-    writeFileSync(resolve(root, log), lines.join(''))
-  })
+const writeLog = (): void => {
+  if (log === undefined) return
+  const lines = logs().map(({ atMs, pod, text }) => `${new Date(atMs).toISOString()} ${pod} ${text}\n`)
+  writeFileSync(resolve(root, log), [...lines, ...details].join(''))
 }
-if (cpuShares !== undefined) writeFileSync('/sys/fs/cgroup/cpu/cpu.shares', cpuShares)
+process.on('exit', writeLog)
 
 announce('first start')
 const firstStartSeconds = await firstStart(logs)
 await startPrometheus()
 
-const rows: (readonly string[])[] = []
+const rows = new Map<KubernetesEvent, readonly string[]>()
 const chosen = events.filter(({ name }) => names.includes(name))
 for (const [index, event] of chosen.entries()) {
   announce(`${index + 1} of ${chosen.length}: ${event.title}`)
@@ -79,18 +86,22 @@ for (const [index, event] of chosen.entries()) {
       .join(', '),
   )
   report(event.name, outcome.problems)
-  rows.push(outcome.row)
+  rows.set(event, outcome.row)
+  writeLog()
 }
 
 const version = /v(\d+\.\d+)/.exec(await shell('kubelet --version'))![1]!
-const result = paragraphs(
-  markdown(header, rows),
-  `Measured with \`npm run test:kubernetes\` on ${new Date().toISOString().slice(0, 10)} (Kubernetes ${version}, one machine). ` +
-    `The first start took ${firstStartSeconds} s behind a DNS cache of ${dnsCacheSeconds} s.`,
-)
-console.log(`\n${result}\n`)
-console.log(problems.length === 0 ? 'The drill has passed.' : `The drill has failed: ${problems.join(', ')}.`)
-if (write && problems.length === 0) {
-  writeFileSync(join(root, kubernetesGuide), withResult(read(kubernetesGuide), 'drill', result))
+const footnote =
+  `Measured with \`npm run test:kubernetes\` on ${new Date().toISOString().slice(0, 10)} (Kubernetes ${version}, ` +
+  `three kubelets on ${availableParallelism()} cores). ` +
+  `The first start took ${firstStartSeconds} s behind a DNS cache of ${dnsCacheSeconds} s.`
+for (const [group, members] of Object.entries(groups)) {
+  const table = members.filter((event) => rows.has(event)).map((event) => rows.get(event)!)
+  if (table.length === 0) continue
+  const result = paragraphs(markdown(header, table), footnote)
+  console.log(`\n${result}\n`)
+  if (write && problems.length === 0)
+    writeFileSync(join(root, kubernetesGuide), withResult(read(kubernetesGuide), group, result))
 }
+console.log(problems.length === 0 ? 'The drill has passed.' : `The drill has failed: ${problems.join(', ')}.`)
 process.exit(problems.length === 0 ? 0 : 1)

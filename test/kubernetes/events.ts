@@ -2,27 +2,14 @@ import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { until, within } from '../drill/deployment.js'
+import { apiServerDeployment, grantRole } from './api-server.js'
+import type { KubernetesEvent } from './event.js'
 import { fromGuide, replace } from './guides.js'
-import { buildImage } from './images.js'
 import { apply, deleteWorkload, listPods, type Pod, restart, rolledOut, whileDropping } from './kubectl.js'
 import type { Logs } from './logs.js'
+import { machineEvents } from './machine-events.js'
 import { shell } from './programs.js'
 import { alertsSince } from './prometheus.js'
-
-/** Something that happens to three running pods, while users send requests. */
-export interface KubernetesEvent {
-  /** The name for the command line. */
-  readonly name: string
-  readonly title: string
-  /** Whether something is broken, so that pods may log warnings and alerts may fire. */
-  readonly isFault?: boolean
-  /** Requests may fail for this long after the event has begun. */
-  readonly recoveryMs?: number
-  /** Replaces the pods before the users arrive. */
-  readonly prepare?: (logs: Logs) => Promise<void>
-  /** Resolves to what the operator has seen, when three pods are ready again. Rejects if that is not what the guide promises. */
-  readonly run: (logs: Logs) => Promise<string>
-}
 
 const rollout: KubernetesEvent = {
   name: 'rollout',
@@ -36,6 +23,7 @@ const rollout: KubernetesEvent = {
 const scaling: KubernetesEvent = {
   name: 'scaling',
   title: 'scaling to 8, 1 and 3 pods',
+  expectedWarning: /no backup|zone/,
   run: async () => {
     for (const replicas of [8, 1, 3]) {
       progress(`${replicas} replicas`)
@@ -94,7 +82,7 @@ const onePodBlocked: KubernetesEvent = {
   name: 'one-pod-blocked',
   title: 'port 9000 of one pod blocked',
   isFault: true,
-  recoveryMs: 10_000,
+  mayFail: (request, startMs) => request.startMs < startMs + 10_000,
   run: async () => {
     const startMs = Date.now()
     const alert = 'GrapevineRelayInUse'
@@ -128,17 +116,14 @@ const seedsFromApiServer: KubernetesEvent = {
   name: 'api-server',
   title: 'seeds from a silent API server',
   isFault: true,
+  seeds: 'api-server',
   prepare: async (logs) => {
-    const image = 'registry.example.com/orders:api-server'
-    await Promise.all([deleteWorkload(), buildImage('api-server', image)])
-    const manifest = replace(fromGuide('kind: Deployment'), /image: .*/, `image: ${image}`)
-    const [createAccount = '', ...grantRole] = fromGuide('kubectl create role').split('\n')
-    await shell(createAccount)
-    await apply(replace(manifest, /^( +)containers:/m, '$1serviceAccountName: orders\n$&'))
+    await deleteWorkload()
+    await apply(await apiServerDeployment())
     await until('each pod reports that it lacks the role', () => podsThatLog(logs, /forbidden/).size === 3)
     await delay(5000) // longer than a bootstrap takes
     assert.ok(!(await listPods()).some(({ isReady }) => isReady), 'a pod is ready without seeds')
-    await shell(grantRole.join('\n'))
+    await grantRole()
     await rolledOut()
   },
   run: async (logs) => {
@@ -151,8 +136,8 @@ const seedsFromApiServer: KubernetesEvent = {
   },
 }
 
-/** In the order in which they run. The last two replace the Deployment of the guide. */
-export const events: readonly KubernetesEvent[] = [
+/** The last two replace the Deployment of the guide. */
+const deployEvents: readonly KubernetesEvent[] = [
   rollout,
   scaling,
   keyRotation,
@@ -163,6 +148,12 @@ export const events: readonly KubernetesEvent[] = [
   statefulSet,
   seedsFromApiServer,
 ]
+
+/** Each group has a table of this name in the guide. */
+export const groups = { deploys: deployEvents, machines: machineEvents }
+
+/** In the order in which they run. */
+export const events = Object.values(groups).flat()
 
 const podsThatLog = (logs: Logs, pattern: RegExp): Set<string> =>
   new Set(logs().flatMap(({ pod, text }) => (pattern.test(text) ? pod : [])))

@@ -1,5 +1,5 @@
 import { Argument, Command } from 'commander'
-import { events } from './events.js'
+import { events, groups } from './events.js'
 
 export interface Flags {
   /** The names of the chosen events. */
@@ -12,15 +12,25 @@ export interface Flags {
 
 export const parseFlags = (argv: readonly string[], program = new Command('npm run test:kubernetes --')): Flags => {
   const allNames = events.map(({ name }) => name)
+  const groupNames = Object.keys(groups)
   program
-    .description('Runs the files of the Docker and Kubernetes guides on a real kubelet, through deploys and faults.')
-    .addArgument(new Argument('[events...]', 'run only these events').choices(allNames))
+    .description(
+      'Runs the files of the Docker and Kubernetes guides on a cluster of three machines, through deploys and faults.',
+    )
+    .addArgument(
+      new Argument('[events...]', 'run only these events, or groups of events').choices([...groupNames, ...allNames]),
+    )
     .option('--write', 'write the results into docs/guides/kubernetes.md, if all events pass', false)
-    .option('--log <file>', 'write the output of all pods to this file')
-    .option('--cpu-shares <weight>', 'the CPU weight of the cluster while it is measured; try 20000 on a busy machine')
+    .option('--log <file>', 'write the output of all pods and all failed checks to this file')
+    .option('--cpu-shares <weight>', 'the CPU weight of the cluster; try 20000 on a busy machine')
     .option('--no-build', 'use the package as it was built last')
     .parse(argv, { from: 'user' })
   const flags = program.opts<Omit<Flags, 'names'>>()
-  if (flags.write && program.args.length > 0) program.error('error: --write needs all events')
-  return { ...flags, names: program.args.length > 0 ? program.args : allNames }
+  const chosen = program.args.length > 0 ? program.args : groupNames
+  if (flags.write && !chosen.every((name) => groupNames.includes(name)))
+    program.error('error: --write needs whole groups')
+  const names = chosen.flatMap((name) =>
+    name in groups ? groups[name as keyof typeof groups].map((event) => event.name) : name,
+  )
+  return { ...flags, names }
 }

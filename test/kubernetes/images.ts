@@ -1,10 +1,9 @@
-/** Builds images with buildah and hands them to containerd, because the sandbox reaches no registry. */
-import { writeFileSync } from 'node:fs'
+/** Builds images with buildah and hands them to each machine, because the sandbox reaches no registry. */
+import { rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { machines, pauseImage } from './machines.js'
 import { shell } from './programs.js'
 import { tools } from './tools.js'
-
-export const pauseImage = 'localhost/pause:1'
 
 const buildah = 'TMPDIR=$PWD buildah --root "$PWD/images" --runroot /run/buildah --storage-driver overlay'
 const quietly = '--quiet --signature-policy policy.json'
@@ -38,8 +37,8 @@ const commitFolder = (folder: string, name: string, command: string): Promise<st
     ${buildah} config --env PATH=/usr/local/bin:/usr/bin:/bin --cmd '${command}' $container
     ${buildah} commit ${quietly} --rm $container ${name}`)
 
-const load = (name: string): Promise<string> =>
-  shell(`
-    ${buildah} push ${quietly} ${name} docker-archive:image.tar:${name}
-    ctr --namespace k8s.io images import image.tar
-    rm image.tar`)
+const load = async (name: string): Promise<void> => {
+  await shell(`${buildah} push ${quietly} ${name} docker-archive:image.tar:${name}`)
+  await Promise.all(machines.map((machine) => machine.importImage('image.tar')))
+  rmSync('image.tar')
+}

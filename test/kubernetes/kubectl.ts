@@ -1,20 +1,23 @@
 /** What an operator does with the pods of the guide. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { V1Pod, V1PodList } from '@kubernetes/client-node'
+import { machines } from './machines.js'
 import { shell } from './programs.js'
 
 export interface Pod {
   readonly name: string
   readonly ip: string
+  readonly machine: string
   readonly isReady: boolean
   readonly isTerminating: boolean
 }
 
 export const apply = (manifest: string): Promise<string> => shell('kubectl apply --filename=-', manifest)
 
-const podOf = ({ metadata, status }: V1Pod): Pod => ({
+const podOf = ({ metadata, spec, status }: V1Pod): Pod => ({
   name: metadata?.name ?? '',
   ip: status?.podIP ?? '',
+  machine: spec?.nodeName ?? '',
   isReady: status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
   isTerminating: metadata?.deletionTimestamp !== undefined,
 })
@@ -38,13 +41,14 @@ export const deleteWorkload = (): Promise<string> =>
 
 /** Drops the packets of pods that match an expression of nftables, while `during` runs. The bridge enforces no NetworkPolicy. */
 export const whileDropping = async <T>(packets: string, during: () => Promise<T>): Promise<T> => {
-  await shell(
-    'nft -f -',
+  const onEachMachine = (rules: string): Promise<unknown> =>
+    Promise.all(machines.map(({ network }) => shell(`nsenter --net=${network} nft -f -`, rules)))
+  await onEachMachine(
     `table bridge drill { chain drops { type filter hook prerouting priority 0; ${packets} drop; }; }`,
   )
   try {
     return await during()
   } finally {
-    await shell('nft delete table bridge drill')
+    await onEachMachine('delete table bridge drill')
   }
 }

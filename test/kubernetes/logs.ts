@@ -1,6 +1,7 @@
 import { openSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { interval } from 'rxjs'
+import { machines } from './machines.js'
 
 /** A line that a pod has printed. */
 export interface Line {
@@ -13,16 +14,14 @@ export interface Line {
 /** Gives all that the pods have printed so far, in the order of time. */
 export type Logs = () => readonly Line[]
 
-const folder = '/var/log/pods'
-
 /**
- * Follows the files in which containerd keeps the output of the pods. Unlike `kubectl logs`, this works for deleted pods and without the
- * API server.
+ * Follows the files in which containerd keeps the output of the pods. Unlike `kubectl logs`, this works for deleted pods, for a machine
+ * that is cut off, and without the API server.
  */
 export const followLogs = (): Logs => {
   const files = new Map<string, { readonly descriptor: number; content: string }>()
   // The kubelet removes the files of a pod that has ended, but an open file stays readable.
-  interval(250).subscribe(() => {
+  const openNewFiles = (folder: string): void => {
     try {
       for (const path of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
         if (!path.endsWith('.log') || files.has(path)) continue
@@ -31,7 +30,8 @@ export const followLogs = (): Logs => {
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
     }
-  })
+  }
+  interval(250).subscribe(() => machines.forEach(({ podLogs }) => openNewFiles(podLogs)))
   return () =>
     [...files]
       .flatMap(([path, file]) => {

@@ -6,10 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
+import { events } from './events.js'
 import { parseFlags } from './flags.js'
 import { createProject, packPackages } from './guides.js'
 import { runInSandbox } from './sandbox.js'
-import { installTools, missingRequirements } from './tools.js'
+import { installTools, missingRequirements, tools } from './tools.js'
 
 const args = process.argv.slice(2)
 const { build, names } = parseFlags(args)
@@ -32,9 +33,14 @@ try {
   progress('following the Docker guide')
   packPackages(folder)
   createProject(folder, 'dns')
-  if (names.includes('api-server')) createProject(folder, 'api-server')
+  if (events.some(({ name, seeds }) => seeds === 'api-server' && names.includes(name)))
+    createProject(folder, 'api-server')
   const drill = [process.execPath, '--import=tsx', join(import.meta.dirname, 'drill.ts'), folder, ...args]
-  process.exitCode = await runInSandbox(folder, drill, interruption.signal)
+  process.exitCode = await runInSandbox(
+    { folder, variables: { DEBIAN_PACKAGES: tools.debian } },
+    drill,
+    interruption.signal,
+  )
 } catch (error) {
   await delay(100) // a Ctrl-C that has ended npm reaches its listener only now
   if (!interruption.signal.aborted) throw error

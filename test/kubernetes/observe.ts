@@ -1,16 +1,26 @@
 /** Runs an event under load, and judges it by what users, logs and Prometheus show. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { from } from 'rxjs'
+import { from, mergeMap } from 'rxjs'
 import { seconds } from '../../bench/lib/report.js'
 import { within } from '../drill/deployment.js'
-import type { KubernetesEvent } from './events.js'
+import type { KubernetesEvent } from './event.js'
 import { listPods } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
 import { shell } from './programs.js'
 import { alertsSince } from './prometheus.js'
-import { fetchText, type Request, sendRequests } from './users.js'
+import { fetchText, type Request, Users } from './users.js'
 
-export const header = ['event', 'result', 'failed requests', 'slowest', 'lost writes', 'wrong runs']
+export const header = [
+  'event',
+  'result',
+  'failed requests',
+  'failed commands',
+  'slowest command',
+  'lost commands',
+  'lost writes',
+  'over the limit',
+  'wrong runs',
+]
 
 export interface Outcome {
   /** The cells under `header`. */
@@ -22,37 +32,68 @@ export interface Outcome {
 /** The users are there for this long before and after the event. */
 const marginMs = 3000
 
+/** The hits of one key that a rate limiter would let through. */
+const rateLimit = 10
+
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
-  const { title, isFault = false, recoveryMs = 0 } = event
+  const { title, isFault = false, lostPods, mayFail = () => false, maxCommandMs = Infinity, expectedWarning } = event
   const problems: string[] = []
-  const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
-  const startMs = Date.now()
-  const running = delay(marginMs)
-    .then(() => event.run(logs))
-    .catch((error: unknown) => {
+  const run = (): Promise<string> =>
+    event.run(logs).catch((error: unknown) => {
       problems.push(String(error))
       return 'FAILED'
     })
-  const requests = await sendRequests(serviceIp, from(running.then(() => delay(marginMs))))
+  if (lostPods === 'all') return { row: [title, await run(), ...header.slice(2).map(() => '–')], problems }
+
+  const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
+  const users = new Users(serviceIp, lostPods === 'some')
+  const firstCommands = await users.createEntities()
+  const startMs = Date.now()
+  const running = delay(marginMs).then(run)
+  const requests = [...firstCommands, ...(await users.sendUntil(from(running.then(() => delay(marginMs)))))]
   const endMs = Date.now()
 
-  const failed = requests.filter(({ error }) => error !== undefined)
-  const isExcused = (request: Request): boolean => recoveryMs > 0 && request.startMs < startMs + marginMs + recoveryMs
-  const lost = await lostWrites(requests)
-  const runs = await wrongRuns(logs, startMs, endMs)
+  const commands = requests.filter(({ route }) => route === 'command')
+  const others = requests.filter(({ route }) => route !== 'command')
+  const confirmed = commands.filter(hasSucceeded)
+  const lostCommands = await wrongCommands(serviceIp, confirmed)
+  const lostWrites = await missingWrites(requests)
+  const exceeded = exceededLimits(requests)
+  const runs = await runsOfJob(logs, startMs, endMs)
+  const wrongRuns = runs.filter(({ pods }) => pods.length !== 1)
+  const nameOf = ({ route, connectedMs }: Request): string =>
+    `/${route} at ${seconds(connectedMs - startMs - marginMs)}`
   problems.push(
-    ...failed
-      .filter((request) => !isExcused(request))
-      .map(({ route, startMs: atMs, error }) => `/${route} failed after ${seconds(atMs - startMs)}: ${error}`),
-    ...lost.map((id) => `the confirmed write ${id} is lost`),
-    ...runs,
-    ...(isFault ? [] : warningsSince(logs(), startMs)),
-    ...(isFault ? [] : (await alertsSince(startMs)).map((alert) => `${alert} has fired`)),
+    ...lostCommands,
+    ...lostWrites,
+    ...requests
+      .filter((request) => !hasSucceeded(request) && !mayFail(request, startMs + marginMs))
+      .map((request) => `${nameOf(request)} failed: ${request.error}`),
+    ...confirmed
+      .filter((command) => durationMs(command) > maxCommandMs)
+      .map((command) => `${nameOf(command)} took ${durationMs(command)} ms`),
+    ...wrongRuns
+      .filter(({ pods }) => pods.length === 0 || lostPods === undefined)
+      .map(({ second, pods }) => `the job of second ${second} ran on [${pods.join()}]`),
   )
-  const slowestMs = Math.max(...requests.map((request) => request.endMs - request.startMs))
-  const counts = [`${failed.length}/${requests.length}`, `${slowestMs} ms`, `${lost.length}`, `${runs.length}`]
-  return { row: [title, await running, ...counts], problems }
+  if (!isFault) {
+    problems.push(
+      ...exceeded,
+      ...warningsSince(logs(), startMs).filter((warning) => expectedWarning?.test(warning) !== true),
+      ...(await alertsSince(startMs)).map((alert) => `${alert} has fired`),
+    )
+  }
+  const slowestMs = Math.max(...confirmed.map(durationMs))
+  const counts = [lostCommands, lostWrites, exceeded, wrongRuns].map(({ length }) => `${length}`)
+  return { row: [title, await running, failedOf(others), failedOf(commands), `${slowestMs} ms`, ...counts], problems }
 }
+
+const hasSucceeded = ({ error }: Request): boolean => error === undefined
+
+const durationMs = ({ connectedMs, endMs }: Request): number => endMs - connectedMs
+
+const failedOf = (requests: readonly Request[]): string =>
+  `${requests.filter((request) => !hasSucceeded(request)).length}/${requests.length}`
 
 /** The server of the guide prints each diagnostic to the standard error, with its severity first. Node's own warnings go there, too. */
 export const warningsSince = (lines: readonly Line[], startMs: number): string[] =>
@@ -60,25 +101,50 @@ export const warningsSince = (lines: readonly Line[], startMs: number): string[]
     .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !text.startsWith('info '))
     .map(({ pod, text }) => `${pod} has logged: ${text}`)
 
+/** Each command appends its id to the list of an entity, so each confirmed one must be there once. */
+const wrongCommands = async (serviceIp: string, confirmed: readonly Request[]): Promise<string[]> => {
+  const lists = new Map<string, readonly string[]>()
+  const read = async (key: string): Promise<void> => {
+    lists.set(key, JSON.parse(await fetchText(`http://${serviceIp}/list/${key}`)) as string[])
+  }
+  await from(new Set(confirmed.map(({ key }) => key)))
+    .pipe(mergeMap(read, 16))
+    .forEach(() => undefined)
+  return confirmed.flatMap(({ key, id }) => {
+    const count = lists.get(key)!.filter((entry) => entry === id).length
+    return count === 1 ? [] : `the entity ${key} has the confirmed command ${id} ${count} times`
+  })
+}
+
 /** The confirmed writes that some ready pod lacks. */
-const lostWrites = async (requests: readonly Request[]): Promise<string[]> => {
+const missingWrites = async (requests: readonly Request[]): Promise<string[]> => {
   const pods = (await listPods()).filter(({ isReady }) => isReady)
   const lists = await Promise.all(pods.map(({ ip }) => fetchText(`http://${ip}:3000/written`)))
   const copies = lists.map((list) => new Set(JSON.parse(list) as string[]))
   return requests
-    .filter(({ route, error }) => route === 'write' && error === undefined)
-    .map(({ id }) => id)
-    .filter((id) => copies.length === 0 || copies.some((copy) => !copy.has(id)))
+    .filter((request) => request.route === 'write' && hasSucceeded(request))
+    .filter(({ key }) => copies.length === 0 || copies.some((copy) => !copy.has(key)))
+    .map(({ key }) => `the confirmed write ${key} is lost`)
 }
 
-/** The job must run once for each second. Late runs follow in order, so the last one shows that none is still to come. */
-const wrongRuns = async (logs: Logs, startMs: number, endMs: number): Promise<string[]> => {
+/** The keys of the rate limit for which too many requests would have passed. */
+const exceededLimits = (requests: readonly Request[]): string[] => {
+  const passed = new Map<string, number>()
+  for (const { route, key, body } of requests.filter(hasSucceeded)) {
+    if (route === 'hit' && Number(body) <= rateLimit) passed.set(key, (passed.get(key) ?? 0) + 1)
+  }
+  return [...passed].flatMap(([key, count]) =>
+    count > rateLimit ? `${count} hits of ${key} have passed the limit` : [],
+  )
+}
+
+/** The pods on which the job has run in each second. Late runs follow in order, so the last one shows that none is still to come. */
+const runsOfJob = async (logs: Logs, startMs: number, endMs: number): Promise<{ second: number; pods: string[] }[]> => {
   const first = Math.ceil(startMs / 1000)
   const last = Math.floor(endMs / 1000)
-  const runsOf = (second: number, all: readonly Line[]): Line[] => all.filter(({ text }) => text === `job ${second}000`)
-  await within(30_000, () => runsOf(last, logs()).length > 0)
+  const podsOf = (second: number, all: readonly Line[]): string[] =>
+    all.filter(({ text }) => text === `job ${second}000`).map(({ pod }) => pod)
+  await within(30_000, () => podsOf(last, logs()).length > 0)
   const all = logs()
-  return Array.from({ length: last - first + 1 }, (_, index) => runsOf(first + index, all)).flatMap((runs, index) =>
-    runs.length === 1 ? [] : `the job of second ${index} ran on [${runs.map(({ pod }) => pod).join()}]`,
-  )
+  return Array.from({ length: last - first + 1 }, (_, second) => ({ second, pods: podsOf(first + second, all) }))
 }

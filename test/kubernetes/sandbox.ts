@@ -3,18 +3,27 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { until } from '../drill/deployment.js'
-import { searchPath, tools } from './tools.js'
+import { searchPath } from './tools.js'
 
 const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids', 'systemd']
-const namespaces = ['--net', '--mount', '--pid', '--ipc', '--uts', '--cgroup']
+const namespaces = ['--mount', '--pid', '--ipc', '--uts', '--cgroup']
+
+/** A set of namespaces and cgroups. The drill runs in one, and each machine of its cluster in another one inside that. */
+export interface Sandbox {
+  /** The sandbox may write to it. Its last part names the cgroups. */
+  readonly folder: string
+  /** The file of a network namespace to enter. Default: a new one, without a route to the outside. */
+  readonly network?: string
+  readonly variables?: Readonly<Record<string, string>>
+}
 
 /**
- * Runs a command in namespaces and cgroups of its own, without a route to the outside. It may write to `folder`.
+ * Runs a command in a sandbox.
  *
  * Resolves to its exit code when all its processes have ended and the cgroups are removed. The signal ends them at once.
  */
 export const runInSandbox = async (
-  folder: string,
+  { folder, network, variables }: Sandbox,
   command: readonly string[],
   signal: AbortSignal,
 ): Promise<number> => {
@@ -22,11 +31,20 @@ export const runInSandbox = async (
   try {
     cgroups.forEach(createCgroup)
     const enterCgroups = cgroups.map((cgroup) => `echo $$ >'${cgroup}/cgroup.procs'`).join(' && ')
+    const enterNetwork = network === undefined ? ['unshare', '--net'] : ['nsenter', `--net=${network}`]
     // With these flags the sandbox ends even if this process is killed.
-    const unshare = ['setpriv', '--pdeathsig=KILL', 'unshare', '--kill-child', '--mount-proc', ...namespaces]
-    const sandbox = ['bash', join(import.meta.dirname, 'sandbox.sh'), folder, tools.debian]
+    const unshare = [
+      'setpriv',
+      '--pdeathsig=KILL',
+      ...enterNetwork,
+      'unshare',
+      '--kill-child',
+      '--mount-proc',
+      ...namespaces,
+    ]
+    const sandbox = ['bash', join(import.meta.dirname, 'sandbox.sh'), folder]
     const child = spawn('sh', ['-c', `${enterCgroups} && exec "$@"`, 'sh', ...unshare, ...sandbox, ...command], {
-      env: { ...process.env, PATH: searchPath, CGROUP_CONTROLLERS: controllers.join(' ') },
+      env: { ...process.env, ...variables, PATH: searchPath, CGROUP_CONTROLLERS: controllers.join(' ') },
       stdio: ['ignore', 'inherit', 'inherit'],
       detached: true, // so that Ctrl-C reaches only this process
       signal,

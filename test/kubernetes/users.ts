@@ -1,47 +1,118 @@
 import { once } from 'node:events'
-import { Agent, get, type IncomingMessage } from 'node:http'
+import { Agent, get, type IncomingMessage, type RequestOptions } from 'node:http'
+import { connect, type Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
-import { interval, lastValueFrom, merge, mergeMap, type Observable, takeUntil, toArray } from 'rxjs'
+import { interval, lastValueFrom, merge, mergeMap, type Observable, range, takeUntil, toArray } from 'rxjs'
 
 /** An HTTP request of a user, and its outcome. */
 export interface Request {
   readonly route: keyof typeof intervalsMs
+  /** The key of a write, an entity or a rate limit. */
+  readonly key: string
+  /** Unique among the requests of its route. */
   readonly id: string
   readonly startMs: number
-  readonly endMs: number
-  readonly error: string | undefined
+  /** When it was sent on a connection; `Infinity` if none has opened. */
+  connectedMs: number
+  endMs: number
+  /** `undefined` if no response has arrived. */
+  status?: number | undefined
+  body?: string
+  /** `undefined` if it has succeeded. */
+  error?: string
 }
 
 /** The routes of application.ts, with the time between two requests. */
-const intervalsMs = { owner: 100, any: 250, write: 500 }
+const intervalsMs = { owner: 100, any: 250, write: 500, command: 50, hit: 200 }
 
+const entityCount = 256
+const hitsPerKey = 20
 const patienceMs = 15_000
 
+/** An ingress tries another pod if a connection does not open within this time. */
+const connectTimeoutMs = 400
+
+const fetchResponse = async (
+  url: string,
+  options: RequestOptions,
+): Promise<Pick<Request, 'status'> & { body: string }> => {
+  const request = get(url, { ...options, signal: AbortSignal.timeout(patienceMs) })
+  const [response] = (await once(request, 'response').catch((cause: unknown) => {
+    throw request.reusedSocket ? new Error(`${String(cause)}, on a connection that was kept alive`) : cause
+  })) as [IncomingMessage]
+  return { status: response.statusCode, body: await text(response) }
+}
+
 /** Resolves to the body of a successful response, and rejects otherwise. */
-export const fetchText = async (url: string, agent: Agent | false = false): Promise<string> => {
-  const request = get(url, { agent, signal: AbortSignal.timeout(patienceMs) })
-  const [response] = (await once(request, 'response')) as [IncomingMessage]
-  const body = await text(response)
-  if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}: ${body}`)
+export const fetchText = async (url: string): Promise<string> => {
+  const { status, body } = await fetchResponse(url, { agent: false })
+  if (status !== 200) throw new Error(`status ${status}: ${body}`)
   return body
 }
 
-/**
- * Sends requests to a Service until `end$` emits, and resolves when all have ended. Users never repeat a request, and a slow one holds
- * up no other. Every third request uses a connection that is kept alive.
- */
-export const sendRequests = (serviceIp: string, end$: Observable<unknown>): Promise<Request[]> => {
-  const agent = new Agent({ keepAlive: true })
-  const send = async (route: Request['route'], index: number): Promise<Request> => {
-    const startMs = Date.now()
-    const id = `${startMs}-${index}`
-    const response = fetchText(`http://${serviceIp}/${route}/${id}`, index % 3 === 0 && agent)
-    const error = await response.then(() => undefined, String)
-    return { route, id, startMs, endMs: Date.now(), error }
+/** The users of a Service during one event. They never repeat a request, and a slow one holds up no other. */
+export class Users {
+  readonly #agent = new Agent({ keepAlive: true })
+  /** Gives each event keys of its own. */
+  readonly #prefix = Date.now().toString(36)
+
+  /** @param hasIngress Whether an ingress opens a connection for each request. Otherwise every third one uses a kept connection. */
+  constructor(
+    private readonly serviceIp: string,
+    private readonly hasIngress: boolean,
+  ) {}
+
+  /** Gives each entity a first command, so that an event can lose the state of any. */
+  createEntities(): Promise<Request[]> {
+    const requests$ = range(-entityCount, entityCount).pipe(mergeMap((index) => this.#send('command', index), 16))
+    return lastValueFrom(requests$.pipe(toArray()))
   }
-  const requests = (Object.keys(intervalsMs) as Request['route'][]).map((route) => {
-    const ticks$ = interval(intervalsMs[route]).pipe(takeUntil(end$))
-    return ticks$.pipe(mergeMap((index) => send(route, index)))
-  })
-  return lastValueFrom(merge(...requests).pipe(toArray())).finally(() => agent.destroy())
+
+  /** Sends requests until `end$` emits, and resolves when all have ended. */
+  sendUntil(end$: Observable<unknown>): Promise<Request[]> {
+    const requests = (Object.keys(intervalsMs) as Request['route'][]).map((route) => {
+      const ticks$ = interval(intervalsMs[route]).pipe(takeUntil(end$))
+      return ticks$.pipe(mergeMap((index) => this.#send(route, index)))
+    })
+    return lastValueFrom(merge(...requests).pipe(toArray())).finally(() => this.#agent.destroy())
+  }
+
+  async #send(route: Request['route'], index: number): Promise<Request> {
+    const key = `${this.#prefix}-${keyNumberOf(route, index)}`
+    const request: Request = { route, key, id: `${index}`, startMs: Date.now(), connectedMs: Infinity, endMs: Infinity }
+    try {
+      const options = await this.#connection(index)
+      request.connectedMs = Date.now()
+      Object.assign(request, await fetchResponse(`http://${this.serviceIp}/${route}/${key}/${index}`, options))
+      if (request.status !== 200) request.error = `status ${request.status}: ${request.body}`
+    } catch (error) {
+      request.error = String(error)
+    }
+    request.endMs = Date.now()
+    return request
+  }
+
+  async #connection(index: number): Promise<RequestOptions> {
+    if (!this.hasIngress) return { agent: index % 3 === 0 && this.#agent }
+    const socket = await connectToAnyPod(this.serviceIp)
+    return { createConnection: () => socket }
+  }
+}
+
+const keyNumberOf = (route: Request['route'], index: number): number => {
+  if (route === 'command') return (index + entityCount) % entityCount
+  return route === 'hit' ? Math.floor(index / hitsPerKey) : index
+}
+
+const connectToAnyPod = async (serviceIp: string): Promise<Socket> => {
+  for (let attempt = 0; attempt < patienceMs / connectTimeoutMs; attempt++) {
+    const socket = connect(80, serviceIp)
+    try {
+      await once(socket, 'connect', { signal: AbortSignal.timeout(connectTimeoutMs) })
+      return socket
+    } catch {
+      socket.destroy()
+    }
+  }
+  throw new Error('no pod accepts a connection')
 }

@@ -1,0 +1,29 @@
+import type { SeedSource } from './guides.js'
+import type { Logs } from './logs.js'
+import type { Request } from './users.js'
+
+/** Something that happens to running pods, while users send requests. */
+export interface KubernetesEvent {
+  /** The name for the command line. */
+  readonly name: string
+  readonly title: string
+  /** Default `'dns'`. */
+  readonly seeds?: SeedSource
+  /** Whether something is broken, so that pods may log warnings, alerts may fire, and a pod may count a rate limit alone. */
+  readonly isFault?: boolean
+  /** What pods may log although nothing is broken. */
+  readonly expectedWarning?: RegExp
+  /**
+   * - `some`: the Service goes on sending to silent pods, so the users come through an ingress. A run of the job may be repeated.
+   * - `all`: nobody can serve, and all state is gone. So there are no users, and only the result of `run` counts.
+   */
+  readonly lostPods?: 'some' | 'all'
+  /** The requests that may fail, given the time at which the event began. Default: none. */
+  readonly mayFail?: (request: Request, startMs: number) => boolean
+  /** The longest time that a command of an entity may take. */
+  readonly maxCommandMs?: number
+  /** Replaces the pods before the users arrive. */
+  readonly prepare?: (logs: Logs) => Promise<void>
+  /** Resolves to what the operator has seen, when all pods are ready again. Rejects if that is not what the guide promises. */
+  readonly run: (logs: Logs) => Promise<string>
+}

@@ -1,0 +1,169 @@
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { stringify } from 'yaml'
+import { shell, untilSucceeds } from './programs.js'
+import { runInSandbox } from './sandbox.js'
+import { tools } from './tools.js'
+
+/** The address of the control plane, which is also the router of each machine. */
+export const controlIp = '10.77.0.1'
+export const dnsIp = '10.77.0.10'
+
+/** The image that holds the namespaces of a pod. */
+export const pauseImage = 'localhost/pause:1'
+
+/** More than the control plane has, which a real cluster runs on other machines. */
+const cpuShares = 4096
+
+/** A Kubernetes node: a kubelet and containerd in a sandbox of their own, with one link to the router. */
+export class Machine {
+  readonly name: string
+  /** The file of its network namespace. */
+  readonly network: string
+  readonly #ip: string
+  readonly #podRange: string
+  #power: { readonly switch: AbortController; readonly ended: Promise<unknown> } | undefined
+
+  constructor(private readonly number: number) {
+    this.name = `machine${number}`
+    this.network = `/run/netns/${this.name}`
+    this.#ip = `10.77.0.${100 + number}`
+    this.#podRange = `10.77.${number}.0/24`
+  }
+
+  /** The folder in which containerd keeps the output of the pods. */
+  get podLogs(): string {
+    return this.#path('var/log/pods')
+  }
+
+  /** Resolves when the machine can run pods. It keeps its images from an earlier start. */
+  async switchOn(): Promise<void> {
+    await this.#createNetwork()
+    this.#configureContainerd()
+    this.#configureKubelet()
+    const script = `
+      hostname ${this.name}
+      echo ${cpuShares} >/sys/fs/cgroup/cpu/cpu.shares
+      echo 1 >/proc/sys/net/ipv4/ip_forward
+      cd '${this.#path()}'
+      containerd --config=containerd.toml &>/var/log/containerd.log &
+      until ctr --address=containerd.sock version &>/dev/null; do sleep 0.5; done
+      kubelet --config=kubelet.yaml --kubeconfig="$KUBECONFIG" --node-ip=${this.#ip} &>/var/log/kubelet.log &
+      wait -n || tail -n 20 /var/log/*.log`
+    const power = new AbortController()
+    const sandbox = { folder: this.#path(), network: this.network }
+    // Nothing awaits this while the machine is on, so an unexpected end fails the drill.
+    const ended = runInSandbox(sandbox, ['bash', '-ec', script], power.signal).then(
+      () => Promise.reject(new Error(`${this.name} has ended`)),
+      (error: unknown) => {
+        if (!power.signal.aborted) throw error
+      },
+    )
+    this.#power = { switch: power, ended }
+    await untilSucceeds(`${this.name} is ready`, `kubectl wait --for=condition=Ready node/${this.name}`)
+  }
+
+  /** Kills all its processes. No packet tells the other machines of that. */
+  async switchOff(): Promise<void> {
+    await this.cutOff()
+    this.#power?.switch.abort()
+    await this.#power?.ended
+  }
+
+  /** Lets Kubernetes forget a machine that is switched off, with all its pods, and starts it as a new one. */
+  async replace(): Promise<void> {
+    await shell(`
+      kubectl delete node ${this.name}
+      kubectl delete pods --field-selector=spec.nodeName=${this.name} --force
+      ip link delete ${this.name}
+      ip netns delete ${this.name}`)
+    await this.reconnect()
+    await this.switchOn()
+  }
+
+  /** Drops all packets from and to the machine. Taking its link down would let the router answer that it is unreachable. */
+  async cutOff(): Promise<void> {
+    await shell(
+      'nft -f -',
+      `table ip ${this.name} {
+        chain incoming { type filter hook prerouting priority -300; iifname ${this.name} drop; }
+        chain outgoing { type filter hook postrouting priority 300; oifname ${this.name} drop; }
+      }`,
+    )
+  }
+
+  async reconnect(): Promise<void> {
+    await shell(`nft delete table ip ${this.name}`)
+  }
+
+  async importImage(archive: string): Promise<void> {
+    await shell(`ctr --address='${this.#path('containerd.sock')}' --namespace=k8s.io images import ${archive}`)
+  }
+
+  #path(file = ''): string {
+    return resolve(this.name, file)
+  }
+
+  /** A bridge takes the lowest MAC address of its ports unless it has one, and each change would interrupt the pods. */
+  #createNetwork(): Promise<string> {
+    const { name, number } = this
+    return shell(`
+      ip netns add ${name}
+      ip link add ${name} up type veth peer eth0 netns ${name}
+      ip address add ${controlIp} peer ${this.#ip} dev ${name}
+      ip route add ${this.#podRange} via ${this.#ip}
+      ip -n ${name} link set lo up
+      ip -n ${name} link set eth0 up
+      ip -n ${name} address add ${this.#ip} peer ${controlIp} dev eth0
+      ip -n ${name} route add default via ${controlIp}
+      ip -n ${name} link add cni0 address 02:00:0a:4d:0${number}:01 up type bridge`)
+  }
+
+  #configureContainerd(): void {
+    const ipam = { type: 'host-local', subnet: this.#podRange }
+    const plugins = [{ type: 'bridge', bridge: 'cni0', isDefaultGateway: true, hairpinMode: true, ipam }]
+    mkdirSync(this.#path('cni'), { recursive: true })
+    writeFileSync(this.#path('cni/pods.conflist'), JSON.stringify({ cniVersion: '1.0.0', name: 'pods', plugins }))
+    const programs = readdirSync(tools.conda, { recursive: true, encoding: 'utf8' })
+    const bridge = programs.find((path) => path.endsWith('/bridge'))!
+    writeFileSync(
+      this.#path('containerd.toml'),
+      `version = 2
+      grpc = { address = "${this.#path('containerd.sock')}" }
+      [plugins."io.containerd.grpc.v1.cri"]
+      sandbox_image = "${pauseImage}"
+      restrict_oom_score_adj = true
+      disable_apparmor = true
+      cni = { bin_dir = "${dirname(join(tools.conda, bridge))}", conf_dir = "${this.#path('cni')}" }`,
+    )
+  }
+
+  #configureKubelet(): void {
+    writeFileSync(
+      this.#path('kubelet.yaml'),
+      stringify({
+        apiVersion: 'kubelet.config.k8s.io/v1beta1',
+        kind: 'KubeletConfiguration',
+        address: this.#ip,
+        authentication: { anonymous: { enabled: true }, webhook: { enabled: false } },
+        authorization: { mode: 'AlwaysAllow' },
+        containerRuntimeEndpoint: `unix://${this.#path('containerd.sock')}`,
+        clusterDNS: [dnsIp],
+        clusterDomain: 'cluster.local',
+        resolvConf: '',
+        volumePluginDir: this.#path('plugins'),
+        cgroupDriver: 'cgroupfs',
+        // The kubelet takes the machine as it is.
+        failSwapOn: false,
+        failCgroupV1: false,
+        makeIPTablesUtilChains: false,
+        protectKernelDefaults: true,
+        oomScoreAdj: 0,
+        evictionHard: { 'memory.available': '0%', 'nodefs.available': '0%', 'imagefs.available': '0%' },
+        imageGCHighThresholdPercent: 100,
+      }),
+    )
+  }
+}
+
+export const machines = [new Machine(1), new Machine(2), new Machine(3)] as const
