@@ -72,7 +72,7 @@ const shape = (message: Message): unknown => {
   return { type: message.type, keys: Object.keys(message).sort(), updates: [...new Set(updates)], requests }
 }
 
-test('an old and a new node agree on all writes after two exchanges, whichever node starts them [slow]', () => {
+test('an old and a new node agree on all writes after two exchanges, whichever node starts them', () => {
   const write = fc.record({
     atOld: fc.boolean(),
     key: fc.constantFrom('a', 'b', 'c'),
