@@ -100,7 +100,7 @@ export default defineConfig(
       'src/jobs/**/*.ts',
       'src/messages/**/*.ts',
       'src/shared-map/**/*.ts',
-      'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
+      'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,rate-limit,socket.io}/**/*.ts',
     ],
     // The streams of a node never error.
     rules: { 'rxjs-x/no-ignored-error': 'off' },

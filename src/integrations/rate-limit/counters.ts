@@ -1,103 +1,206 @@
-import { createHash } from 'node:crypto'
-import { BoundedMap } from '../../core/lib/bounded-map.js'
+import { defer, Subject, Subscription } from 'rxjs'
+import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
 import { createEntities, type Entities, EntityError } from '../../entities/index.js'
-import type { Gossip } from '../../index.js'
+import type { Gossip, Namespace } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
-import { messageOf, show } from '../../lib/show.js'
+import { reasonOf, show } from '../../lib/show.js'
+import { Allowance } from './allowance.js'
+import { applyUpdate, type Bucket, emptyBucket, placeOf, rateLimitFormat, type Update } from './buckets.js'
+import { LocalCounter, reportsOf } from './local-counter.js'
+import type { Command, Counter, Reading, Rules } from './rules.js'
 
 /** The options of both stores. */
 export interface RateLimitOptions {
-  /** How long a request waits for the owner of its counter. Then this node counts it, and reports `rate-limit-local`. Default `1000`. */
+  /**
+   * How long a request waits for the owner of its counter. Then this node reports `rate-limit-local`, and counts the request
+   * by itself. Default `1000`.
+   */
   readonly timeoutMs?: number | undefined
+  /**
+   * The share of the limit, from 0 to 1, by which a client may exceed it, so that ordinary requests wait for no other process. Each of
+   * N processes admits up to `floor(limit * tolerance / N)` hits of a key before the owner has confirmed them. Default `0`.
+   */
+  readonly tolerance?: number | undefined
 }
 
 /** The methods that both stores share with the other entry points: `ready`, `close` and `await using`. */
 export type Closable = Pick<Entities<unknown, never>, 'ready' | 'close' | typeof Symbol.asyncDispose>
 
-/** A counter after a command, and the time of that command. */
-interface Counted<S> {
-  readonly counter: S
-  readonly nowMs: number
-}
-
-/*
- * An entity is a bucket of counters, not a single one. So the memory has a fixed bound, however many keys arrive and however long their
- * windows are. A full bucket refuses new keys: if it dropped old ones, a flood of keys would lift the limit of a client.
- */
-const bucketCount = 16_384
-const maxCountersPerBucket = 32
-/** While an owner does not answer, this node goes on from the counters that it has seen last. */
 const maxLocalCounters = 10_000
-/** Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities. */
-const patienceMs = 10_000
-const reportIntervalMs = 10_000
-
-const noRoom = 'the cluster has no room for the counter of another key'
-
-/** The message of an `EntityError` names a bucket and a command, of which users know nothing. */
-const reasonFor = (error: unknown, timeoutMs: number): string => {
-  const code = error instanceof EntityError ? error.code : undefined
-  if (code === 'OUTCOME_UNKNOWN') return `the owner of a counter has not answered within ${timeoutMs} ms`
-  return code === 'REDUCER_FAILED' ? noRoom : messageOf(error)
-}
-
-/** What sets one kind of store apart from the other. */
-interface Rules<S, C> {
-  readonly factory: string
-  readonly prefix: string
-  readonly step: (counter: S | undefined, command: C, nowMs: number) => S
-}
+/** How long this node collects the hits that it has counted by itself, before it sends them to their owners. */
+const batchMs = 250
+const diagnosticIntervalMs = 10_000
 
 /**
- * The counters of a store. `count` applies `step` on the owner of a key, or on this node if that fails. From its `endsMs` on, in Unix
- * ms, a counter is the same as none.
+ * The counters of one store. The owner of a key counts a request, unless it is within this node's `Allowance`.
+ * The node sends those hits to the owner later.
  */
-export const createCounters = <S extends { readonly endsMs: number }, C>(
-  gossip: Gossip,
-  name: string,
-  options: RateLimitOptions,
-  { factory, prefix, step }: Rules<S, C>,
-): Closable & { readonly count: (key: string, command: C) => Promise<Counted<S>> } => {
-  checkNode(factory, gossip)
-  checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
-  checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000) })
-  // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
-  const { timeoutMs = 1000 } = options
-  const buckets = createEntities(gossip, `${prefix}.${name}`, {
-    initial: {},
-    reduce: (bucket: Readonly<Record<string, S>>, { hash, command }: { hash: string; command: C }, { nowMs }) => {
-      const live = Object.fromEntries(Object.entries(bucket).filter(([, { endsMs }]) => endsMs > nowMs))
-      if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) throw new Error(noRoom)
-      const counter = step(live[hash], command, nowMs)
-      return { state: { ...live, [hash]: counter }, reply: { counter, nowMs } }
-    },
-    timeoutMs,
-    patienceMs,
-  })
-  const node = gossip.namespace('rate-limit')
-  const local = new BoundedMap<string, S>(maxLocalCounters)
-  const reports = new RateLimiter({ intervalMs: reportIntervalMs })
+export class Counters<S extends Counter, C extends Command> {
+  readonly #buckets: Entities<Bucket<S>, Update<C>, Reading<S>>
+  readonly #node: Namespace
+  readonly #allowance: Allowance
+  readonly #timeoutMs: number
+  /** By the hashes of their keys, the least recently used first. */
+  readonly #locals = new Map<string, LocalCounter<S, C>>()
+  /** Until this time, a key without a local counter may have used its allowance already. */
+  #forgottenUntilMs = -Infinity
+  /** The local counters with hits for the next batch. */
+  readonly #due = new Set<LocalCounter<S, C>>()
+  readonly #becameDue = new Subject<void>()
+  readonly #diagnostics = new RateLimiter({ intervalMs: diagnosticIntervalMs })
+  readonly #subscriptions = new Subscription()
 
-  const count = async (key: string, command: C): Promise<Counted<S>> => {
-    const digest = createHash('sha256').update(key).digest()
-    const id = String(digest.readUInt16BE() % bucketCount)
-    const hash = digest.toString('base64', 2, 14)
-    let counted: Counted<S>
-    try {
-      counted = await buckets.dispatch(id, { hash, command })
-    } catch (cause) {
-      const last = local.get(hash)
-      const nowMs = node.clock().wallMs
-      counted = { counter: step(last !== undefined && last.endsMs > nowMs ? last : undefined, command, nowMs), nowMs }
-      if (reports.tryAcquire(name, node.scheduler.now())) {
-        const message = `the rate limit ${show(name)} counts some requests on this node alone, so the cluster may allow too many: ${reasonFor(cause, timeoutMs)}`
-        node.report({ kind: 'rate-limit-local', key: name, message })
-      }
-    }
-    local.set(hash, counted.counter)
-    return counted
+  constructor(
+    gossip: Gossip,
+    private readonly name: string,
+    options: RateLimitOptions,
+    private readonly rules: Rules<S, C>,
+  ) {
+    checkNode(rules.factory, gossip)
+    checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
+    checkOptions(rules.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
+    // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
+    this.#timeoutMs = options.timeoutMs ?? 1000
+    this.#buckets = createEntities(gossip, `${rules.prefix}.${name}`, {
+      initial: emptyBucket,
+      reduce: (bucket: Bucket<S>, update: Update<C>, { nowMs }) => applyUpdate(rules, bucket, update, nowMs),
+      timeoutMs: this.#timeoutMs,
+      // Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities.
+      patienceMs: 10_000,
+    })
+    this.#node = gossip.namespace('rate-limit')
+    const { scheduler } = this.#node
+    this.#allowance = new Allowance(options.tolerance ?? 0)
+
+    const pace = { delayMs: batchMs, pauseMs: () => batchMs, hasWork: () => this.#due.size > 0 }
+    const lastBatch$ = defer(() => this.#sendLastBatch())
+    this.#subscriptions.add(this.#becameDue.pipe(paced(pace, scheduler)).subscribe(() => void this.#sendBatch()))
+    this.#subscriptions.add(
+      gossip.peers$.subscribe((peers) => this.#allowance.setPeers(peers.values(), this.#clockMs())),
+    )
+    this.#subscriptions.add(gossip.delayLeave(`the last hits of the rate limit ${show(name)}`, lastBatch$))
+    this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#subscriptions.unsubscribe() }))
   }
-  const close = (): Promise<void> => buckets.close()
-  return { count, ready: () => buckets.ready(), close, [Symbol.asyncDispose]: close }
+
+  get closable(): Closable {
+    const close = (): Promise<void> => {
+      // The entities wait for their last commands before they close.
+      void this.#sendLastBatch()
+      this.#subscriptions.unsubscribe()
+      return this.#buckets.close()
+    }
+    return { ready: () => this.#buckets.ready(), close, [Symbol.asyncDispose]: close }
+  }
+
+  /**
+   * Applies a command to the counter of a key. It never rejects.
+   *
+   * @param limit The limit of a request. Without it, the command has no allowance.
+   */
+  async count(key: string, command: C, limit = 0): Promise<Reading<S>> {
+    const clockMs = this.#clockMs()
+    const local = this.#localCounterOf(key, clockMs)
+    local.windowMs = command.windowMs
+    if (this.#isWithinAllowance(local, command, limit, clockMs)) {
+      local.allowanceUsedUntilMs = clockMs + command.windowMs
+      return this.#countHere(local, command, clockMs)
+    }
+    try {
+      return await this.#update(local, command)
+    } catch {
+      return local.countUnreported(command, this.#clockMs())
+    }
+  }
+
+  /**
+   * This keeps the bound. Once the owner has confirmed a hit beyond the limit, the estimate allows no further request. So each process
+   * admits at most one allowance beyond the limit.
+   */
+  #isWithinAllowance(local: LocalCounter<S, C>, command: C, limit: number, clockMs: number): boolean {
+    if (!local.hasAnswer && clockMs < this.#forgottenUntilMs) return false
+    const allowance = this.#allowance.hitsFor(limit, command.windowMs, clockMs)
+    if (allowance <= 0 || local.unconfirmedHits >= allowance) return false
+    return this.rules.isAllowed(local.preview(command, clockMs).counter, limit)
+  }
+
+  #countHere(local: LocalCounter<S, C>, command: C, clockMs: number): Reading<S> {
+    const reading = local.count(command, clockMs)
+    this.#schedule(local)
+    return reading
+  }
+
+  #schedule(local: LocalCounter<S, C>): void {
+    if (!local.hasUnsent || this.#locals.get(local.place.hash) !== local) return
+    this.#due.add(local)
+    this.#becameDue.next()
+  }
+
+  async #sendBatch(): Promise<void> {
+    await Promise.all([...this.#due].map((local) => this.#sendHits(local)))
+  }
+
+  #sendLastBatch(): Promise<void> {
+    this.#allowance.withdraw()
+    return this.#sendBatch()
+  }
+
+  async #sendHits(local: LocalCounter<S, C>): Promise<void> {
+    // No request waits for the result, and `#update` has reported the error.
+    await this.#update(local).catch(() => undefined)
+  }
+
+  /** Sends the unsent hits of a counter to its owner, followed by the command. */
+  async #update(local: LocalCounter<S, C>, command?: C): Promise<Reading<S>> {
+    const { place, windowMs } = local
+    const batch = local.takeBatch()
+    const reports = reportsOf(batch.groups, this.#clockMs())
+    const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, ...(command && { command }) }
+    this.#due.delete(local)
+    try {
+      const answer = await this.#buckets.dispatch(place.bucket, update)
+      local.confirm(batch, answer, this.#clockMs())
+      return answer
+    } catch (error) {
+      // Hits that may have arrived are not sent again, because a client should never be refused below its limit.
+      local.abandon(batch)
+      this.#reportLocal(this.#reasonFor(error))
+      throw error
+    }
+  }
+
+  #localCounterOf(key: string, clockMs: number): LocalCounter<S, C> {
+    const place = placeOf(key)
+    const local = this.#locals.get(place.hash) ?? new LocalCounter(this.rules, place, clockMs)
+    this.#locals.delete(place.hash)
+    this.#locals.set(place.hash, local)
+    if (this.#locals.size > maxLocalCounters) this.#forget(this.#locals.values().next().value as LocalCounter<S, C>)
+    return local
+  }
+
+  #forget(local: LocalCounter<S, C>): void {
+    this.#locals.delete(local.place.hash)
+    this.#forgottenUntilMs = Math.max(this.#forgottenUntilMs, local.allowanceUsedUntilMs)
+    if (this.#due.delete(local)) void this.#sendHits(local)
+  }
+
+  #clockMs(): number {
+    return this.#node.clock().monotonicMs
+  }
+
+  get #noAnswer(): string {
+    return `the owner of a counter has not answered within ${this.#timeoutMs} ms`
+  }
+
+  /** The message of an `EntityError` names a bucket and a command, of which users know nothing. */
+  #reasonFor(error: unknown): string {
+    if (error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN') return this.#noAnswer
+    return error instanceof EntityError && error.cause !== undefined ? error.cause.message : reasonOf(error)
+  }
+
+  #reportLocal(reason: string): void {
+    if (!this.#diagnostics.tryAcquire(this.name, this.#node.scheduler.now())) return
+    const message = `the rate limit ${show(this.name)} counts some requests on this node alone, so the cluster may allow too many: ${reason}`
+    this.#node.report({ kind: 'rate-limit-local', key: this.name, message })
+  }
 }

@@ -1,5 +1,7 @@
 import type { Gossip } from '../../index.js'
-import { type Closable, createCounters, type RateLimitOptions } from './counters.js'
+import { type Closable, Counters, type RateLimitOptions } from './counters.js'
+import { type FixedWindow, fixedWindow } from './fixed-window.js'
+import type { Reading } from './rules.js'
 
 /** The requests of a client in its current window, and the end of that window. */
 interface ClientInfo {
@@ -11,32 +13,19 @@ interface ClientInfo {
 export interface RateLimitStore extends Closable {
   /** The name of the store, by which the library tells it from others. */
   readonly prefix: string
-  init(options: { readonly windowMs: number }): void
+  /** `tolerance` applies only if `limit` is a number. A store never learns the result of a function. */
+  init(options: { readonly windowMs: number; readonly limit?: unknown }): void
   get(key: string): Promise<ClientInfo | undefined>
   increment(key: string): Promise<ClientInfo>
   decrement(key: string): Promise<void>
   resetKey(key: string): Promise<void>
 }
 
-/** A fixed window, which begins with its first request. */
-interface Window {
-  readonly hits: number
-  readonly endsMs: number
-}
-
-type Command = { readonly add: number; readonly windowMs: number } | 'reset'
-
-const noWindow: Window = { hits: 0, endsMs: 0 }
-
-const step = (window: Window | undefined, command: Command, nowMs: number): Window => {
-  if (command === 'reset') return noWindow
-  if (window === undefined) return command.add > 0 ? { hits: command.add, endsMs: nowMs + command.windowMs } : noWindow
-  return { ...window, hits: Math.max(0, window.hits + command.add) }
-}
-
-const rules = { factory: 'createRateLimitStore', prefix: 'rate-limit', step }
-
-const infoOf = ({ hits, endsMs }: Window): ClientInfo => ({ totalHits: hits, resetTime: new Date(endsMs) })
+/** The library compares `resetTime` with `Date.now()`, so it is on that clock, whatever the clock of the owner shows. */
+const infoOf = ({ counter, nowMs }: Reading<FixedWindow>): ClientInfo => ({
+  totalHits: counter.hits,
+  resetTime: new Date(Date.now() + counter.endsMs - nowMs),
+})
 
 /**
  * A store for one limiter of `express-rate-limit`. The stores with the same name count together in all processes.
@@ -46,20 +35,29 @@ const infoOf = ({ hits, endsMs }: Window): ClientInfo => ({ totalHits: hits, res
  * @example app.use(rateLimit({ limit: 10, windowMs: 60_000, store: createRateLimitStore(gossip, 'api') }))
  */
 export const createRateLimitStore = (gossip: Gossip, name: string, options: RateLimitOptions = {}): RateLimitStore => {
-  const { count, ...closable } = createCounters(gossip, name, options, rules)
+  const counters = new Counters(gossip, name, options, fixedWindow)
   let windowMs = 60_000
+  let fixedLimit: number | undefined
   // The library's memory store also takes a number from a `keyGenerator`, such as the id of a user.
-  const apply = async (key: unknown, command: Command): Promise<Window> => (await count(String(key), command)).counter
-  const add = (key: string, hits: number): Promise<Window> => apply(key, { add: hits, windowMs })
+  const add = (key: unknown, hits: number, limit?: number): Promise<Reading<FixedWindow>> =>
+    counters.count(String(key), { kind: 'add', hits, windowMs }, limit)
   return {
-    ...closable,
+    ...counters.closable,
     prefix: name,
     init: (limiter) => {
       windowMs = limiter.windowMs
+      fixedLimit = typeof limiter.limit === 'number' ? limiter.limit : undefined
     },
-    get: (key) => add(key, 0).then((window) => (window.endsMs === noWindow.endsMs ? undefined : infoOf(window))),
-    increment: async (key) => infoOf(await add(key, 1)),
-    decrement: (key) => add(key, -1).then(() => undefined),
-    resetKey: (key) => apply(key, 'reset').then(() => undefined),
+    get: async (key) => {
+      const reading = await add(key, 0)
+      return reading.counter.endsMs > reading.nowMs ? infoOf(reading) : undefined
+    },
+    increment: async (key) => infoOf(await add(key, 1, fixedLimit)),
+    decrement: async (key) => {
+      await add(key, -1)
+    },
+    resetKey: async (key: unknown) => {
+      await counters.count(String(key), { kind: 'reset', windowMs })
+    },
   }
 }

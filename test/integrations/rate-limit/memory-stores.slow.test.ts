@@ -55,10 +55,11 @@ describe('the storage of @nestjs/throttler', () => {
     const memory = new ThrottlerStorageService()
     cluster.advanceBy(5000)
     const pauses = fc.array(pausesMs, { minLength: 15, maxLength: 20 })
-    const limits = fc.constantFrom(0, 1, 3, Infinity)
-    const blocksMs = fc.constantFrom(0, 1000, 2000, 3500)
-    const property = fc.asyncProperty(pauses, limits, blocksMs, async (pauses, limit, blockMs) => {
-      const call = [`client ${++runs}`, 2000, limit, blockMs, 'default'] as const
+    const limits = fc.constantFrom(-Infinity, 0, 1, 2.5, 3, Infinity)
+    const blocksMs = fc.constantFrom(-Infinity, 0, 1000, 2000, 3500, Infinity)
+    const ttlsMs = fc.constantFrom(0, 1500.5, 2000, 2000, Infinity)
+    const property = fc.asyncProperty(pauses, limits, blocksMs, ttlsMs, async (pauses, limit, blockMs, ttlMs) => {
+      const call = [`client ${++runs}`, ttlMs, limit, blockMs, 'default'] as const
       for (const pauseMs of pauses) {
         cluster.advanceBy(pauseMs)
         const expected = await memory.increment(...call)
@@ -67,7 +68,7 @@ describe('the storage of @nestjs/throttler', () => {
         expect(await settle(storage.increment(...call))).toEqual({ ...expected, timeToBlockExpire })
       }
     })
-    await fc.assert(property, { numRuns: 40 })
+    await fc.assert(property, { numRuns: 120 })
     memory.onApplicationShutdown()
   })
 

@@ -1,0 +1,38 @@
+import { endlessMs, type Rules } from './rules.js'
+
+/** A window that begins with its first hit. */
+export interface FixedWindow {
+  readonly hits: number
+  /** A reported hit from before this time belongs to an earlier window. */
+  readonly sinceMs: number
+  readonly endsMs: number
+}
+
+/** `add` also reads the window, with 0 hits, and takes a hit back, with -1. */
+export type FixedCommand =
+  | { readonly kind: 'add'; readonly hits: number; readonly windowMs: number }
+  | { readonly kind: 'reset'; readonly windowMs: number }
+
+const withHits = (window: FixedWindow, hits: number, atMs: number, windowMs: number): FixedWindow => {
+  if (atMs < window.sinceMs) return window
+  if (atMs < window.endsMs) return { ...window, hits: Math.max(0, window.hits + hits) }
+  if (hits <= 0) return window
+  return { hits, sinceMs: Math.max(window.endsMs, atMs - windowMs), endsMs: atMs + windowMs }
+}
+
+/** The rules of the memory store of `express-rate-limit`. */
+export const fixedWindow: Rules<FixedWindow, FixedCommand> = {
+  factory: 'createRateLimitStore',
+  prefix: 'rate-limit',
+  empty: { hits: 0, sinceMs: -endlessMs, endsMs: -endlessMs },
+  step: (window, command, nowMs) => {
+    if (command.kind === 'reset') return { hits: 0, sinceMs: nowMs, endsMs: nowMs }
+    // A deploy may have shortened the window.
+    const endsMs = Math.min(window.endsMs, nowMs + command.windowMs)
+    return withHits({ ...window, endsMs }, command.hits, nowMs, command.windowMs)
+  },
+  add: (window, { hits, endsMs }, windowMs, nowMs) =>
+    withHits(window, hits, Math.min(endsMs - windowMs, nowMs), windowMs),
+  hitsAdded: (command, before) => (command.kind === 'add' ? command.hits : -before.hits),
+  isAllowed: ({ hits }, limit) => hits <= limit,
+}

@@ -1,0 +1,56 @@
+import { type Group, hitsOf, liveAt, withGroup } from './groups.js'
+import type { Rules } from './rules.js'
+
+/** A window in which each hit counts for the same time. */
+export interface SlidingWindow {
+  /** The hits that count. With a block, that includes the refused request that has started it. */
+  readonly groups: readonly Group[]
+  /** The time in the header `X-RateLimit-Reset`. */
+  readonly resetMs: number
+  /** The end of the block that a refused request has started, or 0. */
+  readonly blockEndsMs: number
+  /** Whether the last request was refused. */
+  readonly isRefused: boolean
+  readonly endsMs: number
+}
+
+/** A request. Without a positive `blockMs`, a refused one starts no block. */
+export interface SlidingCommand {
+  readonly windowMs: number
+  readonly limit: number
+  readonly blockMs: number
+}
+
+/** Removes what has ended, and extends the window for a hit that counts until `hitEndsMs`. The end of a block clears the window. */
+const advanced = (window: SlidingWindow, hitEndsMs: number, nowMs: number): SlidingWindow => {
+  const hasBlockEnded = window.blockEndsMs !== 0 && window.blockEndsMs <= nowMs
+  return {
+    groups: hasBlockEnded ? [] : liveAt(window.groups, nowMs),
+    resetMs: window.resetMs > nowMs ? window.resetMs : hitEndsMs,
+    blockEndsMs: hasBlockEnded ? 0 : window.blockEndsMs,
+    isRefused: false,
+    endsMs: Math.max(window.endsMs, hitEndsMs),
+  }
+}
+
+/** The rules of the memory storage of `@nestjs/throttler`. */
+export const slidingWindow: Rules<SlidingWindow, SlidingCommand> = {
+  factory: 'createThrottlerStorage',
+  prefix: 'throttler',
+  empty: { groups: [], resetMs: 0, blockEndsMs: 0, isRefused: false, endsMs: 0 },
+  step: (last, { windowMs, limit, blockMs }, nowMs) => {
+    const window = advanced(last, nowMs + windowMs, nowMs)
+    const isFull = blockMs <= 0 && hitsOf(window.groups) >= limit
+    if (isFull || window.blockEndsMs !== 0) return { ...window, isRefused: true }
+    const groups = withGroup(window.groups, { endsMs: nowMs + windowMs, hits: 1 }, windowMs)
+    if (blockMs <= 0 || hitsOf(groups) <= limit) return { ...window, groups }
+    const blockEndsMs = nowMs + blockMs
+    return { ...window, groups, blockEndsMs, isRefused: true, endsMs: Math.max(window.endsMs, blockEndsMs) }
+  },
+  add: (last, group, windowMs, nowMs) => {
+    const window = advanced(last, group.endsMs, nowMs)
+    return { ...window, groups: withGroup(window.groups, group, windowMs) }
+  },
+  hitsAdded: (_command, _before, after) => (after.isRefused ? 0 : 1),
+  isAllowed: ({ isRefused }) => !isRefused,
+}
