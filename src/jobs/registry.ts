@@ -1,4 +1,4 @@
-import { BehaviorSubject, EMPTY, filter, type Observable, switchMap, take, tap } from 'rxjs'
+import { BehaviorSubject, EMPTY, filter, type Observable, switchMap, take } from 'rxjs'
 import { LifecycleError } from '../index.js'
 import { show } from '../lib/show.js'
 import { attempt$ } from './attempt.js'
@@ -22,10 +22,7 @@ export class Registry {
     if (this.#jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(job.name)} already`)
     this.#jobs.set(job.key, job)
     job.add(() => this.#jobs.delete(job.key))
-    const turns$ = this.records.changesOf$(job.key).pipe(
-      tap(() => reportGap(job)),
-      switchMap(() => (this.#attempts.has(job.key) ? EMPTY : claims$(job))),
-    )
+    const turns$ = this.records.changesOf$(job.key).pipe(switchMap(() => this.#search$(job)))
     job.add(turns$.subscribe((claim) => this.#begin(job, claim)))
     this.records.touch(job.key)
   }
@@ -34,6 +31,12 @@ export class Registry {
   clear(): void {
     for (const job of this.#jobs.values()) job.unsubscribe()
     for (const controller of this.#attempts.values()) controller.abort()
+  }
+
+  /** Follows a change of the record. A `tap` for the report would cost each waiting job about 1 kB. */
+  #search$(job: Job): Observable<RunRecord> {
+    reportGap(job)
+    return this.#attempts.has(job.key) ? EMPTY : claims$(job)
   }
 
   #begin(job: Job, claim: RunRecord): void {
