@@ -131,11 +131,12 @@ export const diagnosticKinds = table({
   'entities-no-backup': { severity: 'warning', redacted: false },
   'entities-waiting': { severity: 'warning', redacted: false },
   'entities-lost': { severity: 'error', redacted: false },
-  'entities-conflict': { severity: 'error', redacted: false },
-  'entities-store': {
+  'entities-conflict': {
     severity: 'error',
-    redacted: ({ key }) => `this node cannot load or save the entities ${JSON.stringify(key)}`,
+    redacted: ({ key }) => `both sides of a long partition have changed some of the entities ${JSON.stringify(key)}`,
   },
+  'entities-one-zone': { severity: 'warning', redacted: false },
+  'entities-backlog': { severity: 'warning', redacted: false },
   'entities-not-handed-over': { severity: 'warning', redacted: false },
   'rate-limit-local': { severity: 'warning', redacted: false },
 })

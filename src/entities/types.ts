@@ -1,5 +1,5 @@
 import type { Observable } from 'rxjs'
-import { GossipError, type Schema } from '../index.js'
+import { GossipError, type PeerName, type Schema } from '../index.js'
 import { show } from '../lib/show.js'
 import type { RemoteError } from '../messages/index.js'
 
@@ -16,14 +16,7 @@ export interface CommandContext {
   readonly nowMs: number
 }
 
-/** An entity in a database. */
-export interface Saved<S> {
-  readonly state: S
-  /** Rises by one with each change of the state. */
-  readonly version: number
-}
-
-/** How the entities of one type behave. All nodes need the same `role`. */
+/** How the entities of one type behave. */
 export interface EntitiesOptions<S, C, R> {
   /** The state of an entity before its first command. */
   readonly initial: S
@@ -31,17 +24,10 @@ export interface EntitiesOptions<S, C, R> {
   readonly reduce: (state: S, command: C, context: CommandContext) => Outcome<S, R>
   /** What a command must be: an io-ts codec or a Standard Schema validator. The caller and the owner check it. */
   readonly schema?: Schema[string] | undefined
-  /** Only nodes with this role hold entities. Others can still dispatch. By default, all nodes except tools hold them. */
+  /** This node holds entities only if it has this role. It can dispatch in any case. By default, all nodes except tools hold them. */
   readonly role?: string | undefined
-  /**
-   * An entity without a command for this long is saved and removed from memory, unless it has a subscriber. Without `save`, it is deleted.
-   * By default that is after 5 minutes with `save`, and never without.
-   */
+  /** An entity without a command for this long is deleted, unless it has a subscriber. By default, entities stay. */
   readonly idleMs?: number | undefined
-  /** Reads an entity that is not in memory. It returns `undefined` for a new one. */
-  readonly load?: ((id: string) => PromiseLike<Saved<S> | undefined>) | undefined
-  /** Writes an idle entity, and all entities when the last process leaves. It must not overwrite a higher version. */
-  readonly save?: ((id: string, saved: Saved<S>) => PromiseLike<unknown>) | undefined
   /** How long `dispatch` waits, at most 5 minutes. Default `30_000`. */
   readonly timeoutMs?: number | undefined
   /**
@@ -49,7 +35,7 @@ export interface EntitiesOptions<S, C, R> {
    * longer can cause a conflict. Default `60_000`.
    */
   readonly patienceMs?: number | undefined
-  /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the last commands. Default `true`. */
+  /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the commands of the last 100 ms. Default `true`. */
   readonly waitForBackup?: boolean | undefined
 }
 
@@ -70,9 +56,11 @@ export interface Entities<S, C, R = void> extends AsyncDisposable {
   dispatch(id: string, command: C): Promise<R>
   /**
    * The confirmed state of an entity, and then its changes, on any node. It continues when the entity moves. It may skip states, and
-   * never goes back unless a loss was reported. Errors with an {@link EntityError} if `load` fails, and completes on `close`.
+   * never goes back unless a loss was reported. Completes on `close`.
    */
   state$(id: string): Observable<S>
+  /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. */
+  owner(id: string): PeerName | undefined
   /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>
   /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */
@@ -88,12 +76,20 @@ export class EntityError extends GossipError {
      * - `INVALID_COMMAND`: the command fails validation, is not JSON, or is too large.
      * - `REDUCER_FAILED`: the reducer has thrown `cause`.
      * - `INVALID_OUTCOME`: the new state or the reply is not JSON, or is too large.
-     * - `LOAD_FAILED`: `load` has thrown `cause`, or has not answered in time.
-     * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time. The command may have been applied, or may still be.
-     * - `CLOSED`: the entities of this node were closed before the call.
+     * - `BACKLOG`: so many commands wait before this one that it could not be sent in time. The refusal comes at once.
+     * - `UNAVAILABLE`: no owner has taken the command within `timeoutMs`.
+     * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time, or two owners have failed while they had the command. The
+     *   command may have been applied, or may still be.
+     * - `CLOSED`: the entities of this node were closed before the command was sent.
      */
     readonly code:
-      'INVALID_COMMAND' | 'REDUCER_FAILED' | 'INVALID_OUTCOME' | 'LOAD_FAILED' | 'OUTCOME_UNKNOWN' | 'CLOSED',
+      | 'INVALID_COMMAND'
+      | 'REDUCER_FAILED'
+      | 'INVALID_OUTCOME'
+      | 'BACKLOG'
+      | 'UNAVAILABLE'
+      | 'OUTCOME_UNKNOWN'
+      | 'CLOSED',
     readonly id: string,
     cause: RemoteError | string,
   ) {

@@ -2,7 +2,7 @@ import { ConfigError, LifecycleError } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { z } from 'zod'
-import { Fleet } from './fleet.js'
+import { Fleet, ids } from './fleet.js'
 
 test('the commands of one node keep their order, and all nodes continue the same state', async () => {
   const fleet = new Fleet(['a', 'b', 'c'])
@@ -17,12 +17,35 @@ test('a lone node confirms alone, and reports that it has no backup', async () =
 })
 
 test('a command without a confirmation fails exactly at its timeout, and says that its outcome is unknown', async () => {
-  const fleet = new Fleet([], { role: 'absent', timeoutMs: 70 })
-  const counters = fleet.start('a')
+  const fleet = new Fleet(['a', 'b'], { timeoutMs: 70 })
   const { scheduler } = fleet.cluster
-  const failure = counters.dispatch('x', 1).catch((error: unknown) => [error, scheduler.now()])
+  fleet.cluster.pause('b')
+  const failure = fleet
+    .on('a')
+    .dispatch('x', 1)
+    .catch((error: unknown) => [error, scheduler.now()])
   const expected = [{ code: 'OUTCOME_UNKNOWN', id: 'x' }, scheduler.now() + 70]
   expect(await fleet.cluster.settle(failure)).toMatchObject(expected)
+})
+
+test('a command that no process can take names the role, and says that it was not applied', async () => {
+  const fleet = new Fleet(['a'], { role: 'absent', timeoutMs: 70 })
+  await expect(fleet.cluster.settle(fleet.on('a').dispatch('x', 1))).rejects.toMatchObject({
+    code: 'UNAVAILABLE',
+    message: expect.stringMatching(/role .absent.*not applied/) as unknown,
+  })
+})
+
+test('owner names the node whose reducer runs', async () => {
+  const cluster = new SimulatedCluster()
+  const types = cluster
+    .startMany(['a', 'b', 'c'])
+    .map((gossip) => createEntities(gossip, 'x', { initial: 0, reduce: () => ({ reply: gossip.name }) }))
+  const [entities] = types as [(typeof types)[number]]
+  const some = ids.slice(0, 20)
+  cluster.advanceBy(2000)
+  const runners = await cluster.settle(Promise.all(some.map((id) => entities.dispatch(id, null))))
+  expect([some.map((id) => entities.owner(id)), new Set(runners).size]).toEqual([runners, 3])
 })
 
 test('a node without the role holds nothing, and can dispatch', async () => {
@@ -101,7 +124,7 @@ test('createEntities refuses invalid options and a second creation, and close ma
     { initial: new Map() },
     { idleMs: 0 },
     { timeoutMs: 1e6 },
-    { save: () => 1 },
+    { patienceMs: 0 },
     { idle: 1 },
   ]
   for (const mistake of mistakes)

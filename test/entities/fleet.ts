@@ -34,12 +34,23 @@ export class Fleet {
     return this.create(host)
   }
 
+  /** Starts two processes on each machine: `m1a`, `m1b` and so on. */
+  startOnMachines(machines: readonly string[]): void {
+    for (const machine of machines) {
+      for (const host of [`${machine}a`, `${machine}b`]) {
+        this.cluster.start(host, { seeds: this.cluster.names, machine })
+        this.create(host)
+      }
+    }
+    this.cluster.advanceBy(3000)
+  }
+
   /** Creates the counters on a node that runs. */
-  create(host: string): Entities<number, number, number> {
+  create(host: string, options = this.options): Entities<number, number, number> {
     const gossip = this.cluster.gossip(host)
     gossip.diagnostics$.subscribe((diagnostic) => this.#crashed.has(gossip) || this.diagnostics.push(diagnostic))
     const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
-    const counters = createEntities(gossip, 'counter', { initial: 0, reduce, ...this.options })
+    const counters = createEntities(gossip, 'counter', { initial: 0, reduce, ...options })
     this.#counters.set(host, counters)
     return counters
   }
@@ -63,6 +74,18 @@ export class Fleet {
   crash(host: string): void {
     this.#crashed.add(this.cluster.gossip(host))
     this.cluster.crash(host)
+  }
+
+  switchOff(machine: string): void {
+    for (const host of this.cluster.namesOn(machine)) this.#crashed.add(this.cluster.gossip(host))
+    this.cluster.switchOff(machine)
+  }
+
+  /** Returns the result of some work, and how much virtual time it took. */
+  async timed<T>(work: () => Promise<T>): Promise<{ readonly result: T; readonly ms: number }> {
+    const fromMs = this.cluster.scheduler.now()
+    const result = await work()
+    return { result, ms: this.cluster.scheduler.now() - fromMs }
   }
 
   async leave(host: string): Promise<void> {

@@ -94,7 +94,7 @@ test('of two processes, the survivor of a crash goes on when the other restarts 
   const fleet = new Fleet(['a', 'b'], { timeoutMs: 5000 })
   await fleet.addToAll('a')
   fleet.crash('b')
-  expect(await fleet.addToAll('a', 0)).toEqual(['OUTCOME_UNKNOWN'])
+  expect(await fleet.addToAll('a', 0)).toEqual(['OUTCOME_UNKNOWN', 'UNAVAILABLE'])
   fleet.start('b')
   expect(await fleet.addToAll('a')).toEqual([2])
 })
@@ -105,7 +105,7 @@ test('new processes on the small side of a partition do not make it a majority',
   fleet.cluster.network.partition(['a', 'b'])
   fleet.cluster.advanceBy(8000)
   for (const host of ['d', 'e', 'f']) fleet.start(host)
-  expect([await fleet.addToAll('a'), await fleet.addToAll('c', 0)]).toEqual([[2], ['OUTCOME_UNKNOWN']])
+  expect([await fleet.addToAll('a'), await fleet.addToAll('c', 0)]).toEqual([[2], ['OUTCOME_UNKNOWN', 'UNAVAILABLE']])
   fleet.cluster.network.heal()
   fleet.cluster.advanceBy(10_000)
   expect(await fleet.addToAll('f')).toEqual([3])
@@ -120,7 +120,7 @@ describe('beyond the guarantee', () => {
     expect(fleet.problems.sort()).toEqual(['entities-lost', 'entities-no-backup', 'entities-waiting'])
   })
 
-  test('after a partition that outlasts the patience, the state with more changes stays, and that is reported', async () => {
+  test('after a partition that outlasts the patience, the later change stays, and the entities are reported', async () => {
     const fleet = new Fleet(['a', 'b'], { patienceMs: 3000 })
     fleet.cluster.network.partition(['a'])
     for (const [host, by] of [
@@ -131,8 +131,9 @@ describe('beyond the guarantee', () => {
       await fleet.addToAll(host, by)
     fleet.cluster.network.heal()
     fleet.cluster.advanceBy(10_000)
-    expect(await fleet.addToAll('b', 0)).toEqual([2])
-    expect(fleet.problems).toContain('entities-conflict')
+    expect(await fleet.addToAll('b', 0)).toEqual([50])
+    const reports = fleet.diagnostics.filter(({ kind }) => kind === 'entities-conflict').map(({ message }) => message)
+    expect(ids.filter((id) => !reports.join().includes(`"${id}"`))).toEqual([])
   })
 
   test('a process that is cut off reports that its leave could not hand over, and the others lose nothing', async () => {

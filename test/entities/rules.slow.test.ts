@@ -1,7 +1,7 @@
 // Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
-import type { Saved } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { timer } from 'rxjs'
+import type { Answer } from '../../src/entities/protocol/steps.js'
 import { Fleet, ids } from './fleet.js'
 import { interruptMove, type Plan } from './interrupted-move.js'
 
@@ -98,71 +98,66 @@ describe('a process that was cut off before it has heard of any shard', () => {
 })
 
 test('a process that has handed over takes nothing back while it waits for another handover', async () => {
-  const saved = new Set<string>()
-  const save = (id: string) => Promise.resolve(saved.add(id))
-  const fleet = new Fleet(['a', 'b', 'c'], { load: () => Promise.resolve(undefined), save })
+  const fleet = new Fleet(['a', 'b', 'c'])
   const { cluster } = fleet
   await fleet.addToAll('a')
   cluster.gossip('a').delayLeave('another handover', timer(3000, cluster.scheduler), { isHandover: true })
   cluster.leave('a')
   await cluster.advanceByAsync(1500)
   for (const host of ['b', 'c']) cluster.leave(host)
-  await cluster.advanceByAsync(5000)
-  expect([saved.size, cluster.names, fleet.problems]).toEqual([ids.length, [], []])
-})
-
-test('an owner saves only a state that its backup has confirmed', async () => {
-  const saved: number[] = []
-  const save = (_: string, { state }: Saved<number>) => Promise.resolve(saved.push(state))
-  const fleet = new Fleet(['a', 'b', 'c'], {
-    load: () => Promise.resolve(undefined),
-    save,
-    idleMs: 1000,
-    timeoutMs: 3000,
-  })
-  await fleet.addToAll('a', 0)
-  fleet.cluster.network.partition(['a'])
-  expect(await fleet.addToAll('a', 7)).toEqual(['OUTCOME_UNKNOWN'])
-  await fleet.cluster.advanceByAsync(10_000)
-  expect(new Set(saved)).toEqual(new Set([0]))
+  await cluster.advanceByAsync(1000)
+  const counts = cluster.gossip('a').namespace('entities').get('shards')
+  expect([counts, cluster.names]).toEqual([{ counter: { owned: 0, backedUp: 0, withoutBackup: 0 } }, ['a']])
 })
 
 describe('a process refuses', () => {
-  const config = (epoch: number, process: string) => ({ shard: 0, epoch, teams: [['another owner', process]] })
+  const config = (epoch: number, process: string) => ({
+    shard: 0,
+    epoch,
+    team: ['another owner', process],
+    formerTeams: [],
+  })
 
-  /** Makes a process the backup of a shard, as an owner would. */
+  /** Makes a process the backup of a shard, as an owner would. `ask` returns the kind of the answer. */
   const backup = async () => {
     const fleet = new Fleet(['a'])
     const { cluster } = fleet
-    const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities:counter' })
+    const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
     const gossip = cluster.gossip('a')
-    const process = `${(gossip.namespace('entities').get('process/counter') as { id: string }).id} ${gossip.name}`
-    const ask = async (topic: string, step: object, to = process): Promise<unknown> =>
-      (await cluster.settle(messages.request<unknown[]>(gossip.name, topic, [to, [step]])))[0] ?? null
+    const { process } = gossip.namespace('entities').get('process/counter') as { process: string }
+    const ask = async (kind: string, step: object, to = process): Promise<unknown> => {
+      const answers$ = messages.request<Answer[]>(gossip.name, 'counter/steps', { to, kind, steps: [step] })
+      return (await cluster.settle(answers$))[0]?.kind
+    }
     // With this marker gone, the process does not take the shard back.
     gossip.namespace('entities').delete('process/counter')
     const epoch = Number.MAX_SAFE_INTEGER - 10
     await ask('promise', { shard: 0, epoch })
-    expect(await ask('install', { config: config(epoch, process), branch: '', sources: [] })).toBe(true)
+    expect(await ask('install', { config: config(epoch, process), branch: 1, sources: [] })).toBe('done')
     return { ask, epoch, process }
   }
 
   test('a change that follows a lost one', async () => {
     const { ask, epoch } = await backup()
-    const append = (version: number) => ask('append', { shard: 0, epoch, version, rows: [] })
-    expect([await append(1), await append(3)]).toEqual([true, null])
+    const append = (version: number) => ask('append', { shard: 0, epoch, version, change: {} })
+    expect([await append(1), await append(3)]).toEqual(['done', 'refused'])
   })
 
   test('the configuration of an epoch below its promise', async () => {
     const { ask, epoch, process } = await backup()
-    expect([await ask('accept', config(epoch, process)), await ask('accept', config(epoch - 1, process))]).toEqual([
-      true,
-      null,
-    ])
+    const accept = (other: number) => ask('accept', config(other, process))
+    expect([await accept(epoch), await accept(epoch - 1)]).toEqual(['done', 'refused'])
+  })
+
+  test('a release below its promise, or one that would drop the copy of another branch', async () => {
+    const { ask, epoch, process } = await backup()
+    const learn = (other: number, branch: number) => ask('learn', { config: config(other, process), branch })
+    const answers = [await learn(epoch - 1, 1), await learn(epoch + 1, 2), await learn(epoch + 1, 1)]
+    expect(answers).toEqual(['refused', 'refused', 'done'])
   })
 
   test('a step for an earlier process with its name', async () => {
     const { ask, epoch, process } = await backup()
-    expect(await ask('promise', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBeNull()
+    expect(await ask('promise', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBe('refused')
   })
 })

@@ -2,7 +2,6 @@ import { type DynamicModule, type FactoryProvider, Inject, Module } from '@nestj
 import { defer } from 'rxjs'
 import { createEntities, type EntitiesOptions } from '../../entities/index.js'
 import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
-import { GossipHooks } from './gossip.hooks.js'
 import type { AsyncOptions } from './options.js'
 import { GossipService } from './services.js'
 import { delayStart } from './startup.js'
@@ -50,7 +49,6 @@ export const InjectEntities = (type: string): ReturnType<typeof Inject> => Injec
 
 /**
  * Provides entities to the whole application. Import it once for each type. A shutdown hands them over to the other processes.
- * The last process calls `save` before the `onApplicationShutdown` of any provider, so close the database in that hook.
  *
  * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, reduce })]
  */
@@ -67,13 +65,9 @@ export class EntitiesModule {
   ): DynamicModule {
     const provider: FactoryProvider = {
       provide: entitiesToken(type),
-      inject: [GossipService, GossipHooks, ...inject],
-      useFactory: async (gossip: GossipService, hooks: GossipHooks, ...dependencies: unknown[]) => {
-        const options = await useFactory(...dependencies)
-        const entities = createEntities(gossip, type, options)
-        if (options.save !== undefined) hooks.savedEntities.push(entities)
-        return entities
-      },
+      inject: [GossipService, ...inject],
+      useFactory: async (gossip: GossipService, ...dependencies: unknown[]) =>
+        createEntities(gossip, type, await useFactory(...dependencies)),
     }
     return { module: EntitiesModule, global: true, imports, providers: [provider], exports: [provider.provide] }
   }

@@ -5,6 +5,7 @@
 import { createEntities, EntityError } from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
+import { isClockFault, isCpuFault } from '../plan.js'
 import type { Workload } from '../workload.js'
 
 type List = readonly number[]
@@ -17,7 +18,12 @@ interface Operation {
   readonly calledAt: number
   returnedAt: number
   length?: number
+  /** Its error has said that nothing was applied. */
+  isRefused?: boolean
 }
+
+/** The codes of a command that has found no owner in time. */
+const lateCodes: readonly string[] = ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'BACKLOG', 'CLOSED']
 
 const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 
@@ -71,9 +77,12 @@ export const entities: Workload = {
             },
             (error: unknown) => {
               const detail = `${process.id}, ${id}: ${String(error)}`
-              if (!(error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'))
+              if (!(error instanceof EntityError && lateCodes.includes(error.code)))
                 return history.violate('each command is confirmed', detail)
-              history.count('commands with an unknown outcome')
+              operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
+              history.count(
+                operation.isRefused ? 'commands that were not sent in time' : 'commands with an unknown outcome',
+              )
               if (!process.wasKilled && !mayWait(history, calledMs)) lateTimeouts.push(detail)
             },
           )
@@ -108,7 +117,9 @@ export const entities: Workload = {
 
 /** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of another fault. */
 const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
-  if (fault === undefined || fault.kind === 'clock step') return false
+  if (fault === undefined || isClockFault(fault.kind)) return false
+  // Only a core that is overloaded excuses a timeout, and not one that is merely slow.
+  if (isCpuFault(fault.kind) && fault.untilMs > fault.fromMs && calledMs <= fault.untilMs) return true
   return plan.latencyMs > 80 || ((fault.kind === 'partition' || fault.kind === 'pause') && calledMs <= fault.untilMs)
 }
 
@@ -141,6 +152,8 @@ const checkOrder = (suspect: History['violate'], final: List, operations: readon
   const placed = operations.map((operation) => ({ operation, place: placeOf(operation) }))
   for (const { operation, place } of placed) {
     const { process, id, token, length, calledAt, returnedAt } = operation
+    if (operation.isRefused === true && token !== null && final.includes(token))
+      suspect('a refused command is not applied', `${process.id}, ${id} ← ${token}`)
     if (length === undefined) continue
     const detail = (): string =>
       `${process.id}, ${id} ← ${token}: the reply was ${length}, and the list is ${final.join()}`

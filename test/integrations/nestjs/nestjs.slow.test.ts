@@ -129,8 +129,8 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('sharedMap')).toEqual({ beta: true })
   })
 
-  it('injects entities, hands them over at a shutdown, and saves them last while the database is open', async () => {
-    expect(await observe('entities')).toEqual({ counts: [1, 2, 3], saved: { visits: { state: 3, version: 3 } } })
+  it('injects entities, and hands them over at a shutdown', async () => {
+    expect(await observe('entities')).toEqual({ counts: [1, 2, 3] })
   })
 
   it('lets ThrottlerGuard allow exactly 10 requests to three applications, one of which replaces another', async () => {

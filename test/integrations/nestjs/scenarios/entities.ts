@@ -3,7 +3,7 @@ import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common
 import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
-import type { Entities, Saved } from 'grapevine-rx/entities'
+import type { Entities } from 'grapevine-rx/entities'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
 import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
@@ -18,20 +18,9 @@ const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }:
 }
 
 export const entities = async () => {
-  const saved: Record<string, Saved<number>> = {}
-
   @Injectable()
-  class Database {
-    #isOpen = true
-
-    async save(id: string, entity: Saved<number>): Promise<void> {
-      if (!this.#isOpen) throw new Error('the database is closed')
-      saved[id] = entity
-    }
-
-    onApplicationShutdown(): void {
-      this.#isOpen = false
-    }
+  class Settings {
+    readonly firstCount = 0
   }
 
   @Injectable()
@@ -43,14 +32,9 @@ export const entities = async () => {
   const seed = await startSeed()
   const start = (name: string) => {
     const counters = EntitiesModule.forRootAsync('counter', {
-      imports: [moduleOf({ providers: [Database], exports: [Database] })],
-      inject: [Database],
-      useFactory: (database: Database) => ({
-        initial: 0,
-        reduce,
-        load: async (id) => saved[id],
-        save: (id, entity) => database.save(id, entity),
-      }),
+      imports: [moduleOf({ providers: [Settings], exports: [Settings] })],
+      inject: [Settings],
+      useFactory: ({ firstCount }: Settings) => ({ initial: firstCount, reduce }),
     })
     const imports = [counters, EntitiesModule.forRoot('other', { initial: 0, reduce })]
     return listen(seed, name, { imports, providers: [Visits] })
@@ -63,7 +47,7 @@ export const entities = async () => {
   counts.push(await b.get(Visits).counters.dispatch('visits', 1))
   await b.close()
   await seed.leave()
-  return { counts, saved }
+  return { counts }
 }
 
 /** The header `X-RateLimit-Remaining` of each allowed request, and the status of each other one. */

@@ -1,0 +1,126 @@
+import {
+  AsyncSubject,
+  auditTime,
+  first,
+  merge,
+  type Observable,
+  startWith,
+  Subscription,
+  switchMap,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
+import { written$ } from '../api/own-values.js'
+import type { Gossip, Namespace } from '../index.js'
+import { show } from '../lib/show.js'
+import { Dispatcher } from './caller/dispatcher.js'
+import type { EntitiesContext } from './context.js'
+import { Holder, type ShardCounts } from './holder/holder.js'
+import { Placement } from './placement.js'
+import { Bundles } from './protocol/bundles.js'
+import { TypeMessages } from './protocol/type-messages.js'
+import { Reports } from './reports.js'
+import type { Settings } from './settings.js'
+import { placeShards$ } from './takeover/place-shards.js'
+
+const countsIntervalMs = 1000
+
+/** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
+export class EntityNode {
+  readonly context: EntitiesContext
+  readonly dispatcher: Dispatcher
+  readonly #holder: Holder
+  readonly #keys: Namespace
+  /** All that ends with the entities. */
+  readonly #subscriptions = new Subscription()
+  readonly #closed = new AsyncSubject<void>()
+
+  /** Emits and completes when the entities have ended. */
+  readonly closed$ = this.#closed.asObservable()
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly type: string,
+    settings: Settings,
+  ) {
+    this.#keys = gossip.namespace('entities')
+    this.context = contextOf(gossip, this.#keys, type, settings)
+    this.#holder = new Holder(this.context)
+    this.dispatcher = new Dispatcher(this.context)
+    this.#start()
+  }
+
+  /** Hands the shards over, for at most `timeoutMs`, and ends. */
+  close(): void {
+    if (this.#subscriptions.closed) return
+    const { placement, timeoutMs, scheduler } = this.context
+    const handover$ = this.#handover$().pipe(takeUntil(timer(timeoutMs, scheduler)))
+    this.#subscriptions.add(placement.announceClosing$().subscribe())
+    this.#subscriptions.add(handover$.subscribe({ complete: () => this.#end() }))
+  }
+
+  #start(): void {
+    const { gossip, context } = this
+    const { placement, reports, scheduler } = context
+    const counts$ = this.#holder.changed$.pipe(
+      auditTime(countsIntervalMs, scheduler),
+      switchMap(() => written$(this.#keys, () => this.#publishCounts(this.#holder.counts))),
+    )
+    const shards$ = this.#keys.membersKnown$.pipe(
+      switchMap(() => merge(placement.follow$(), placeShards$(this.#holder.shards, context))),
+    )
+    const handover = `the handover of the entities ${show(this.type)}`
+    this.#subscriptions.add(reports.work$().subscribe())
+    // The counts come first, because a lone process takes its shards in the turn in which it begins.
+    this.#subscriptions.add(counts$.subscribe())
+    this.#subscriptions.add(shards$.subscribe())
+    this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
+    this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
+  }
+
+  /** Completes when no takeover needs this process, and all its commands have their results. */
+  #handover$(): Observable<unknown> {
+    const { placement, scheduler } = this.context
+    return merge(this.#holder.changed$, placement.changed$, this.dispatcher.becameIdle$).pipe(
+      startWith(undefined),
+      auditTime(0, scheduler),
+      first(() => this.dispatcher.isIdle && this.#holder.hasHandedOver),
+      tap(() => this.#retire()),
+    )
+  }
+
+  /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
+  #retire(): void {
+    this.#holder.close()
+    if (this.gossip.status.kind !== 'stopped') this.context.placement.withdraw()
+  }
+
+  #end(): void {
+    const { reports, messages } = this.context
+    this.#subscriptions.unsubscribe()
+    reports.flush()
+    if (this.#holder.hasEntities)
+      reports.warn('entities-not-handed-over', 'this process ends, and no other process has taken all of them')
+    this.#retire()
+    if (this.gossip.status.kind !== 'stopped' && this.#keys.get('shards') !== undefined) this.#publishCounts(undefined)
+    this.dispatcher.close()
+    messages.close()
+    this.#closed.next()
+    this.#closed.complete()
+  }
+
+  /** One key holds the counts of all types. `undefined` removes those of this type. */
+  #publishCounts(counts: ShardCounts | undefined): void {
+    this.#keys.set('shards', { ...(this.#keys.get('shards') as object), [this.type]: counts })
+  }
+}
+
+const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Settings): EntitiesContext => {
+  const { scheduler, clock, random } = keys
+  const messages = new TypeMessages(gossip, type)
+  const placement = new Placement(gossip, keys, type, settings)
+  const bundles = new Bundles(messages, scheduler, () => placement.self)
+  const reports = new Reports(type, { scheduler, report: settings.isLossy ? () => undefined : keys.report })
+  return { ...settings, scheduler, clock, random, messages, placement, bundles, reports }
+}

@@ -1,0 +1,90 @@
+import { EMPTY, first, map, merge, type Observable, Subject, switchMap, takeUntil } from 'rxjs'
+import type { EntitiesContext } from '../context.js'
+import { refused, type Sighting, type Topics } from '../protocol/steps.js'
+import { backupIn, shardCount, shardOf } from '../protocol/teams.js'
+import { Shard } from './shard.js'
+
+/** How the shards are spread, for the metrics and the dashboard. */
+export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
+
+/** The holding side of a process: it has all shards of one type, and passes each request to its shard. */
+export class Holder {
+  readonly shards: readonly Shard[]
+  /** Emits when the configuration or the owner of a shard has changed. */
+  readonly changed$: Observable<unknown>
+  readonly #closed = new Subject<void>()
+
+  constructor(private readonly context: EntitiesContext) {
+    const { messages, bundles } = context
+    this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
+    this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
+    bundles.answer({
+      run: (batch, respond) => {
+        const { owner } = this.#at(batch.shard)
+        if (owner === undefined) respond(refused)
+        else owner.run(batch, respond)
+      },
+      append: (step, respond) => respond(this.#at(step.shard).append(step)),
+      promise: (step, respond) => respond(this.#at(step.shard).promise(step)),
+      install: (step, respond) => this.#at(step.config.shard).install$(step).subscribe(respond),
+      accept: (config, respond) => respond(this.#at(config.shard).accept(config)),
+      learn: (release, respond) => respond(this.#at(release.config.shard).learn(release)),
+      nudge: (step, respond) => respond(this.#at(step.shard).nudge(step)),
+    })
+    messages.answer('page', (step, { peer }) => this.#at(step.shard).page(step, peer))
+    messages.answerStream('serving', (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
+    messages.answerStream('watch', (id) => this.#watch$(id).pipe(takeUntil(this.#closed)))
+  }
+
+  get counts(): ShardCounts {
+    const { self } = this.context.placement
+    const owners = this.shards.flatMap(({ owner }) => owner ?? [])
+    return {
+      owned: owners.length,
+      backedUp: this.shards.filter(({ config }) => config !== undefined && backupIn(config.team) === self).length,
+      withoutBackup: owners.filter(({ backup }) => backup === undefined).length,
+    }
+  }
+
+  get hasEntities(): boolean {
+    return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > 0)
+  }
+
+  /** Whether this process may end: no takeover needs it, or no other process is left to take over. */
+  get hasHandedOver(): boolean {
+    const { self, live, candidates, missing } = this.context.placement
+    const votes = this.shards.filter(({ isVoter }) => isVoter)
+    if (votes.length === 0 && !candidates.includes(self)) return true
+    const isAlone = live.every((process) => process === self)
+    const servesAlone = votes.every(({ owner }) => owner !== undefined && owner.backup === undefined)
+    // A failed process may only be cut off, and return in time.
+    const isWorthWaiting = this.hasEntities && missing.length > 0
+    return isAlone && servesAlone && !isWorthWaiting
+  }
+
+  close(): void {
+    for (const shard of this.shards) shard.close()
+    this.#closed.next()
+  }
+
+  #at(shard: number): Shard {
+    return this.shards[shard] as Shard
+  }
+
+  #whenServing$({ to, shard }: Topics['serving']['request']): Observable<true> {
+    if (to !== this.context.placement.self) return EMPTY
+    return this.#at(shard)
+      .wantedOwner$()
+      .pipe(
+        first((owner) => owner !== undefined),
+        map(() => true),
+      )
+  }
+
+  /** The confirmed states of an entity, whenever this process serves its shard. */
+  #watch$(id: string): Observable<Sighting> {
+    return this.#at(shardOf(id))
+      .wantedOwner$()
+      .pipe(switchMap((owner) => owner?.watch$(id) ?? EMPTY))
+  }
+}

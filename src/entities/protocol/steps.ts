@@ -1,0 +1,177 @@
+/** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
+import type { PeerName } from '../../index.js'
+import type { RemoteError } from '../../messages/index.js'
+import type { EntityError } from '../types.js'
+import type { Process, Team } from './teams.js'
+
+/**
+ * A batch, a change or a bundle ends with the text that reaches this length, in characters. Requests that grew with the backlog would
+ * delay all others, and so make the backlog grow further.
+ */
+export const fullLength = 64 * 1024
+
+/** Each takeover of a shard begins a higher epoch. A process refuses each step of an epoch once it has promised a higher one. */
+export interface InEpoch {
+  readonly shard: number
+  readonly epoch: number
+}
+
+/**
+ * A random number that names one line of a shard's history. Within a branch, a newer copy has all confirmed changes of an older one. A
+ * takeover that cannot promise this begins a new branch.
+ */
+export type Branch = number
+
+// Commands
+
+/** The commands of one caller for one shard. The caller repeats a batch until it has the results, and only then sends the next. */
+export interface Batch {
+  readonly shard: number
+  readonly caller: Process
+  readonly number: number
+  /** Each text is the JSON of `{ command }`. */
+  readonly commands: readonly { readonly id: string; readonly text: string }[]
+}
+
+export type Result = { readonly reply?: unknown } | Failure
+export type Failure = { readonly code: EntityError['code']; readonly cause: RemoteError | string }
+
+/** Proves that a batch has been applied. A shard keeps the last receipt of each caller. */
+export interface Receipt {
+  readonly caller: Process
+  readonly number: number
+  /** The JSON of a `Result[]`, for the first commands of the batch. The owner has not applied those that have no result. */
+  readonly results: string
+}
+
+/** What an owner does to its copy in one step, and its backup after it. */
+export interface Change {
+  /** The entities that have a new state, as JSON. */
+  readonly written?: readonly { readonly id: string; readonly text: string }[] | undefined
+  /** The entities that a command has used without changing them. Their idle time begins again. */
+  readonly used?: readonly string[] | undefined
+  /** The entities that end. No trace remains, and their subscribers are not told, so only unwatched entities may be removed. */
+  readonly removed?: readonly string[] | undefined
+  readonly receipt?: Receipt | undefined
+  /** The callers whose receipts end. */
+  readonly forgotten?: readonly Process[] | undefined
+}
+
+// Takeovers
+
+/** The voters of a shard. The next takeover needs a majority of each team. */
+export interface Config extends InEpoch {
+  readonly team: Team
+  /** The teams that are being replaced. They count until the release. */
+  readonly formerTeams: readonly Team[]
+}
+
+export const teamsOf = ({ team, formerTeams }: Config): readonly Team[] => [team, ...formerTeams]
+
+/** Describes the copy that a process holds. */
+export interface Head {
+  readonly process: Process
+  readonly branch: Branch
+  readonly epoch: number
+  /** Counts the changes in this epoch. */
+  readonly version: number
+  readonly isEmpty: boolean
+}
+
+/** How long the takeovers of a shard have waited for the voters of one configuration. */
+export interface Wait {
+  /** The epoch of that configuration, or 0 if the takeovers have found none. */
+  readonly epoch: number
+  readonly forMs: number
+}
+
+/** What a process knows of a shard at the moment of its promise. */
+export interface Vote {
+  readonly config?: Config | undefined
+  readonly head?: Head | undefined
+  /** From a process without a configuration: the members that may have one. A new process may not know all of them. */
+  readonly mayKnowMore?: readonly PeerName[] | undefined
+  readonly wait?: Wait | undefined
+}
+
+/** A process promises an epoch, unless it has promised that one or a higher one before. */
+export type PromiseResponse =
+  { readonly kind: 'promised'; readonly vote: Vote } | { readonly kind: 'outbid'; readonly epoch: number }
+
+/** Makes a process a holder, whose copy combines the sources. */
+export interface Installation {
+  readonly config: Config
+  readonly branch: Branch
+  readonly sources: readonly Head[]
+}
+
+/** The result of a takeover whose owner has begun to serve. Its holders have all confirmed changes of the branch. */
+export interface Release {
+  readonly config: Config
+  readonly branch: Branch
+}
+
+/** The requests that travel in bundles. */
+export interface Steps {
+  run: { request: Batch; response: { readonly branch: Branch; readonly results: Receipt['results'] } }
+  append: { request: InEpoch & { readonly version: number; readonly change: Change }; response: undefined }
+  promise: { request: InEpoch & { readonly wait?: Wait | undefined }; response: PromiseResponse }
+  install: { request: Installation; response: undefined }
+  accept: { request: Config; response: undefined }
+  learn: { request: Release; response: undefined }
+  /** From a voter that may have missed a takeover, with the epoch that it has promised and the branch of its copy. */
+  nudge: { request: InEpoch & { readonly branch: Branch | undefined }; response: Release }
+}
+
+/** How a step has ended. */
+export type Answer<T = undefined> =
+  | { readonly kind: 'done'; readonly response: T }
+  /** The step has had no effect, and never will. */
+  | { readonly kind: 'refused' }
+  /** The step may have had an effect. */
+  | { readonly kind: 'unconfirmed' }
+  /** Like `unconfirmed`, and the process has ended or become unreachable while it had the step. */
+  | { readonly kind: 'gone' }
+
+export const done: Answer = { kind: 'done', response: undefined }
+export const refused: Answer<never> = { kind: 'refused' }
+export const unconfirmed: Answer<never> = { kind: 'unconfirmed' }
+
+// Other requests and streams
+
+/** An entity on its way to a new holder. Its times are durations, so the clocks of the two machines do not matter. */
+export interface EntityRow {
+  readonly id: string
+  readonly text: string
+  readonly version: number
+  readonly branch: Branch
+  readonly origin: string | undefined
+  readonly changedAgoMs: number
+  readonly usedAgoMs: number
+}
+
+/** A part of a copy. */
+export interface Page {
+  readonly entities: readonly EntityRow[]
+  readonly receipts: readonly (Receipt & { readonly usedAgoMs: number })[]
+  readonly isLast: boolean
+}
+
+/** A confirmed state of an entity. */
+export interface Sighting {
+  readonly branch: Branch
+  readonly text: string
+}
+
+export interface Topics {
+  steps: {
+    request: { readonly to: Process; readonly kind: keyof Steps; readonly steps: readonly unknown[] }
+    response: readonly Answer<unknown>[]
+  }
+  /** The next page of a copy. */
+  page: { request: InEpoch; response: Page }
+  /** A stream that emits as soon as the process serves the shard. */
+  serving: { request: { readonly to: Process; readonly shard: number }; response: true }
+  /** A stream of the confirmed states of the entity with this id. */
+  watch: { request: string; response: Sighting }
+}

@@ -1,0 +1,40 @@
+/** The terms that all parts of entities share: shards, processes and teams. docs/internals/how-an-entity-moves.md explains them. */
+import type { PeerName } from '../../index.js'
+import { fnv, mixed } from '../../lib/hash.js'
+import { randomId } from '../../lib/random.js'
+
+/** Entities move in groups, because one takeover for each would take too long. */
+export const shardCount = 64
+
+export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
+
+/**
+ * One life of a node, such as `1798329600000-9f2c41d07be3 web-1:7000`: its generation, a random id, and its name. A restart under the same
+ * name is a new process, which holds nothing. It is a text, so that it can be compared and be a key.
+ */
+export type Process = string
+
+export const newProcess = (name: PeerName, generation: number): Process => `${generation}-${randomId(6)} ${name}`
+
+export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
+
+const generationOf = (process: Process): number => Number.parseInt(process)
+
+/** Whether `later` proves that `earlier` has ended. Another id alone does not, because a late answer may come from a predecessor. */
+export const isRestartOf = (later: Process, earlier: Process): boolean =>
+  nameOf(later) === nameOf(earlier) && generationOf(later) > generationOf(earlier)
+
+/** The voters of a shard, in this order: its owner, its backup, and a witness without a copy. A small cluster lacks the last ones. */
+export type Team = readonly Process[]
+
+export const teamSize = 3
+
+export const ownerIn = (team: Team): Process | undefined => team[0]
+
+export const backupIn = (team: Team): Process | undefined => team[1]
+
+/** The voters that have a copy. */
+export const holdersIn = (team: Team): Team => team.slice(0, 2)
+
+export const isSameTeam = (a: Team, b: Team): boolean =>
+  a.length === b.length && a.every((process, i) => process === b[i])

@@ -1,0 +1,90 @@
+import { type Observable, Subject } from 'rxjs'
+import { paced, perform } from '../core/lib/operators.js'
+import { RateLimiter } from '../core/lib/pacing.js'
+import type { Diagnostic, Namespace } from '../index.js'
+import { show } from '../lib/show.js'
+import type { Branch } from './protocol/steps.js'
+
+type Kind = Diagnostic['kind'] & `entities-${string}`
+
+const warningIntervalMs = 60_000
+const lossIntervalMs = 1000
+/** A report counts the further ids. */
+const maxNamedIds = 100
+
+/** The diagnostics of one type of entities. All shards tend to have the same problem, so one report covers many of them. */
+export class Reports {
+  readonly #warnings = new RateLimiter({ intervalMs: warningIntervalMs })
+  /** The shards whose possible loss has not been reported yet, by its reason. */
+  readonly #lostShards = new Map<string, Set<number>>()
+  #conflicts = { ids: [] as string[], count: 0 }
+  readonly #noted = new Subject<void>()
+  /** For each shard, the branch that has last answered this process. */
+  readonly #seenBranches = new Map<number, Branch>()
+
+  constructor(
+    private readonly type: string,
+    private readonly node: Pick<Namespace, 'report' | 'scheduler'>,
+  ) {}
+
+  /** Reports a lasting condition, each kind at most once a minute. */
+  warn(kind: Kind, detail: string): void {
+    if (this.#warnings.tryAcquire(kind, this.node.scheduler.now())) this.#report(kind, detail)
+  }
+
+  /** Notes that a shard may have lost confirmed commands. Losses are collected for a moment, and never left out. */
+  noteLoss(shard: number, reason: string): void {
+    const shards = this.#lostShards.get(reason) ?? new Set()
+    shards.add(shard)
+    this.#lostShards.set(reason, shards)
+    this.#noted.next()
+  }
+
+  /** Notes the entities that have lost the commands of one branch in a merge. */
+  noteConflicts(ids: readonly string[]): void {
+    this.#conflicts.count += ids.length
+    this.#conflicts.ids.push(...ids.slice(0, maxNamedIds - this.#conflicts.ids.length))
+    this.#noted.next()
+  }
+
+  /** Notes the branch of an answer. If all holders of a shard have ended, only their callers can see that its history has changed. */
+  noteBranch(shard: number, branch: Branch): void {
+    const seen = this.#seenBranches.get(shard)
+    if (seen === branch) return
+    this.#seenBranches.set(shard, branch)
+    if (seen !== undefined)
+      this.noteLoss(shard, 'their holders no longer continue the copy that has answered this node')
+  }
+
+  /** Reports the noted losses for as long as it has a subscriber. */
+  work$(): Observable<never> {
+    const hasWork = (): boolean => this.#lostShards.size > 0 || this.#conflicts.count > 0
+    return this.#noted.pipe(
+      paced({ delayMs: 0, pauseMs: () => lossIntervalMs, hasWork }, this.node.scheduler),
+      perform(() => this.flush()),
+    )
+  }
+
+  /** Reports the noted losses now. */
+  flush(): void {
+    const lostShards = [...this.#lostShards]
+    const { ids, count } = this.#conflicts
+    this.#lostShards.clear()
+    this.#conflicts = { ids: [], count: 0 }
+    for (const [reason, shards] of lostShards) {
+      const list = [...shards].sort((a, b) => a - b).join(', ')
+      this.#report(
+        'entities-lost',
+        `the shards ${list} may continue from an older or the initial state, because ${reason}`,
+      )
+    }
+    if (count === 0) return
+    const list =
+      ids.map((id) => JSON.stringify(id)).join(', ') + (count > ids.length ? ` and ${count - ids.length} more` : '')
+    this.#report('entities-conflict', `both sides of a long partition have changed ${list}; the later change stays`)
+  }
+
+  #report(kind: Kind, detail: string): void {
+    this.node.report({ kind, key: this.type, message: `the entities ${show(this.type)}: ${detail}` })
+  }
+}

@@ -1,0 +1,97 @@
+/** When a process takes a shard over, and when it asks the owner for news. */
+import {
+  defer,
+  distinctUntilChanged,
+  EMPTY,
+  exhaustMap,
+  filter,
+  first,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  type Observable,
+  race,
+  repeat,
+  share,
+  startWith,
+  switchMap,
+  tap,
+  timer,
+} from 'rxjs'
+import { perform } from '../../core/lib/operators.js'
+import type { EntitiesContext } from '../context.js'
+import type { Shard } from '../holder/shard.js'
+import { teamsOf } from '../protocol/steps.js'
+import { isSameTeam, ownerIn, type Team } from '../protocol/teams.js'
+import { firstRetryMs, Takeover } from './takeover.js'
+
+const tickMs = 1000
+
+/** The owner usually moves a shard within a tick by itself. If it is only slow, nudges make it slower, so they become rarer. */
+const isNudgeDue = (ticks: number): boolean => ticks === 2 || ticks === 4 || ticks % 8 === 0
+
+/** Keeps all shards where the placement wants them. Never completes. */
+export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext): Observable<never> => {
+  const { placement, scheduler } = context
+  // One timer serves all shards, so that their nudges share requests.
+  const ticks$ = interval(tickMs, scheduler).pipe(share())
+  const place$ = (shard: Shard): Observable<never> =>
+    placement.ownerOf$(shard.number).pipe(
+      map((owner) => owner === placement.self),
+      distinctUntilChanged(),
+      switchMap((isOwner) => (isOwner ? own$(shard, context) : follow$(shard, ticks$, context))),
+    )
+  return merge(...shards.map(place$))
+}
+
+/**
+ * Takes the shard over, and again whenever its team has changed or this process has resigned. A change of the team does not end a
+ * takeover. The next one covers all changes since, so a slow process makes fewer takeovers.
+ */
+const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
+  const { placement, scheduler } = context
+  const replaced$ = (team: Team) => placement.teamOf$(shard.number).pipe(first((next) => !isSameTeam(next, team)))
+  // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
+  const resigned$ = shard.owner$.pipe(
+    first((owner) => owner === undefined),
+    switchMap(() => timer(firstRetryMs, scheduler)),
+  )
+  const terms$ = defer(() => new Takeover(shard, context).run$()).pipe(
+    switchMap((team) => race(replaced$(team), resigned$)),
+    repeat(),
+  )
+  // A process that returns may bring another branch. A command that ran before the merge would change a stale state.
+  const askAll = (): void => {
+    shard.mustAskAll = true
+  }
+  return placement.returned$.pipe(
+    tap(askAll),
+    startWith(undefined),
+    switchMap(() => terms$),
+    ignoreElements(),
+  )
+}
+
+/** The owner does not know of a voter that has missed its takeover, for example in a partition. So that voter asks, one nudge at a time. */
+const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: EntitiesContext): Observable<never> => {
+  const { placement, bundles } = context
+  const due$ = merge(ticks$.pipe(filter((_, index) => isNudgeDue(index + 1))), placement.returned$)
+  const nudges$ = (team: Team): Observable<never> => {
+    const { config, isVoter } = shard
+    const owner = ownerIn(team)
+    if (!isVoter || config === undefined || owner === undefined) return EMPTY
+    if (teamsOf(config).every((other) => isSameTeam(other, team))) return EMPTY
+    return due$.pipe(
+      exhaustMap(() =>
+        bundles.ask$(owner, 'nudge', { shard: shard.number, epoch: shard.promised, branch: shard.copy?.branch }),
+      ),
+      perform((answer) => {
+        if (answer.kind === 'done') shard.learn(answer.response)
+      }),
+    )
+  }
+  return merge(placement.teamOf$(shard.number), shard.changed$).pipe(
+    switchMap(() => nudges$(placement.teamOf(shard.number))),
+  )
+}

@@ -1,0 +1,120 @@
+import { type Answer, type Config, type Head, type PromiseResponse, teamsOf, type Vote } from '../protocol/steps.js'
+import { holdersIn, isRestartOf, nameOf, type Process, type Team } from '../protocol/teams.js'
+import type { PeerName } from '../../index.js'
+
+/** What a poll does next. */
+export type Move =
+  /** Ask these processes, and wait for the next answer. The list is empty if the poll only waits. */
+  | { readonly kind: 'ask'; readonly processes: readonly Process[] }
+  /** No further answer is needed, or none can come. */
+  | { readonly kind: 'end' }
+
+/**
+ * Collects the promises for one epoch, and says what they show. It sends nothing itself.
+ *
+ * It asks as few processes as it can, so that a process that hangs delays only the shards that it holds. That is safe, because a majority
+ * of a replaced team includes a voter that has the newer configuration, and the poll then asks on.
+ */
+export class Poll {
+  /** The highest epoch that a process had promised before, if that is not below the epoch of this poll. */
+  rivalEpoch: number | undefined
+  readonly #votes = new Map<Process, Vote>()
+  readonly #asked = new Set<Process>()
+  readonly #unanswered = new Set<Process>()
+
+  /**
+   * @param team The new team.
+   * @param live The processes that may be asked. One that starts later must not vote for the first configuration of a shard.
+   * @param mustAskAll Whether the poll waits for all of them in any case.
+   */
+  constructor(
+    readonly team: Team,
+    private readonly live: readonly Process[],
+    private readonly mustAskAll: boolean,
+  ) {}
+
+  /** The processes that have promised. */
+  get present(): Process[] {
+    return [...this.#votes.keys()]
+  }
+
+  /** Whether each live process has promised. */
+  get isComplete(): boolean {
+    return this.live.every((process) => this.#votes.has(process))
+  }
+
+  /** The newest configuration in the votes. Within an epoch, that is the one without the former teams. */
+  get config(): Config | undefined {
+    const configs = [...this.#votes.values()].flatMap(({ config }) => config ?? [])
+    return configs.sort((a, b) => b.epoch - a.epoch || a.formerTeams.length - b.formerTeams.length)[0]
+  }
+
+  /** The newest copy of each branch. */
+  get heads(): Head[] {
+    const heads = [...this.#votes.values()].flatMap(({ head }) => head ?? [])
+    heads.sort((a, b) => b.epoch - a.epoch || b.version - a.version)
+    return heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
+  }
+
+  /** The voters that have not promised, in those teams of the configuration that lack a majority. */
+  get absentVoters(): Process[] {
+    const { config } = this
+    const teams = config === undefined ? [] : teamsOf(config)
+    return teams.filter((team) => !this.#hasMajorityOf(team)).flatMap((team) => this.#absentOf(team))
+  }
+
+  /** The members that may know a newer state and have not promised. A shard without a configuration is new, unless they know better. */
+  get needed(): PeerName[] {
+    if (this.config !== undefined) return [...new Set(this.absentVoters.map(nameOf))]
+    const present = this.present.map(nameOf)
+    const named = [...this.#votes.values()].flatMap(({ mayKnowMore = [] }) => mayKnowMore)
+    return [...new Set(named)].filter((name) => !present.includes(name))
+  }
+
+  /** Whether a later process with the same name has promised, which proves that this one has ended. */
+  hasRestarted(process: Process): boolean {
+    return this.present.some((other) => isRestartOf(other, process))
+  }
+
+  noteAsked(process: Process): void {
+    this.#asked.add(process)
+    this.#unanswered.add(process)
+  }
+
+  noteAnswer(process: Process, answer: Answer<PromiseResponse>): void {
+    this.#unanswered.delete(process)
+    if (answer.kind !== 'done') return
+    const { response } = answer
+    if (response.kind === 'promised') this.#votes.set(process, response.vote)
+    else this.rivalEpoch = Math.max(response.epoch, this.rivalEpoch ?? 0)
+  }
+
+  /** Asks in widening circles: the old and the new holders; if a majority is missing, the other voters; and then all. */
+  nextMove(): Move {
+    if (this.rivalEpoch !== undefined) return { kind: 'end' }
+    const { config, team, live } = this
+    const mayHaveBranches = this.mustAskAll || this.heads.length > 1
+    const isEnough = config !== undefined && this.absentVoters.length === 0
+    // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
+    const holders = [...holdersIn(team), ...holdersIn(config?.team ?? [])]
+    const voters = config === undefined ? [] : teamsOf(config).flat()
+    const circles = [mayHaveBranches ? live : holders, ...(isEnough ? [] : [voters, live])]
+    for (const circle of circles) {
+      const processes = live.filter((process) => circle.includes(process) && !this.#asked.has(process))
+      const isOpen = processes.length > 0 || circle.some((process) => this.#unanswered.has(process))
+      if (isOpen) return { kind: 'ask', processes }
+    }
+    return { kind: 'end' }
+  }
+
+  #absentOf(team: Team): Process[] {
+    return team.filter((process) => !this.#votes.has(process))
+  }
+
+  /** Half of a team is enough if the other half has restarted, and so cannot vote elsewhere. */
+  #hasMajorityOf(team: Team): boolean {
+    const absent = this.#absentOf(team)
+    if (2 * absent.length < team.length) return true
+    return 2 * absent.length === team.length && absent.every((process) => this.hasRestarted(process))
+  }
+}

@@ -1,0 +1,201 @@
+/**
+ * How a process becomes the owner of a shard. Two owners cannot both confirm commands: a change needs both holders of its epoch, and
+ * a takeover needs a promise from one of them. The voters decide between two takeovers that each have one holder. test/model checks
+ * these rules.
+ */
+import {
+  concat,
+  defer,
+  EMPTY,
+  every,
+  expand,
+  first,
+  ignoreElements,
+  map,
+  merge,
+  type Observable,
+  of,
+  race,
+  repeat,
+  skip,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import type { EntitiesContext } from '../context.js'
+import type { Shard } from '../holder/shard.js'
+import {
+  type Answer,
+  type Branch,
+  type Config,
+  type Head,
+  type InEpoch,
+  type Installation,
+  type PromiseResponse,
+  teamsOf,
+} from '../protocol/steps.js'
+import { backupIn, holdersIn, isSameTeam, type Process, type Team } from '../protocol/teams.js'
+import { type Move, Poll } from './poll.js'
+
+export const firstRetryMs = 20
+const maxRetryMs = 1000
+/** A wait of this length is reported. */
+const longWaitMs = 10_000
+/** Numbers below this take no memory of their own in V8. */
+const branchCount = 2 ** 30
+
+/** What the promises allow. */
+type Decision =
+  /** The takeover must try again later. */
+  | { readonly kind: 'retry' }
+  /** The votes include a copy with all confirmed changes, or the shard is new. */
+  | { readonly kind: 'continue'; readonly formerTeams: readonly Team[] }
+  /** The takeover goes on without processes that may have had a newer copy. */
+  | { readonly kind: 'branch'; readonly formerTeams: readonly Team[]; readonly reason: string }
+
+/** How an attempt has ended. */
+interface Attempt {
+  readonly team: Team
+  readonly isServing: boolean
+}
+
+/** Makes this process the owner of one shard. It tries one epoch after the other until it succeeds. */
+export class Takeover {
+  #rivalEpoch = 0
+
+  constructor(
+    private readonly shard: Shard,
+    private readonly context: EntitiesContext,
+  ) {}
+
+  /** Emits the team once it serves, and completes. */
+  run$(): Observable<Team> {
+    const { placement, scheduler } = this.context
+    const moved$ = placement.teamOf$(this.shard.number).pipe(skip(1))
+    const pause$ = (attempts: number): Observable<unknown> =>
+      race(timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1)), scheduler), moved$)
+    return defer(() => this.#attempt$()).pipe(
+      repeat({ delay: pause$ }),
+      first(({ isServing }) => isServing),
+      map(({ team }) => team),
+    )
+  }
+
+  #attempt$(): Observable<Attempt> {
+    const { shard } = this
+    const { placement, clock } = this.context
+    // The clock only saves a new process the attempt in which it would learn the current epoch.
+    const epoch = Math.max(this.#rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
+    const step = { shard: shard.number, epoch }
+    const team = placement.teamOf(shard.number)
+    const poll = new Poll(team, placement.live, shard.mustAskAll)
+    const established$ = defer(() => this.#establish$(step, poll, this.#decide(poll)))
+    return concat(this.#collectPromises$(step, poll), established$).pipe(map((isServing) => ({ team, isServing })))
+  }
+
+  /** Completes when the poll has ended. This process promises first, so that no earlier takeover can give it a copy meanwhile. */
+  #collectPromises$(step: InEpoch, poll: Poll): Observable<never> {
+    const { shard } = this
+    const { placement, bundles } = this.context
+    const take = (process: Process, answer: Answer<PromiseResponse>): void => {
+      poll.noteAnswer(process, answer)
+      if (answer.kind === 'done' && answer.response.kind === 'promised') shard.patience.adopt(answer.response.vote.wait)
+    }
+    const ask$ = (process: Process): Observable<Move> => {
+      poll.noteAsked(process)
+      return bundles.ask$(process, 'promise', { ...step, wait: shard.patience.wait }).pipe(
+        tap((answer) => take(process, answer)),
+        map(() => poll.nextMove()),
+      )
+    }
+    poll.noteAsked(placement.self)
+    take(placement.self, shard.promise(step))
+    return of(poll.nextMove()).pipe(
+      expand((move) => (move.kind === 'ask' ? merge(...move.processes.map(ask$)) : EMPTY)),
+      takeWhile(({ kind }) => kind === 'ask'),
+      ignoreElements(),
+    )
+  }
+
+  #decide(poll: Poll): Decision {
+    const { config, needed, present, rivalEpoch, team } = poll
+    this.#rivalEpoch = rivalEpoch ?? 0
+    const hasHolders = holdersIn(team).every((holder) => present.includes(holder))
+    if (rivalEpoch !== undefined || !hasHolders) return { kind: 'retry' }
+    const formerTeams = config === undefined ? [] : teamsOf(config).filter((other) => !isSameTeam(other, team))
+    if (needed.length === 0) return { kind: 'continue', formerTeams }
+    // The former teams still count. Otherwise this takeover and one that it has not heard of could both succeed.
+    if (this.#isWaitingPointless(poll))
+      return { kind: 'branch', formerTeams, reason: `these processes have restarted: ${needed.join(', ')}` }
+    return this.#decideWhileBlocked(poll)
+  }
+
+  /** Whether all members have promised, and the absent voters have provably ended. */
+  #isWaitingPointless(poll: Poll): boolean {
+    const { live, missing } = this.context.placement
+    const hasHeardAll = missing.length === 0 && poll.isComplete && live.every((one) => poll.present.includes(one))
+    return hasHeardAll && poll.config !== undefined && poll.absentVoters.every((voter) => poll.hasRestarted(voter))
+  }
+
+  #decideWhileBlocked({ config, needed }: Poll): Decision {
+    const { shard } = this
+    const { placement, patienceMs, isLossy, reports } = this.context
+    const reason = `these processes do not answer: ${needed.join(', ')}`
+    const waitedMs = shard.patience.countBlocked(config?.epoch ?? 0)
+    const hasWaitedEnough = waitedMs >= patienceMs || (isLossy && needed.every((name) => placement.isDown(name)))
+    // The larger side of a partition may go on without a loss, so the small side begins no branch that no caller needs.
+    if (hasWaitedEnough && (shard.isWanted || !placement.isMinority)) return { kind: 'branch', formerTeams: [], reason }
+    // Widening circles would make each further attempt take several round trips.
+    shard.mustAskAll = true
+    if (waitedMs >= longWaitMs)
+      reports.warn('entities-waiting', `commands wait for up to ${patienceMs} ms, because ${reason}`)
+    return { kind: 'retry' }
+  }
+
+  /** Fills both holders, has the other processes accept them, and serves. Emits whether all of that has succeeded. */
+  #establish$(step: InEpoch, { team, heads, present }: Poll, decision: Decision): Observable<boolean> {
+    if (decision.kind === 'retry') return of(false)
+    const { bundles, reports, random } = this.context
+    if (decision.kind === 'branch') reports.noteLoss(step.shard, decision.reason)
+    const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
+    const branch = continued?.branch ?? Math.floor(random() * branchCount)
+    const config = { ...step, team, formerTeams: decision.formerTeams }
+    const sources = heads.filter(({ isEmpty }) => !isEmpty)
+    const others = present.filter((process) => !holdersIn(team).includes(process))
+    return concat(
+      this.#install$({ config, branch, sources }),
+      defer(() => merge(...others.map((process) => bundles.ask$(process, 'accept', config)))),
+      defer(() => of(this.#serve(config, branch))),
+    ).pipe(every(({ kind }) => kind === 'done'))
+  }
+
+  /** Emits the answers of both holders. */
+  #install$(installation: Installation): Observable<Answer> {
+    const { bundles, placement } = this.context
+    const { config, branch, sources } = installation
+    const backup = backupIn(config.team)
+    const own$ = defer(() => this.shard.install$(installation))
+    if (backup === undefined) return own$
+    const backup$ = (from: readonly Head[]): Observable<Answer> =>
+      bundles.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
+    if (sources.length <= 1) return merge(backup$(sources), own$)
+    // Two merges could decide a close conflict differently, so the backup copies the result of the owner.
+    const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false }
+    return concat(own$, backup$([merged]))
+  }
+
+  /** Serves, and releases the former teams. It does not wait for the answers, because a voter that misses the release asks for it. */
+  #serve(config: Config, branch: Branch): Answer {
+    const { bundles, placement } = this.context
+    const answer = this.shard.serve(config)
+    if (answer.kind !== 'done') return answer
+    const release = { config: { ...config, formerTeams: [] }, branch }
+    const voters = teamsOf(config).flat()
+    this.shard.learn(release)
+    for (const process of placement.live) {
+      if (process !== placement.self && voters.includes(process))
+        bundles.ask(process, 'learn', release, () => undefined)
+    }
+    return answer
+  }
+}
