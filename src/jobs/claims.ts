@@ -114,13 +114,18 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
     switchMap(() => (job.hasRole && !isHolder() ? absence$ : of('running' as const))),
     debounceTime(0, space.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
+    tap((loss) => reportSilence(job, loss === 'silent' ? message : undefined)),
     switchMap((loss) => {
       if (loss === 'running') return EMPTY
-      if (loss !== 'silent') return of(loss)
-      job.report('job-late', message)
-      return timer(patienceMs, space.scheduler).pipe(map(() => loss))
+      return loss === 'silent' ? timer(patienceMs, space.scheduler).pipe(map(() => loss)) : of(loss)
     }),
   )
+}
+
+/** Reports each silence once. The last write of the runner may arrive during it, and the job then looks at its record again. */
+const reportSilence = (job: Job, message: string | undefined): void => {
+  if (message !== undefined && message !== job.reportedSilence) job.report('job-late', message)
+  job.reportedSilence = message
 }
 
 /** Opens the run for the next claim. A node that takes no work does so, too, because a newer node may never have known the runner. */

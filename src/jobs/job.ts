@@ -29,6 +29,8 @@ export class Job extends Subscription {
   thrown: unknown
   /** The end of the last gap in its record that this node has checked. */
   checkedGapMs: number | undefined
+  /** What this node has reported about a silent runner, while that silence lasts. */
+  reportedSilence: string | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
 

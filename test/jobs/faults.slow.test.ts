@@ -165,6 +165,23 @@ describe('a job that blocks its process', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-late', 'job-late'])
   })
 
+  test('is reported once, although its last write arrives while the peer waits', () => {
+    const fleet: JobFleet = new JobFleet(({ name, jobs }) =>
+      jobs.schedule('export', '10 0 0 * * *', () => {
+        const { cluster } = fleet
+        cluster.network.setLink(name, name === 'a' ? 'b' : 'a', { latencyMs: 15_000 })
+        cluster.scheduler.schedule(() => {
+          cluster.pause(name)
+          cluster.network.heal()
+        }, 5)
+        return NEVER
+      }),
+    )
+    for (const name of ['a', 'b']) fleet.start(name)
+    fleet.cluster.advanceBy(30_000)
+    expect(kindsOf(fleet.diagnostics)).toEqual(['job-late'])
+  })
+
   test('for good starts again after one minute, and then after two', () => {
     const fleet = blocking(dayMs)
     fleet.cluster.advanceBy(210_000)
