@@ -23,7 +23,7 @@ import { createMessages, type RequestOptions, type TypedMessages } from '../mess
 import type { MapContext } from './context.js'
 import { type Entry, takeSlice, valueAt } from './entries.js'
 import type { Holder, Holders, NewcomerSource } from './holders.js'
-import { pageFor, pageRequestOf, type PullScope, type Remainder, remainderAt } from './pages.js'
+import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
 import { type Requests, requestSchema, type Responder } from './requests.js'
 import { buckets } from './store.js'
 
@@ -52,6 +52,11 @@ export interface Compared {
 export class Exchange {
   /** Whether the store is a full copy, or the map began here. Only a full copy brings the dead entries that are in no hash. */
   hasFullCopy = false
+  /**
+   * The buckets that no full copy has brought yet. A copy that a pause or an error has ended goes on with these. If it began again, a
+   * busy node might never finish.
+   */
+  readonly #uncopied = new Set(buckets)
   readonly #messages: TypedMessages<Requests>
   /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
   readonly #hasLargePull = new BehaviorSubject(false)
@@ -110,7 +115,7 @@ export class Exchange {
   }
 
   /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
-  confirm$(holder: Holder, entries: readonly Entry[], options: RequestOptions = {}): Observable<unknown> {
+  confirm$(holder: Holder, entries: readonly Entry[], options = patiently): Observable<unknown> {
     const response$ = this.#messages.request(holder.name, 'confirm', entries, options)
     return response$.pipe(tap((response) => this.#take(holder, response)))
   }
@@ -148,22 +153,31 @@ export class Exchange {
   #pullMissing$(holder: Holder, { hashes, forgottenMs }: Requests['compare']['response']): Observable<unknown> {
     const { store } = this.context
     if (forgottenMs === undefined || this.hasFullCopy) {
-      return hashes === undefined ? EMPTY : this.#pull$(holder, store.bucketsDifferingFrom(hashes), 'differing')
+      return hashes === undefined ? EMPTY : this.#pull$(holder, store.bucketsDifferingFrom(hashes))
     }
     store.forgottenMs = Math.max(store.forgottenMs, forgottenMs)
     const noteFullCopy = (): void => {
       this.hasFullCopy = true
     }
-    return this.#pull$(holder, buckets, 'all').pipe(tap({ complete: noteFullCopy }))
+    return this.#pull$(holder, buckets, this.#uncopied).pipe(tap({ complete: noteFullCopy }))
   }
 
-  /** Pulls groups of buckets in parallel, and the pages of each group one after the other. Subscribe at once. */
-  #pull$(holder: Holder, wanted: readonly number[], scope: PullScope): Observable<unknown> {
+  /**
+   * Pulls groups of buckets in parallel, and the pages of each group one after the other. Subscribe at once.
+   *
+   * @param uncopied These buckets come even if their hashes are equal. The stream removes each one that has arrived.
+   */
+  #pull$(holder: Holder, wanted: readonly number[], uncopied = new Set<number>()): Observable<unknown> {
     const page$ = (remainder: Remainder) =>
-      this.#messages.request(holder.name, 'pull', pageRequestOf(this.context.store, remainder, scope), patiently).pipe(
-        delayWhen(() => this.#nextTurn$),
-        tap((response) => this.#take(holder, response)),
-      )
+      this.#messages
+        .request(holder.name, 'pull', pageRequestOf(this.context.store, remainder, uncopied), patiently)
+        .pipe(
+          delayWhen(() => this.#nextTurn$),
+          tap((response) => {
+            this.#take(holder, response)
+            for (const bucket of bucketsBefore(remainder, response.next)) uncopied.delete(bucket)
+          }),
+        )
     const pages$ = (group: readonly number[]) =>
       page$({ buckets: group, from: '' }).pipe(
         expand(({ next }) => (next === undefined ? EMPTY : page$(remainderAt(group, next)))),

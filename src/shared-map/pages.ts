@@ -9,21 +9,23 @@ export interface Remainder {
   readonly from: string
 }
 
-/**
- * - `differing`: the responder skips a bucket whose hash is that of the asker.
- * - `all`: a full copy. It also brings the dead entries that are in no hash.
- */
-export type PullScope = 'differing' | 'all'
-
 export interface Page {
   readonly entries: readonly Entry[]
   /** The first key that did not fit. The last page has none. */
   readonly next?: string
 }
 
-/** Each request has the current hashes. That spares a bucket that differed only by a write that has arrived meanwhile. */
-export const pageRequestOf = (store: Store, { buckets, from }: Remainder, scope: PullScope): PageRequest => ({
-  wanted: buckets.map((bucket) => [bucket, scope === 'all' ? null : store.hash(bucket)]),
+/**
+ * Each request has the current hashes. That spares a bucket that differed only by a write that has arrived meanwhile.
+ *
+ * @param uncopied The buckets that the asker wants whatever their hashes are, because it lacks the dead entries that are in no hash.
+ */
+export const pageRequestOf = (
+  store: Store,
+  { buckets, from }: Remainder,
+  uncopied: ReadonlySet<number>,
+): PageRequest => ({
+  wanted: buckets.map((bucket) => [bucket, uncopied.has(bucket) ? null : store.hash(bucket)]),
   from,
 })
 
@@ -39,6 +41,10 @@ export const remainderAt = (buckets: readonly number[], next: string): Remainder
   buckets: buckets.slice(buckets.indexOf(bucketOf(next))),
   from: next,
 })
+
+/** The buckets of a remainder that are complete after a page with this `next`. */
+export const bucketsBefore = ({ buckets }: Remainder, next: string | undefined): readonly number[] =>
+  next === undefined ? buckets : buckets.slice(0, buckets.indexOf(bucketOf(next)))
 
 type PageRequest = Requests['pull']['request']
 

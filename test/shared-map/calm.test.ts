@@ -1,11 +1,30 @@
+import { EMPTY } from 'rxjs'
+import { createJobs } from '../../src/jobs/index.js'
 import { createMessages } from '../../src/messages/index.js'
+import { spaceOf } from '../../src/shared-map/context.js'
+import { Exchange } from '../../src/shared-map/exchange.js'
+import { announcementKey, announcementOf } from '../../src/shared-map/format.js'
 import { Store } from '../../src/shared-map/store.js'
-import { MapCluster } from './support.js'
+import { SimulatedCluster, simulationEpochMs } from '../../src/testing/index.js'
+import { contentOf, MapCluster } from './support.js'
 
 afterEach(() => jest.restoreAllMocks())
 
-test('new holders do not name a holder that has gone to each other', async () => {
-  const cluster = new MapCluster({ seed: 1, link: { latencyMs: 2 } })
+test('a new holder does not name a holder of which it has only heard', async () => {
+  const cluster = new MapCluster()
+  const seed = cluster.start('seed')
+  const messages = createMessages(seed, { namespace: 'map:flags' })
+  spaceOf(seed, 'flags').set(announcementKey, announcementOf(1))
+  messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, holders: [{ name: 'gone:7000', id: 2 }] }))
+  const map = cluster.open('new')
+  await cluster.advanceByAsync(2000)
+  const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
+  expect(map.isReady).toBe(false) // it waits for the holder that has gone
+  expect(response).toMatchObject({ holders: [{ name: 'seed:7000', id: 1 }] })
+})
+
+test('new holders become ready although one of them has heard of a holder that has gone [slow]', async () => {
+  const cluster = new MapCluster({ seed: 2, link: { latencyMs: 2 } })
   const open = (name: string) => cluster.open(name, {}, { seeds: ['seed'] })
   const ghost = createMessages(cluster.start('seed'), { namespace: 'map:flags' })
   open('old')
@@ -24,18 +43,46 @@ test('new holders do not name a holder that has gone to each other', async () =>
   expect(cluster.runUntil(() => maps.every(({ isReady }) => isReady), 30_000, 500)).toBeDefined()
 })
 
-test('a writer does not send its entries again while their confirmation is late', async () => {
-  const cluster = new MapCluster({ options: { tuning: { roundIntervalMs: 60_000, heartbeatIntervalMs: 60_000 } } })
-  const [a] = cluster.joinAll('a', 'b')
-  a.set('first', 1)
-  await cluster.settle(a.replicated())
+describe('on a link that needs longer than the usual timeout of a request', () => {
+  test('a writer sends its entries once, and gets their confirmation', async () => {
+    const cluster = new MapCluster()
+    const [a] = cluster.joinAll('a', 'b')
+    const push$ = jest.spyOn(Exchange.prototype, 'push$')
+    cluster.network.setLinks({ bytesPerSecond: 10_000 })
+    a.set('large', 'x'.repeat(150_000))
+    expect(await cluster.settle(a.replicated({ timeoutMs: 40_000 }))).toBe(1)
+    expect(push$).toHaveBeenCalledTimes(1)
+  })
+
+  test('each job sends its claim once, and runs [slow]', () => {
+    const cluster = new SimulatedCluster()
+    const jobs = createJobs(cluster.start('a'))
+    createJobs(cluster.start('b'))
+    cluster.advanceBy(3000)
+    const confirm$ = jest.spyOn(Exchange.prototype, 'confirm$')
+    const work = jest.fn(() => EMPTY)
+    const count = 200
+    cluster.network.setLinks({ bytesPerSecond: 5000 })
+    for (let i = 0; i < count; i++) void jobs.once(`import-${i}`, work)
+    expect(cluster.runUntil(() => work.mock.calls.length === count, 120_000, 500)).toBeGreaterThan(10_000)
+    expect(confirm$).toHaveBeenCalledTimes(count)
+  })
+})
+
+test('a full copy goes on where a pause has ended it [slow]', () => {
+  const cluster = new MapCluster()
+  const old = cluster.join('old')
+  const size = 4000
+  for (let i = 0; i < size; i++) old.set(`key-${i}`, 'x'.repeat(2000))
+  cluster.network.setLinks({ bytesPerSecond: 4e6 })
   const put = jest.spyOn(Store.prototype, 'put')
-  cluster.network.setLink('b', 'a', { latencyMs: 6000 })
-  cluster.network.setLink('a', 'b', { latencyMs: 6000 })
-  a.set('x', 1)
-  cluster.advanceBy(11_000)
-  cluster.network.setLink('b', 'a', { latencyMs: 1 })
-  cluster.network.setLink('a', 'b', { latencyMs: 1 })
-  cluster.advanceBy(15_000)
-  expect(put).toHaveBeenCalledTimes(2) // once on each node
+  const copy = cluster.open('new')
+  cluster.until(() => put.mock.calls.length > 0.7 * size)
+  cluster.pause('new')
+  cluster.advanceBy(3000)
+  cluster.resume('new')
+  cluster.until(() => copy.isReady)
+  expect(contentOf(copy)).toEqual(contentOf(old))
+  // The rest may come twice, because the writer also lets the node fetch. A copy from the beginning would bring all entries twice.
+  expect(put.mock.calls.length).toBeLessThan(1.5 * size)
 })
