@@ -1,7 +1,8 @@
 import { defer, Subject, Subscription } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
-import { createEntities, type Entities, EntityError } from '../../entities/index.js'
+import { createLossyEntities } from '../../entities/create-entities.js'
+import { type Entities, EntityError } from '../../entities/index.js'
 import type { Gossip, Namespace } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
@@ -9,12 +10,13 @@ import { Allowance } from './allowance.js'
 import { applyUpdate, type Bucket, emptyBucket, placeOf, rateLimitFormat, type Update } from './buckets.js'
 import { LocalCounter, reportsOf } from './local-counter.js'
 import type { Command, Counter, Reading, Rules } from './rules.js'
+import { isUnanswered, isUndelivered, SilentOwners } from './silent-owners.js'
 
 /** The options of both stores. */
 export interface RateLimitOptions {
   /**
-   * How long a request waits for the owner of its counter. Then this node reports `rate-limit-local`, and counts the request
-   * by itself. Default `1000`.
+   * How long a request waits for the owner of its counter. Then this node reports `rate-limit-local`, and counts by itself until that
+   * owner answers again. Default `1000`.
    */
   readonly timeoutMs?: number | undefined
   /**
@@ -33,13 +35,14 @@ const batchMs = 250
 const diagnosticIntervalMs = 10_000
 
 /**
- * The counters of one store. The owner of a key counts a request, unless it is within this node's `Allowance`.
- * The node sends those hits to the owner later.
+ * The counters of one store. The owner of a key counts a request, with two exceptions: this node counts it within its `Allowance`,
+ * and while the owner is one of the `SilentOwners`. The node sends those hits to the owner later.
  */
 export class Counters<S extends Counter, C extends Command> {
   readonly #buckets: Entities<Bucket<S>, Update<C>, Reading<S>>
   readonly #node: Namespace
   readonly #allowance: Allowance
+  readonly #silentOwners: SilentOwners
   readonly #timeoutMs: number
   /** By the hashes of their keys, the least recently used first. */
   readonly #locals = new Map<string, LocalCounter<S, C>>()
@@ -62,16 +65,16 @@ export class Counters<S extends Counter, C extends Command> {
     checkOptions(rules.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
     // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
     this.#timeoutMs = options.timeoutMs ?? 1000
-    this.#buckets = createEntities(gossip, `${rules.prefix}.${name}`, {
+    this.#buckets = createLossyEntities(gossip, `${rules.prefix}.${name}`, {
       initial: emptyBucket,
       reduce: (bucket: Bucket<S>, update: Update<C>, { nowMs }) => applyUpdate(rules, bucket, update, nowMs),
       timeoutMs: this.#timeoutMs,
-      // Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities.
-      patienceMs: 10_000,
+      waitForBackup: false,
     })
     this.#node = gossip.namespace('rate-limit')
     const { scheduler } = this.#node
     this.#allowance = new Allowance(options.tolerance ?? 0)
+    this.#silentOwners = new SilentOwners(this.#buckets, scheduler)
 
     const pace = { delayMs: batchMs, pauseMs: () => batchMs, hasWork: () => this.#due.size > 0 }
     const lastBatch$ = defer(() => this.#sendLastBatch())
@@ -79,6 +82,7 @@ export class Counters<S extends Counter, C extends Command> {
     this.#subscriptions.add(
       gossip.peers$.subscribe((peers) => this.#allowance.setPeers(peers.values(), this.#clockMs())),
     )
+    this.#subscriptions.add(this.#silentOwners.probe$().subscribe())
     this.#subscriptions.add(gossip.delayLeave(`the last hits of the rate limit ${show(name)}`, lastBatch$))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#subscriptions.unsubscribe() }))
   }
@@ -102,13 +106,18 @@ export class Counters<S extends Counter, C extends Command> {
     const clockMs = this.#clockMs()
     const local = this.#localCounterOf(key, clockMs)
     local.windowMs = command.windowMs
+    if (this.#silentOwners.hasOwnerOf(local.place)) {
+      this.#reportLocal(this.#noAnswer)
+      return this.#countHere(local, command, clockMs)
+    }
     if (this.#isWithinAllowance(local, command, limit, clockMs)) {
       local.allowanceUsedUntilMs = clockMs + command.windowMs
       return this.#countHere(local, command, clockMs)
     }
     try {
       return await this.#update(local, command)
-    } catch {
+    } catch (error) {
+      if (isUndelivered(error)) return this.#countHere(local, command, this.#clockMs())
       return local.countUnreported(command, this.#clockMs())
     }
   }
@@ -146,6 +155,7 @@ export class Counters<S extends Counter, C extends Command> {
   }
 
   async #sendHits(local: LocalCounter<S, C>): Promise<void> {
+    if (this.#silentOwners.hasOwnerOf(local.place)) return
     // No request waits for the result, and `#update` has reported the error.
     await this.#update(local).catch(() => undefined)
   }
@@ -153,6 +163,7 @@ export class Counters<S extends Counter, C extends Command> {
   /** Sends the unsent hits of a counter to its owner, followed by the command. */
   async #update(local: LocalCounter<S, C>, command?: C): Promise<Reading<S>> {
     const { place, windowMs } = local
+    const owner = this.#buckets.owner(place.bucket)
     const batch = local.takeBatch()
     const reports = reportsOf(batch.groups, this.#clockMs())
     const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, ...(command && { command }) }
@@ -163,7 +174,10 @@ export class Counters<S extends Counter, C extends Command> {
       return answer
     } catch (error) {
       // Hits that may have arrived are not sent again, because a client should never be refused below its limit.
-      local.abandon(batch)
+      if (isUndelivered(error)) local.putBack(batch, this.#clockMs())
+      else local.abandon(batch)
+      this.#schedule(local)
+      if (isUnanswered(error)) this.#silentOwners.add(owner, place)
       this.#reportLocal(this.#reasonFor(error))
       throw error
     }
@@ -194,7 +208,7 @@ export class Counters<S extends Counter, C extends Command> {
 
   /** The message of an `EntityError` names a bucket and a command, of which users know nothing. */
   #reasonFor(error: unknown): string {
-    if (error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN') return this.#noAnswer
+    if (isUnanswered(error)) return this.#noAnswer
     return error instanceof EntityError && error.cause !== undefined ? error.cause.message : reasonOf(error)
   }
 

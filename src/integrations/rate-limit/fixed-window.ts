@@ -15,7 +15,11 @@ export type FixedCommand =
 
 const withHits = (window: FixedWindow, hits: number, atMs: number, windowMs: number): FixedWindow => {
   if (atMs < window.sinceMs) return window
-  if (atMs < window.endsMs) return { ...window, hits: Math.max(0, window.hits + hits) }
+  if (atMs < window.endsMs) {
+    // A reported hit may be older than the one that has opened the window, and a deploy may have shortened the window.
+    const endsMs = Math.min(window.endsMs, atMs + windowMs)
+    return { ...window, hits: Math.max(0, window.hits + hits), endsMs }
+  }
   if (hits <= 0) return window
   return { hits, sinceMs: Math.max(window.endsMs, atMs - windowMs), endsMs: atMs + windowMs }
 }
@@ -27,9 +31,7 @@ export const fixedWindow: Rules<FixedWindow, FixedCommand> = {
   empty: { hits: 0, sinceMs: -endlessMs, endsMs: -endlessMs },
   step: (window, command, nowMs) => {
     if (command.kind === 'reset') return { hits: 0, sinceMs: nowMs, endsMs: nowMs }
-    // A deploy may have shortened the window.
-    const endsMs = Math.min(window.endsMs, nowMs + command.windowMs)
-    return withHits({ ...window, endsMs }, command.hits, nowMs, command.windowMs)
+    return withHits(window, command.hits, nowMs, command.windowMs)
   },
   add: (window, { hits, endsMs }, windowMs, nowMs) =>
     withHits(window, hits, Math.min(endsMs - windowMs, nowMs), windowMs),

@@ -66,7 +66,7 @@ export class LocalCounter<S extends Counter, C extends Command> {
     return reading
   }
 
-  /** Takes the unsent hits. They stay unconfirmed until `confirm` or `abandon`. */
+  /** Takes the unsent hits. They stay unconfirmed until `confirm`, `putBack` or `abandon`. */
   takeBatch(): Batch {
     const batch = { groups: this.#unsent }
     this.#unsent = []
@@ -85,6 +85,11 @@ export class LocalCounter<S extends Counter, C extends Command> {
     })
     this.#estimate = { counter, nowMs: answer.nowMs, keptAtMs: clockMs }
     this.hasAnswer = true
+  }
+
+  putBack(batch: Batch, clockMs: number): void {
+    this.#inFlight.delete(batch)
+    for (const group of batch.groups) this.#keep(group, clockMs)
   }
 
   abandon(batch: Batch): void {

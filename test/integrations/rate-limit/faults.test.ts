@@ -1,0 +1,61 @@
+import { kinds, LimitedCluster } from './limited-cluster.js'
+
+const keys = Array.from({ length: 20 }, (_, i) => `client-${i}`)
+const ten = { limit: 10, windowMs: 600_000 }
+
+/** Each client sends one request to each of the hosts, and then time passes. */
+const sendAll = async (limited: LimitedCluster, hosts: string, thenMs: number): Promise<void> => {
+  for (const key of keys) await limited.send(hosts, key)
+  await limited.send('', '', thenMs)
+}
+
+/** The different counts that the last request of each client has got. */
+const lastHits = ({ requests }: LimitedCluster): number[] => [
+  ...new Set(requests.slice(-keys.length).map(({ hits }) => hits)),
+]
+
+describe.each(kinds)('the %s store', (kind) => {
+  test('answers in one round trip', async () => {
+    const limited = new LimitedCluster(kind, ten, 5)
+    await sendAll(limited, 'a', 1000)
+    for (const key of keys) await limited.send('a', key, 50)
+    expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBe(10)
+  })
+
+  test('counts at once while an owner is silent, and reports these hits when it answers again', async () => {
+    const limited = new LimitedCluster(kind, { ...ten, timeoutMs: 100 })
+    await sendAll(limited, 'a', 1000)
+    limited.cluster.pause('c')
+    await sendAll(limited, 'a', 150)
+    await sendAll(limited, 'aaa', 50)
+    expect(Math.max(...limited.requests.slice(2 * keys.length).map(({ waitedMs }) => waitedMs))).toBeLessThan(50)
+    expect(limited.requests).toHaveLength(5 * keys.length)
+    limited.cluster.resume('c')
+    await limited.send('', '', 1000)
+    await sendAll(limited, 'b', 1000)
+    expect(lastHits(limited)).toEqual([6])
+    expect(limited.reports).toEqual(['rate-limit-local'])
+  })
+
+  test('keeps the counts from 100 ms before a crash [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    await sendAll(limited, 'a', 1000)
+    await sendAll(limited, 'a', 120)
+    limited.cluster.crash('c')
+    await limited.send('', '', 10_000)
+    await sendAll(limited, 'b', 1000)
+    expect(lastHits(limited)).toEqual([3])
+  })
+
+  test('keeps the counts of the larger side when a partition heals [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    await sendAll(limited, 'a', 1000)
+    limited.cluster.network.partition(['a'], ['b', 'c'])
+    await limited.send('', '', 15_000)
+    await sendAll(limited, 'bcb', 1000)
+    limited.cluster.network.heal()
+    await limited.send('', '', 15_000)
+    await sendAll(limited, 'a', 1000)
+    expect(lastHits(limited)).toEqual([5])
+  })
+})
