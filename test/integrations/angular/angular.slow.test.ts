@@ -203,6 +203,7 @@ it('a page shows a list that comes in several messages only when it is whole', a
   const messages = new ReplaySubject<object>(Infinity)
   const send = (kind: string, id: string, hasMore: boolean) =>
     messages.next({
+      ...(kind === 'all' && { format: 1 }),
       kind,
       hasMore,
       presence: [{ name: 'lobby', isWhole: kind === 'all', set: [[id, [1]]], deleted: [] }],

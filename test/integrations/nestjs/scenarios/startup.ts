@@ -156,8 +156,10 @@ export const sharedMap = async () => {
 export const readiness = async () => {
   const seed = await startSeed()
   const stateOf = async (app: INestApplicationContext) => {
-    const { name, status } = app.get<GossipService>(GossipService)
-    const { isReady } = app.get<GossipService>(GossipService).members.get(name)!
+    const gossip = app.get<GossipService>(GossipService)
+    await gossip.joined() // the start of an application does not wait for the join
+    const { name, status } = gossip
+    const { isReady } = gossip.members.get(name)!
     await until(() => seed.peers.get(name)?.isReady === isReady)
     return [
       status.kind,
