@@ -7,6 +7,7 @@ import { optionsOf } from '../../src/cli/commands/simulate.js'
 import { createProgram } from '../../src/cli/program.js'
 import { parseFlags as parseDrillFlags } from '../drill/drill.js'
 import { parseFlags as parseHistoriesFlags } from '../histories/flags.js'
+import { parseFlags as parseModelFlags } from '../model/flags.js'
 import { parseFlags as parseSoakFlags } from '../soak/flags.js'
 import { campaignMain } from '../storms/campaign/index.js'
 import { type Block, blocksOf, codeSpans, pages, read } from './support.js'
@@ -30,6 +31,7 @@ const scripts: Readonly<Record<string, (args: readonly string[]) => unknown>> = 
   drill: (args) => parseDrillFlags(args, new Command().exitOverride()),
   soak: (args) => parseSoakFlags(args, new Command().exitOverride()),
   histories: (args) => parseHistoriesFlags(args, new Command().exitOverride()),
+  model: (args) => parseModelFlags(args, new Command().exitOverride()),
   campaign: (args) => {
     const said: string[] = []
     const status = campaignMain([...args, '--help'], { line: (text) => said.push(text), progress: () => undefined })

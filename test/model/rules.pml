@@ -1,0 +1,36 @@
+/* The rules that keep a shard safe. For each of them, variants.ts has a variant that removes it and must fail. */
+mtype = {
+  /* commands.pml */
+  commandWaitsForBackup,
+  readWaitsForBackup,
+  backupChecksEpoch,
+  backupChecksVersion,
+
+  /* quorum.pml */
+  takeoverNeedsQuorum,
+  halfNeedsRestart,
+  restartIsNewProcess,
+  restartIsLaterGeneration,
+  newShardWaitsForAll,
+  lossWaitsForAll,
+
+  /* takeover.pml */
+  ownerPromisesFirst,
+  promiseNeedsHigherEpoch,
+  promiseStopsOwner,
+  newestConfigCounts,
+  newestCopyCounts,
+  formerTeamsCount,
+  lossKeepsFormerTeams,
+  lossIsReported,
+  installChecksEpoch,
+  acceptChecksEpoch,
+  acceptFollowsInstall,
+  serveFollowsAccept,
+  learnFollowsServe,
+  learnChecksEpoch,
+  learnChecksBranch
+}
+
+/* Whether a rule applies in this variant. WITHOUT is 0 if all of them do. */
+#define RULE(name) (WITHOUT != name)

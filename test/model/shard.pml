@@ -1,0 +1,102 @@
+/*
+ * One shard of an entity type, for the model checker Spin. `npm run model` checks it, and
+ * docs/internals/how-the-library-is-tested.md says what that proves.
+ *
+ * Each process may take any step that is possible, at any time or never. That covers delays, lost messages, pauses and
+ * crashes. There is no membership: a takeover hears from any set of processes, and picks any team.
+ *
+ * A request and its answer are one step. So are all pages of an install, because a copy does not change after a
+ * promise. Refusals and owners that resign are left out, because they only remove behaviour. No takeover
+ * runs out of patience, and a merge of two branches keeps all rows.
+ *
+ * Each variant in variants.ts sets these constants:
+ *   NAMES, TAKEOVERS, COMMANDS, RESTARTS   the bounds: at most 5, 5, 2 and 3
+ *   FIRST_TEAM     takeover 1 is complete, and its team has this size; 0 for a new shard
+ *   MAX_TEAM       the most members that a later team may have: 1, 2 or 3
+ *   SHARED_EPOCH   this takeover has the same epoch as the one before it; 0 for none
+ *   RUNS           which runs to explore, see runs.pml
+ *   WITHOUT        the rule to remove, see rules.pml
+ */
+#include "rules.pml"
+#include "state.pml"
+#include "runs.pml"
+#include "properties.pml"
+#include "quorum.pml"
+#include "takeover.pml"
+#include "commands.pml"
+
+/* A restart keeps the name of a process, and nothing else. */
+#define CAN_RESTART(n) (restarts < RESTARTS && RUN_ALLOWS_RESTART(n))
+inline restart(n) {
+  printf("process %d restarts\n", n);
+  restarts++;
+  process[n].generation = process[n].generation + RULE(restartIsNewProcess);
+  process[n].promised = 0;
+  process[n].config = NONE;
+  process[n].isReleased = false;
+  process[n].serves = NONE;
+  dropCopy(n)
+}
+
+#define STEPS_OF_TAKEOVER(t, n) \
+  :: d_step { CAN_BEGIN(t, n) -> begin(t, n) } \
+  :: d_step { CAN_PROMISE(t, n) -> promise(t, n) } \
+  :: atomic { CAN_DECIDE(t, n) -> chooseTeam(t, n); d_step { decide(t, n) } } \
+  :: d_step { CAN_INSTALL(t, n) -> install(t, n) } \
+  :: d_step { CAN_ACCEPT(t, n) -> acceptConfig(t, n) } \
+  :: d_step { CAN_SERVE(t, n) -> serve(t, n) } \
+  :: d_step { CAN_LEARN(t, n) -> learn(t, n) }
+
+/* The processes that run under name n, one after the other. */
+proctype Name(byte n) {
+  do
+  :: d_step { CAN_APPLY(n) -> apply(n) }
+  :: d_step { CAN_APPEND(0, n) -> append(0, n) }
+  :: d_step { CAN_APPEND(1, n) -> append(1, n) }
+  :: d_step { CAN_RESTART(n) -> restart(n) }
+#if RUNS == SORTED_BY_EPOCH
+  STEPS_OF_TAKEOVER(current, n)
+  :: d_step { n == 0 && CAN_END_EPOCH -> endEpoch() }
+#else
+#if FIRST_TEAM == 0
+  STEPS_OF_TAKEOVER(1, n)
+#endif
+  STEPS_OF_TAKEOVER(2, n)
+#if TAKEOVERS >= 3
+  STEPS_OF_TAKEOVER(3, n)
+#endif
+#if TAKEOVERS >= 4
+  STEPS_OF_TAKEOVER(4, n)
+#endif
+#if TAKEOVERS >= 5
+  STEPS_OF_TAKEOVER(5, n)
+#endif
+#endif
+  od
+}
+
+/* Process 0 is the owner, 1 the backup and 2 the witness. No other process knows the shard. */
+inline completeFirstTakeover() {
+  takeover[1].phase = SERVED;
+  takeover[1].team = FIRST(FIRST_TEAM);
+  takeover[1].holders = FIRST(FIRST_TEAM) & FIRST(2);
+  for (i : 0 .. FIRST_TEAM - 1) {
+    process[i].promised = 1;
+    process[i].config = 1;
+    process[i].isReleased = true;
+    process[i].copy.installedBy = HAS(takeover[1].holders, i);
+    process[i].copy.branch = HAS(takeover[1].holders, i)
+  }
+  process[0].serves = 1;
+  lastServed = 1
+}
+
+init {
+  byte n;
+  atomic {
+#if FIRST_TEAM > 0
+    d_step { completeFirstTakeover() };
+#endif
+    for (n : 0 .. NAMES - 1) { run Name(n) }
+  }
+}
