@@ -15,7 +15,7 @@ import { allManifests, fromGuide, kubernetesGuide } from './guides.js'
 import { buildBaseImages, buildImage } from './images.js'
 import { apply, rolledOut } from './kubectl.js'
 import { followLogs, type Logs } from './logs.js'
-import { header, observe, warningsSince } from './observe.js'
+import { header, observe, type Outcome, rowWithoutFigures, warningsSince } from './observe.js'
 import { shell } from './programs.js'
 import { startPrometheus } from './prometheus.js'
 
@@ -73,12 +73,21 @@ announce('first start')
 const firstStartSeconds = await firstStart(logs)
 await startPrometheus()
 
+/** An event that cannot be set up or judged has failed, and the later ones still run. */
+const prepareAndObserve = async (event: KubernetesEvent): Promise<Outcome> => {
+  try {
+    await event.prepare?.(logs)
+    return await observe(event, logs)
+  } catch (error) {
+    return { row: rowWithoutFigures(event, 'FAILED'), problems: [String(error)] }
+  }
+}
+
 const rows = new Map<KubernetesEvent, readonly string[]>()
 const chosen = events.filter(({ name }) => names.includes(name))
 for (const [index, event] of chosen.entries()) {
   announce(`${index + 1} of ${chosen.length}: ${event.title}`)
-  await event.prepare?.(logs)
-  const outcome = await observe(event, logs)
+  const outcome = await prepareAndObserve(event)
   progress(
     outcome.row
       .map((cell, column) => `${header[column]}: ${cell}`)

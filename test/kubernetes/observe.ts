@@ -29,6 +29,12 @@ export interface Outcome {
   readonly problems: readonly string[]
 }
 
+export const rowWithoutFigures = ({ title }: KubernetesEvent, result: string): string[] => [
+  title,
+  result,
+  ...header.slice(2).map(() => '–'),
+]
+
 /** The users are there for this long before and after the event. */
 const marginMs = 3000
 
@@ -43,7 +49,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       problems.push(String(error))
       return 'FAILED'
     })
-  if (lostPods === 'all') return { row: [title, await run(), ...header.slice(2).map(() => '–')], problems }
+  if (lostPods === 'all') return { row: rowWithoutFigures(event, await run()), problems }
 
   const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
   const users = new Users(serviceIp, lostPods === 'some')
