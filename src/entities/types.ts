@@ -76,7 +76,7 @@ export class EntityError extends GossipError {
      * - `INVALID_COMMAND`: the command fails validation, is not JSON, or is too large.
      * - `REDUCER_FAILED`: the reducer has thrown `cause`.
      * - `INVALID_OUTCOME`: the new state or the reply is not JSON, or is too large.
-     * - `BACKLOG`: so many commands wait before this one that it could not be sent in time. The refusal comes at once.
+     * - `BACKLOG`: so many commands wait before this one that it could not be sent in time.
      * - `UNAVAILABLE`: no owner has taken the command within `timeoutMs`.
      * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time, or two owners have failed while they had the command. The
      *   command may have been applied, or may still be.

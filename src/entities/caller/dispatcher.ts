@@ -6,15 +6,13 @@ import { textOf } from '../protocol/json-text.js'
 import type { Failure, Result } from '../protocol/steps.js'
 import { shardCount, shardOf } from '../protocol/teams.js'
 import { EntityError } from '../types.js'
-import { type Command, Lane } from './lane.js'
+import { backlog, type Command, Lane } from './lane.js'
 
 const maxIdLength = 1000
 /** The memory for waiting commands, in characters. */
 const maxWaitingLength = 256 * 1024 * 1024
 /** What a waiting command takes beside its texts. */
 const overheadLength = 200
-/** A lane takes no command that would wait for more than this share of the timeout. The rest is for a move, or a slower owner. */
-const maxBacklogShare = 1 / 3
 
 /** The calling side of a process: it checks each command, gives it to the lane of its shard, and ends it at its timeout. */
 export class Dispatcher {
@@ -82,14 +80,14 @@ export class Dispatcher {
 
   /** Throws if the command would only lengthen a backlog. An early refusal lets the backlog end soon after its cause. */
   #laneWithRoomFor(id: string): Lane {
-    const { timeoutMs, reports } = this.context
+    const { reports } = this.context
     const lane = this.#lanes[shardOf(id)] as Lane
-    if (lane.backlogMs <= maxBacklogShare * timeoutMs && this.#waitingLength < maxWaitingLength) return lane
+    if (lane.hasRoom && this.#waitingLength < maxWaitingLength) return lane
     reports.warn(
       'entities-backlog',
       'this node refuses commands, because they come faster than their owners confirm them',
     )
-    throw new EntityError('BACKLOG', id, 'too many commands wait before it; it was not applied')
+    throw new EntityError(backlog.code, id, backlog.cause)
   }
 
   #expire(): void {

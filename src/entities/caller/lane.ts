@@ -1,7 +1,7 @@
 import { EMPTY, first, map, type Observable, retry, Subscription, switchMap, take, timer } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../protocol/bundles.js'
-import { fullLength, type Result, type Steps } from '../protocol/steps.js'
+import { type Failure, fullLength, type Result, type Steps } from '../protocol/steps.js'
 import { backupIn, nameOf, ownerIn, type Process } from '../protocol/teams.js'
 
 /** A call of `dispatch` that has no result yet. */
@@ -28,9 +28,13 @@ interface OpenBatch {
   readonly goneOwners: Set<Process>
 }
 
+export const backlog: Failure = { code: 'BACKLOG', cause: 'too many commands wait before it; it was not applied' }
+
 const maxBatchCommands = 500
 /** A command may crash the process that runs it, and must not go on to crash all others. */
 const maxGoneOwners = 2
+/** No command waits behind others for more than this share of the timeout. The rest is for a move, or a slower owner. */
+const maxBacklogShare = 1 / 3
 const firstRetryMs = 4
 const maxRetryMs = 512
 
@@ -47,7 +51,9 @@ export class Lane {
   #waitForOwner = Subscription.EMPTY
   /** A batch that an owner may have applied. Only its repetition can bring the results. */
   #doubtful: OpenBatch | undefined
-  /** The pace at which the owner works off a backlog. It is 0 while each batch takes all waiting commands. */
+  /** The time for each command in the last batch. It is 0 if that batch has taken all waiting commands. */
+  #lastMsPerCommand = 0
+  /** The pace at which the owner works off a backlog: the faster of the last two batches, so that a single pause does not count. */
   #msPerCommand = 0
 
   constructor(
@@ -59,9 +65,13 @@ export class Lane {
     return this.#commands.values().next().value
   }
 
-  /** How long a further command would wait for those before it. */
-  get backlogMs(): number {
-    return this.#commands.size * this.#msPerCommand
+  /** Whether a further command would be confirmed in time. */
+  get hasRoom(): boolean {
+    return this.#commands.size * this.#msPerCommand <= this.#maxBacklogMs
+  }
+
+  get #maxBacklogMs(): number {
+    return maxBacklogShare * this.context.timeoutMs
   }
 
   add(command: Command): void {
@@ -140,6 +150,7 @@ export class Lane {
     this.#isInFlight = false
     if (answer.kind === 'done') {
       this.#takeResults(answer.response, batch, sentMs)
+      if (!this.hasRoom) this.#refuseExcess()
       return this.#sendToOwner()
     }
     if (answer.kind !== 'refused') this.#doubtful = batch
@@ -154,13 +165,21 @@ export class Lane {
     const results = JSON.parse(response.results) as readonly Result[]
     const hasBacklog = isFull || results.length < commands.length
     this.#doubtful = undefined
-    this.#msPerCommand = hasBacklog ? (scheduler.now() - sentMs) / results.length : 0
+    const msPerCommand = hasBacklog ? (scheduler.now() - sentMs) / results.length : 0
+    this.#msPerCommand = Math.min(msPerCommand, this.#lastMsPerCommand)
+    this.#lastMsPerCommand = msPerCommand
     reports.noteBranch(this.shard, response.branch)
     commands.forEach((command, i) => {
       const result = results[i]
       if (result === undefined) command.mayHaveRun = false
       else this.#settle(command, result)
     })
+  }
+
+  /** Refuses the last commands of a backlog that grew before its pace was known. They would only time out, and delay later ones. */
+  #refuseExcess(): void {
+    const excess = [...this.#commands].slice(Math.ceil(this.#maxBacklogMs / this.#msPerCommand))
+    for (const command of excess) this.#settle(command, backlog)
   }
 
   #giveUp({ commands, goneOwners }: OpenBatch): void {

@@ -1,0 +1,151 @@
+import { createEntities } from 'grapevine-rx/entities'
+import { Fleet, ids } from './fleet.js'
+
+describe('with holders on three machines', () => {
+  test('switching one off loses no confirmed command, and commands go on within 10 s', async () => {
+    const fleet = new Fleet([])
+    fleet.startOnMachines(['m1', 'm2', 'm3'])
+    await fleet.addToAll('m1a')
+    fleet.switchOff('m2')
+    const { result, ms } = await fleet.timed(() => fleet.addToAll('m1a'))
+    expect([result, fleet.problems]).toEqual([[2], []])
+    expect(ms).toBeLessThan(10_000)
+  })
+
+  test.each([0, 20, 300])(
+    'switching one off %i ms into a deploy loses no confirmed command [slow]',
+    async (afterMs) => {
+      const fleet = new Fleet([], {}, { link: { latencyMs: 10 } })
+      fleet.startOnMachines(['m1', 'm2', 'm3'])
+      await fleet.addToAll('m1a')
+      fleet.cluster.leave('m3a')
+      await fleet.cluster.advanceByAsync(afterMs)
+      fleet.switchOff('m2')
+      expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[2], []])
+    },
+  )
+})
+
+test('holders that were all given the same zone report that', async () => {
+  const fleet = new Fleet([])
+  fleet.startOnMachines(['m1'])
+  expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-one-zone']])
+})
+
+describe('when a side returns from a partition that has outlasted the patience [slow]', () => {
+  /** Two of six processes are cut off. They have both copies of some entities. */
+  const cutOff = async (): Promise<Fleet> => {
+    const fleet = new Fleet(['a', 'b', 'c', 'd', 'e', 'f'], { patienceMs: 8000 })
+    for (let i = 0; i < 3; i++) await fleet.addToAll('a')
+    fleet.cluster.network.partition(['e', 'f'])
+    await fleet.cluster.advanceByAsync(20_000)
+    return fleet
+  }
+
+  test('an idle side undoes nothing, also of the commands that arrive while it returns', async () => {
+    const fleet = await cutOff()
+    await fleet.addToAll('a', 1000)
+    fleet.cluster.network.heal()
+    const commands: Promise<number>[] = []
+    for (let i = 0; i < 20; i++) {
+      commands.push(...ids.map((id) => fleet.on('a').dispatch(id, 1000)))
+      await fleet.cluster.advanceByAsync(500)
+    }
+    await fleet.settle(commands)
+    // 21,000 are the entities that the larger side has begun again.
+    expect(await fleet.addToAll('f', 0)).toEqual([21_000, 21_003])
+  })
+
+  test('an entity that neither side has changed gets its state back, and is no conflict', async () => {
+    const fleet = await cutOff()
+    fleet.cluster.network.heal()
+    await fleet.cluster.advanceByAsync(10_000)
+    expect(await fleet.addToAll('a', 0)).toEqual([3])
+    expect(fleet.problems).not.toContain('entities-conflict')
+  })
+})
+
+test('a process that is cut off and gets no command begins no branch [slow]', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 3000 })
+  await fleet.addToAll('a')
+  fleet.cluster.network.partition(['c'])
+  await fleet.cluster.advanceByAsync(12_000)
+  fleet.cluster.network.heal()
+  await fleet.cluster.advanceByAsync(5000)
+  expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], []])
+})
+
+test('a caller reports the shard whose holders have all restarted, because no holder can know', async () => {
+  const fleet = new Fleet([], { role: 'store' })
+  fleet.start('gateway')
+  fleet.start('a', ['store'])
+  await fleet.settle([fleet.on('gateway').dispatch('x', 1)])
+  fleet.crash('a')
+  fleet.start('a', ['store'])
+  await fleet.cluster.advanceByAsync(3000)
+  expect(await fleet.settle([fleet.on('gateway').dispatch('x', 1)])).toEqual([1])
+  await fleet.cluster.advanceByAsync(10)
+  const losses = fleet.diagnostics.filter(({ kind }) => kind === 'entities-lost')
+  expect(losses).toMatchObject([{ message: expect.stringMatching(/the shards \d+ may continue/) as unknown }])
+})
+
+test('the patience is a bound although a new process joins every three seconds [slow]', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 10_000 })
+  await fleet.addToAll('a')
+  for (const host of ['b', 'c']) fleet.crash(host)
+  let answered = 0
+  const count = (): void => {
+    answered += 1
+  }
+  for (const id of ids) void fleet.on('a').dispatch(id, 1).then(count)
+  for (const host of ['d', 'e', 'f', 'g', 'h']) {
+    fleet.start(host)
+    await fleet.cluster.advanceByAsync(3000)
+  }
+  expect(answered).toBe(ids.length)
+})
+
+test('no takeover waits for voters that have restarted, and the possible loss is reported', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  await fleet.addToAll('a')
+  for (const host of ['b', 'c']) fleet.crash(host)
+  for (const host of ['b', 'c']) fleet.start(host)
+  const { result, ms } = await fleet.timed(() => fleet.addToAll('a', 0))
+  expect([result, fleet.problems]).toEqual([[0, 1], ['entities-lost']])
+  expect(ms).toBeLessThan(5000)
+})
+
+test('a deploy that adds a role loses no command [slow]', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  let count = 0
+  for (const old of ['a', 'b', 'c']) {
+    fleet.cluster.start(`${old}2`, { seeds: fleet.cluster.names, options: { roles: ['worker'] } })
+    fleet.create(`${old}2`, { role: 'worker' })
+    await fleet.cluster.advanceByAsync(2000)
+    expect([await fleet.addToAll(old), await fleet.addToAll(`${old}2`)]).toEqual([[count + 1], [count + 2]])
+    count += 2
+    await fleet.leave(old)
+  }
+  expect([await fleet.addToAll('a2', 0), fleet.problems]).toEqual([[6], []])
+})
+
+test('a command that crashes its owner is tried on two processes [slow]', async () => {
+  const { cluster } = new Fleet([])
+  const victims: string[] = []
+  const start = (host: string, roles: string[]) => {
+    const reduce = () => {
+      victims.push(host)
+      cluster.network.partition([host])
+      cluster.scheduler.schedule(() => cluster.crash(host))
+      return {}
+    }
+    const gossip = cluster.start(host, { seeds: cluster.names, options: { roles } })
+    return createEntities(gossip, 'bomb', { role: 'worker', initial: 0, reduce })
+  }
+  const bombs = start('caller', [])
+  for (const host of ['a', 'b', 'c', 'd', 'e']) start(host, ['worker'])
+  cluster.advanceBy(3000)
+  await expect(cluster.settle(bombs.dispatch('x', null), 60_000)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await cluster.advanceByAsync(10_000)
+  expect(victims).toHaveLength(2)
+})
