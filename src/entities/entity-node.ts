@@ -121,6 +121,9 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
   const messages = new TypeMessages(gossip, type)
   const placement = new Placement(gossip, keys, type, settings)
   const bundles = new Bundles(messages, scheduler, () => placement.self)
-  const reports = new Reports(type, { scheduler, report: settings.isLossy ? () => undefined : keys.report })
+  const report: Namespace['report'] = (problem) => {
+    if (!settings.isLossy) keys.report(problem)
+  }
+  const reports = new Reports(type, { scheduler, report })
   return { ...settings, scheduler, clock, random, messages, placement, bundles, reports }
 }

@@ -1,4 +1,4 @@
-import { EMPTY, first, map, type Observable, retry, Subscription, switchMap, take, timer } from 'rxjs'
+import { EMPTY, map, type Observable, retry, Subscription, switchMap, take, throwIfEmpty, timer } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../protocol/bundles.js'
 import { type Failure, fullLength, type Result, type Steps } from '../protocol/steps.js'
@@ -107,7 +107,7 @@ export class Lane {
       timer(Math.min(maxRetryMs, firstRetryMs * 2 ** failures), scheduler)
     const whenServing$ = (owner: Process): Observable<Process> =>
       messages.stream$(nameOf(owner), 'serving', { to: owner, shard }).pipe(
-        first(),
+        throwIfEmpty(),
         retry({ delay: pause$ }),
         map(() => owner),
       )

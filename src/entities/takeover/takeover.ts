@@ -144,7 +144,9 @@ export class Takeover {
     const waitedMs = shard.patience.countBlocked(config?.epoch ?? 0)
     const hasWaitedEnough = waitedMs >= patienceMs || (isLossy && needed.every((name) => placement.isDown(name)))
     // The larger side of a partition may go on without a loss, so the small side begins no branch that no caller needs.
-    if (hasWaitedEnough && (shard.isWanted || !placement.isMinority)) return { kind: 'branch', formerTeams: [], reason }
+    // Lossy entities do, because their first caller could not wait for the next attempt.
+    const isNeeded = isLossy || shard.isWanted || !placement.isMinority
+    if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerTeams: [], reason }
     // Widening circles would make each further attempt take several round trips.
     shard.mustAskAll = true
     if (waitedMs >= longWaitMs)

@@ -22,6 +22,16 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBe(10)
   })
 
+  test('delays requests only during the first timeouts of a node that is cut off [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    limited.cluster.network.partition(['a'], ['b', 'c'])
+    for (let i = 0; i < 300; i++) await limited.send('a', `client-${i}`, 100)
+    await limited.send('', '', 2000)
+    expect(limited.allowed).toHaveLength(300)
+    expect(limited.requests.filter(({ waitedMs }) => waitedMs > 100).length).toBeLessThanOrEqual(30)
+    expect(new Set(limited.reports)).toEqual(new Set(['rate-limit-local']))
+  })
+
   test('counts at once while an owner is silent, and reports these hits when it answers again', async () => {
     const limited = new LimitedCluster(kind, { ...ten, timeoutMs: 100 })
     await sendAll(limited, 'a', 1000)
@@ -57,5 +67,18 @@ describe.each(kinds)('the %s store', (kind) => {
     await limited.send('', '', 15_000)
     await sendAll(limited, 'a', 1000)
     expect(lastHits(limited)).toEqual([5])
+  })
+
+  test('goes on without a report when the majority has failed [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    await sendAll(limited, 'a', 1000)
+    limited.cluster.crash('b')
+    limited.cluster.crash('c')
+    await limited.send('', '', 15_000)
+    await sendAll(limited, 'a', 1500)
+    expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBeLessThan(100)
+    // The node has no copy of the counters that b and c shared.
+    expect(lastHits(limited).sort()).toEqual([1, 2])
+    expect(limited.reports).toEqual([])
   })
 })
