@@ -59,7 +59,7 @@ export class Placement {
   live: readonly Process[] = []
   /** The processes that should hold shards. */
   candidates: readonly Process[] = []
-  /** The members that may hold shards and have failed. Until the live members have sent their markers, they count, too. */
+  /** The members that may hold shards and have failed, and the peers that this node has not heard from yet. */
   missing: readonly PeerName[] = []
   /** Whether half of the members that may hold shards have failed, or more. */
   isMinority = false

@@ -9,7 +9,7 @@ type Kind = Diagnostic['kind'] & `entities-${string}`
 
 const warningIntervalMs = 60_000
 const lossIntervalMs = 1000
-/** A report counts the further ids. */
+/** A report names this many ids, and counts the rest. */
 const maxNamedIds = 100
 
 /** The diagnostics of one type of entities. All shards tend to have the same problem, so one report covers many of them. */

@@ -65,7 +65,10 @@ export class ReliableStream {
     }
     this.#undelivered.push(segment)
     if (links.ruleOf(from, to).bytesPerSecond === Infinity) this.#start(segment)
-    else if (this.#unsent.push(segment) === 1) this.#sendPacket(segment, bytes)
+    else {
+      this.#unsent.push(segment)
+      if (this.#unsent.length === 1) this.#sendPacket(segment, bytes)
+    }
   }
 
   abort(): void {

@@ -1,9 +1,9 @@
 import { createEntities, type EntityError } from 'grapevine-rx/entities'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 
 test('a paused process delays only the shards that it holds, also while another one leaves [slow]', async () => {
-  const fleet = new Fleet(['a', 'b', 'c', 'd', 'e', 'f'])
+  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'])
   const answeredWithin = async (ms: number, list: readonly string[]): Promise<string[]> => {
     const answered: string[] = []
     for (const id of list)
@@ -77,7 +77,7 @@ test('a scale-up from 6 to 12 on a tight CPU settles within 30 s, and no command
 })
 
 test('commands that do not wait for the backup all survive a deploy', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], { waitForBackup: false })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { waitForBackup: false })
   await fleet.addToAll('c')
   await fleet.leave('a')
   expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], []])

@@ -2,22 +2,22 @@ import { ConfigError, LifecycleError } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { z } from 'zod'
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 
 test('the commands of one node keep their order, and all nodes continue the same state', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   expect(await fleet.settle([1, 10, 100].map((by) => fleet.on('a').dispatch('x', by)))).toEqual([1, 11, 111])
   expect(await fleet.settle([fleet.on('c').dispatch('x', 1000)])).toEqual([1111])
   expect(fleet.problems).toEqual([])
 })
 
 test('a lone node confirms alone, and reports that it has no backup', async () => {
-  const fleet = new Fleet(['a'])
+  const fleet = new CounterFleet(['a'])
   expect([await fleet.addToAll('a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
 })
 
 test('a command without a confirmation fails exactly at its timeout, and says that its outcome is unknown', async () => {
-  const fleet = new Fleet(['a', 'b'], { timeoutMs: 70 })
+  const fleet = new CounterFleet(['a', 'b'], { timeoutMs: 70 })
   const { scheduler } = fleet.cluster
   fleet.cluster.pause('b')
   const failure = fleet
@@ -29,7 +29,7 @@ test('a command without a confirmation fails exactly at its timeout, and says th
 })
 
 test('a command that no process can take names the role, and says that it was not applied', async () => {
-  const fleet = new Fleet(['a'], { role: 'absent', timeoutMs: 70 })
+  const fleet = new CounterFleet(['a'], { role: 'absent', timeoutMs: 70 })
   await expect(fleet.cluster.settle(fleet.on('a').dispatch('x', 1))).rejects.toMatchObject({
     code: 'UNAVAILABLE',
     message: expect.stringMatching(/role .absent.*not applied/) as unknown,
@@ -49,7 +49,7 @@ test('owner names the node whose reducer runs', async () => {
 })
 
 test('a node without the role holds nothing, and can dispatch', async () => {
-  const fleet = new Fleet([], { role: 'store' })
+  const fleet = new CounterFleet([], { role: 'store' })
   fleet.start('a', ['store'])
   fleet.start('gateway')
   expect(await fleet.addToAll('gateway')).toEqual([1])
@@ -85,7 +85,7 @@ describe('a command that is refused changes nothing, and the commands around it 
     ['promise', { code: 'INVALID_OUTCOME' }],
     [7, { code: 'INVALID_COMMAND' }],
   ])('%s', async (command, expected) => {
-    const fleet = new Fleet(['a'])
+    const fleet = new CounterFleet(['a'])
     const lists = createEntities(fleet.cluster.gossip('a'), 'list', {
       initial: [] as unknown[],
       schema: z.string(),
@@ -99,7 +99,7 @@ describe('a command that is refused changes nothing, and the commands around it 
 })
 
 test('commands that exceed the size of a batch keep their order', async () => {
-  const fleet = new Fleet(['a', 'b'])
+  const fleet = new CounterFleet(['a', 'b'])
   const reduce = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
   const [texts] = ['a', 'b'].map((host) => createEntities(fleet.cluster.gossip(host), 'text', { initial: '', reduce }))
   const lengths = await fleet.settle(Array.from({ length: 8 }, () => texts!.dispatch('x', 100_000)))
@@ -107,7 +107,7 @@ test('commands that exceed the size of a batch keep their order', async () => {
 })
 
 test('state$ works in a marble test, and continues when the entity moves', () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   const { cluster } = fleet
   const add = () => void fleet.on('c').dispatch('x', 1)
   withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
@@ -130,7 +130,7 @@ test('createEntities refuses invalid options and a second creation, and close ma
   for (const mistake of mistakes)
     expect(() => createEntities(gossip, 'x', { ...options, ...mistake } as never)).toThrow(ConfigError)
   expect(() => createEntities(gossip, 'a/b', options)).toThrow(ConfigError)
-  const fleet = new Fleet(['a'])
+  const fleet = new CounterFleet(['a'])
   expect(() => createEntities(fleet.cluster.gossip('a'), 'counter', options)).toThrow(LifecycleError)
   await fleet.settle([fleet.on('a').close()])
   expect(await fleet.addToAll('a')).toEqual(['CLOSED'])

@@ -2,7 +2,7 @@ import { config, NEVER } from 'rxjs'
 import { type Gossip, ValueError } from 'grapevine-rx'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { Fleet } from './fleet.js'
+import { CounterFleet } from './counter-fleet.js'
 
 const options = { limits: { maxKeysPerPeer: 30 } }
 
@@ -26,7 +26,7 @@ afterEach(async () => {
 })
 
 test('a node without room for the counts of its shards reports that, serves, and closes', async () => {
-  const fleet = new Fleet([], {}, { options })
+  const fleet = new CounterFleet([], {}, { options })
   const counters = fleet.start('a')
   fleet.cluster.runUntil(
     () => fleet.cluster.gossip('a').namespace('entities').get('process/counter') !== undefined,
@@ -41,7 +41,7 @@ test('a node without room for the counts of its shards reports that, serves, and
 })
 
 test('a node without room for its marker reports that, and serves entities once it has room', async () => {
-  const fleet = new Fleet([], {}, { options })
+  const fleet = new CounterFleet([], {}, { options })
   fleet.cluster.start('a', { seeds: ['b'] })
   fleet.create('a')
   const free = fill(fleet.cluster.gossip('a'))
@@ -53,7 +53,7 @@ test('a node without room for its marker reports that, and serves entities once 
 })
 
 test('a deploy with a full new node and a crash loses no command, and the new node takes over once it has room', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], {}, { options })
+  const fleet = new CounterFleet(['a', 'b', 'c'], {}, { options })
   expect(await fleet.addToAll('a')).toEqual([1])
   fleet.start('d')
   const free = fill(fleet.cluster.gossip('d'))
@@ -68,7 +68,7 @@ test('a deploy with a full new node and a crash loses no command, and the new no
 })
 
 test('a node that leaves without a marker does not publish one when it has room again', () => {
-  const fleet = new Fleet([], {}, { options })
+  const fleet = new CounterFleet([], {}, { options })
   const gossip = fleet.cluster.start('a', { seeds: ['b'] })
   fleet.create('a')
   const free = fill(gossip)

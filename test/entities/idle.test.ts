@@ -1,7 +1,7 @@
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 
 test('an idle entity is deleted unless it has a subscriber', async () => {
-  const fleet = new Fleet(['a', 'b'], { idleMs: 2000 })
+  const fleet = new CounterFleet(['a', 'b'], { idleMs: 2000 })
   const addToBoth = () => fleet.settle(['idle', 'watched'].map((id) => fleet.on('a').dispatch(id, 1)))
   fleet.on('b').state$('watched').subscribe()
   await addToBoth()
@@ -10,7 +10,7 @@ test('an idle entity is deleted unless it has a subscriber', async () => {
 })
 
 test('state$ does not go back if it begins while its entity is being deleted', async () => {
-  const fleet = new Fleet(['a', 'b'], { idleMs: 2000 }, { link: { latencyMs: 100 } })
+  const fleet = new CounterFleet(['a', 'b'], { idleMs: 2000 }, { link: { latencyMs: 100 } })
   const seen = new Map(ids.slice(0, 20).map((id) => [id, [] as number[]]))
   const addToAll = () => fleet.settle([...seen.keys()].map((id) => fleet.on('a').dispatch(id, 1)))
   await addToAll()
@@ -29,7 +29,7 @@ test('state$ does not go back if it begins while its entity is being deleted', a
 })
 
 test('the idle time of an entity continues when it moves', async () => {
-  const fleet = new Fleet(['a'], { idleMs: 200_000 })
+  const fleet = new CounterFleet(['a'], { idleMs: 200_000 })
   await fleet.addToAll('a')
   fleet.cluster.advanceBy(150_000)
   fleet.start('b')

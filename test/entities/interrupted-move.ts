@@ -1,4 +1,4 @@
-import { Fleet } from './fleet.js'
+import { CounterFleet } from './counter-fleet.js'
 
 const ids = Array.from({ length: 40 }, (_, i) => `counter-${i}`)
 
@@ -22,7 +22,7 @@ export const interruptMove = async ({
   fault,
   victims,
 }: Plan): Promise<string[]> => {
-  const fleet = new Fleet(['a', 'b', 'c'], {}, { link: { latencyMs: 10 } })
+  const fleet = new CounterFleet(['a', 'b', 'c'], {}, { link: { latencyMs: 10 } })
   const { cluster } = fleet
   const broken = new Set<string>()
   const replies = new Map(ids.map((id) => [id, new Set<number>()]))

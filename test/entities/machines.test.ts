@@ -1,9 +1,9 @@
 import { createEntities } from 'grapevine-rx/entities'
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 
 describe('with holders on three machines', () => {
   test('switching one off loses no confirmed command, and commands go on within 10 s', async () => {
-    const fleet = new Fleet([])
+    const fleet = new CounterFleet([])
     fleet.startOnMachines(['m1', 'm2', 'm3'])
     await fleet.addToAll('m1a')
     fleet.switchOff('m2')
@@ -15,7 +15,7 @@ describe('with holders on three machines', () => {
   test.each([0, 20, 300])(
     'switching one off %i ms into a deploy loses no confirmed command [slow]',
     async (afterMs) => {
-      const fleet = new Fleet([], {}, { link: { latencyMs: 10 } })
+      const fleet = new CounterFleet([], {}, { link: { latencyMs: 10 } })
       fleet.startOnMachines(['m1', 'm2', 'm3'])
       await fleet.addToAll('m1a')
       fleet.cluster.leave('m3a')
@@ -27,15 +27,15 @@ describe('with holders on three machines', () => {
 })
 
 test('holders that were all given the same zone report that', async () => {
-  const fleet = new Fleet([])
+  const fleet = new CounterFleet([])
   fleet.startOnMachines(['m1'])
   expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-one-zone']])
 })
 
 describe('when a side returns from a partition that has outlasted the patience [slow]', () => {
   /** Two of six processes are cut off. They have both copies of some entities. */
-  const cutOff = async (): Promise<Fleet> => {
-    const fleet = new Fleet(['a', 'b', 'c', 'd', 'e', 'f'], { patienceMs: 8000 })
+  const cutOff = async (): Promise<CounterFleet> => {
+    const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], { patienceMs: 8000 })
     for (let i = 0; i < 3; i++) await fleet.addToAll('a')
     fleet.cluster.network.partition(['e', 'f'])
     await fleet.cluster.advanceByAsync(20_000)
@@ -66,7 +66,7 @@ describe('when a side returns from a partition that has outlasted the patience [
 })
 
 test('a process that is cut off and gets no command begins no branch [slow]', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 3000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 3000 })
   await fleet.addToAll('a')
   fleet.cluster.network.partition(['c'])
   await fleet.cluster.advanceByAsync(12_000)
@@ -76,7 +76,7 @@ test('a process that is cut off and gets no command begins no branch [slow]', as
 })
 
 test('a caller reports the shard whose holders have all restarted, because no holder can know', async () => {
-  const fleet = new Fleet([], { role: 'store' })
+  const fleet = new CounterFleet([], { role: 'store' })
   fleet.start('gateway')
   fleet.start('a', ['store'])
   await fleet.settle([fleet.on('gateway').dispatch('x', 1)])
@@ -90,7 +90,7 @@ test('a caller reports the shard whose holders have all restarted, because no ho
 })
 
 test('the patience is a bound although a new process joins every three seconds [slow]', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 10_000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 10_000 })
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   let answered = 0
@@ -106,7 +106,7 @@ test('the patience is a bound although a new process joins every three seconds [
 })
 
 test('no takeover waits for voters that have restarted, and the possible loss is reported', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   for (const host of ['b', 'c']) fleet.start(host)
@@ -116,7 +116,7 @@ test('no takeover waits for voters that have restarted, and the possible loss is
 })
 
 test('a deploy that adds a role loses no command [slow]', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   let count = 0
   for (const old of ['a', 'b', 'c']) {
     fleet.cluster.start(`${old}2`, { seeds: fleet.cluster.names, options: { roles: ['worker'] } })
@@ -130,7 +130,7 @@ test('a deploy that adds a role loses no command [slow]', async () => {
 })
 
 test('a command that crashes its owner is tried on two processes [slow]', async () => {
-  const { cluster } = new Fleet([])
+  const { cluster } = new CounterFleet([])
   const victims: string[] = []
   const start = (host: string, roles: string[]) => {
     const reduce = () => {

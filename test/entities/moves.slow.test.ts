@@ -1,8 +1,8 @@
 import { createEntities } from 'grapevine-rx/entities'
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 
 /** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
-const longestWaitMs = async (fleet: Fleet, host: string, forMs: number): Promise<number> => {
+const longestWaitMs = async (fleet: CounterFleet, host: string, forMs: number): Promise<number> => {
   const { scheduler } = fleet.cluster
   let longestMs = 0
   for (const endMs = scheduler.now() + forMs; scheduler.now() < endMs;) {
@@ -14,7 +14,7 @@ const longestWaitMs = async (fleet: Fleet, host: string, forMs: number): Promise
 }
 
 test('a deploy loses no command, and delays none by more than 100 ms', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   fleet.start('d')
   expect(await longestWaitMs(fleet, 'c', 150)).toBeLessThanOrEqual(100)
   fleet.cluster.leave('a')
@@ -23,7 +23,7 @@ test('a deploy loses no command, and delays none by more than 100 ms', async () 
 })
 
 test('a rolling deploy loses none of the edits that all processes make meanwhile', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   const docs = ids.slice(0, 12)
   const edits: Promise<number>[] = []
   const edit = async (): Promise<void> => {
@@ -47,7 +47,7 @@ test('a rolling deploy loses none of the edits that all processes make meanwhile
 })
 
 test('states of almost 1 MiB move, and so do replies that together exceed a response', async () => {
-  const fleet = new Fleet(['a'])
+  const fleet = new CounterFleet(['a'])
   const options = {
     initial: '',
     reduce: (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text }),
@@ -63,7 +63,7 @@ test('states of almost 1 MiB move, and so do replies that together exceed a resp
 })
 
 test('a crash loses no command, and delays none by more than 1 s', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('c')
   fleet.crash('a')
   expect(await longestWaitMs(fleet, 'c', 100)).toBeLessThanOrEqual(1000)
@@ -72,7 +72,7 @@ test('a crash loses no command, and delays none by more than 1 s', async () => {
 
 test('five processes that leave at once hand everything to the sixth', async () => {
   const hosts = ['a', 'b', 'c', 'd', 'e']
-  const fleet = new Fleet([...hosts, 'last'])
+  const fleet = new CounterFleet([...hosts, 'last'])
   await fleet.addToAll('a')
   for (const host of hosts) fleet.cluster.leave(host)
   fleet.cluster.advanceBy(2000)
@@ -84,14 +84,14 @@ test('five processes that leave at once hand everything to the sixth', async () 
 })
 
 test('close hands the entities over while the node stays in the cluster', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('a')
   await fleet.settle(['a', 'b'].map((host) => fleet.on(host).close()))
   expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], ['entities-no-backup']])
 })
 
 test('of two processes, the survivor of a crash goes on when the other restarts under its name', async () => {
-  const fleet = new Fleet(['a', 'b'], { timeoutMs: 5000 })
+  const fleet = new CounterFleet(['a', 'b'], { timeoutMs: 5000 })
   await fleet.addToAll('a')
   fleet.crash('b')
   expect(await fleet.addToAll('a', 0)).toEqual(['OUTCOME_UNKNOWN', 'UNAVAILABLE'])
@@ -100,7 +100,7 @@ test('of two processes, the survivor of a crash goes on when the other restarts 
 })
 
 test('new processes on the small side of a partition do not make it a majority', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], { timeoutMs: 3000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { timeoutMs: 3000 })
   await fleet.addToAll('a')
   fleet.cluster.network.partition(['a', 'b'])
   fleet.cluster.advanceBy(8000)
@@ -113,7 +113,7 @@ test('new processes on the small side of a partition do not make it a majority',
 
 describe('beyond the guarantee', () => {
   test('entities that have lost both copies start again after the patience, and that is reported', async () => {
-    const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 15_000 })
+    const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 15_000 })
     await fleet.addToAll('a')
     for (const host of ['a', 'b']) fleet.crash(host)
     expect(await fleet.addToAll('c', 0)).toEqual([0, 1])
@@ -121,7 +121,7 @@ describe('beyond the guarantee', () => {
   })
 
   test('after a partition that outlasts the patience, the later change stays, and the entities are reported', async () => {
-    const fleet = new Fleet(['a', 'b'], { patienceMs: 3000 })
+    const fleet = new CounterFleet(['a', 'b'], { patienceMs: 3000 })
     fleet.cluster.network.partition(['a'])
     for (const [host, by] of [
       ['a', 1],
@@ -137,7 +137,7 @@ describe('beyond the guarantee', () => {
   })
 
   test('a process that is cut off reports that its leave could not hand over, and the others lose nothing', async () => {
-    const fleet = new Fleet(['a', 'b', 'c'])
+    const fleet = new CounterFleet(['a', 'b', 'c'])
     await fleet.addToAll('a')
     fleet.cluster.network.partition(['a'])
     await fleet.leave('a')
@@ -146,7 +146,7 @@ describe('beyond the guarantee', () => {
   })
 
   test('the last process reports that its entities end with it', async () => {
-    const fleet = new Fleet(['a'])
+    const fleet = new CounterFleet(['a'])
     await fleet.addToAll('a')
     await fleet.leave('a')
     expect(fleet.problems).toContain('entities-not-handed-over')

@@ -2,7 +2,7 @@
 import { createMessages } from 'grapevine-rx/messages'
 import { timer } from 'rxjs'
 import type { Answer } from '../../src/entities/protocol/steps.js'
-import { Fleet, ids } from './fleet.js'
+import { CounterFleet, ids } from './counter-fleet.js'
 import { interruptMove, type Plan } from './interrupted-move.js'
 
 test.each<[string, Plan]>([
@@ -35,7 +35,7 @@ test.each<[string, Plan]>([
 })
 
 test('processes that create the entities at the same moment hear from each other before they begin a shard', async () => {
-  const fleet = new Fleet([], {}, { link: { latencyMs: 50 } })
+  const fleet = new CounterFleet([], {}, { link: { latencyMs: 50 } })
   const hosts = ['a', 'b', 'c']
   for (const host of hosts) fleet.cluster.start(host, { seeds: ['a'] })
   fleet.cluster.advanceBy(5000)
@@ -44,7 +44,7 @@ test('processes that create the entities at the same moment hear from each other
 })
 
 test('a process that creates the entities on the small side of a partition begins no shard', async () => {
-  const fleet = new Fleet([])
+  const fleet = new CounterFleet([])
   const hosts = ['a', 'b', 'c']
   for (const host of hosts) fleet.cluster.start(host, { seeds: ['a'] })
   fleet.cluster.advanceBy(5000)
@@ -56,8 +56,8 @@ test('a process that creates the entities on the small side of a partition begin
 })
 
 describe('a process that was cut off before it has heard of any shard', () => {
-  const cutOff = async (...side: readonly string[]): Promise<Fleet> => {
-    const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 120_000 }, { link: { latencyMs: 20 } })
+  const cutOff = async (...side: readonly string[]): Promise<CounterFleet> => {
+    const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 120_000 }, { link: { latencyMs: 20 } })
     const { cluster } = fleet
     cluster.start('bystander')
     await fleet.addToAll('a')
@@ -98,7 +98,7 @@ describe('a process that was cut off before it has heard of any shard', () => {
 })
 
 test('a process that has handed over takes nothing back while it waits for another handover', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'])
+  const fleet = new CounterFleet(['a', 'b', 'c'])
   const { cluster } = fleet
   await fleet.addToAll('a')
   cluster.gossip('a').delayLeave('another handover', timer(3000, cluster.scheduler), { isHandover: true })
@@ -120,7 +120,7 @@ describe('a process refuses', () => {
 
   /** Makes a process the backup of a shard, as an owner would. `ask` returns the kind of the answer. */
   const backup = async () => {
-    const fleet = new Fleet(['a'])
+    const fleet = new CounterFleet(['a'])
     const { cluster } = fleet
     const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
     const gossip = cluster.gossip('a')

@@ -23,7 +23,7 @@ import { ofKind } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import { raiseHeartbeat } from '../replication/upkeep.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
-import { digestOf, type DigestState, largestDigest } from '../state/digests/digest.js'
+import { digestOf, type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
@@ -116,7 +116,7 @@ export const viewRefreshes = (
     return timer(0, state.settings.heartbeatIntervalMs, scheduler).pipe(
       takeWhile(() => peers.live.size > 0),
       mergeMap(() => {
-        const digest = largestDigest(state)
+        const digest = takeLargestDigest(state)
         return peers.live
           .pick(random, askedPeers)
           .map((peer): Request => ({ purpose: 'peer', to: peer.address, peer, digest }))

@@ -20,7 +20,7 @@ import { formatDuration } from '../lib/clock.js'
 import { handle, ofKind, perform } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
-import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import { awaitedPeers, knowsMember, mayAnnounce, mayBootstrap } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
 import { type Seed, silentSeedMs } from '../state/peers/seeds.js'
@@ -132,7 +132,9 @@ export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Obs
         ? message.pull !== undefined && state.offers.size === 0
         : request !== undefined && request.purpose !== 'probe' && !hasAllPeers,
     ),
-    handle(({ message }, emit) => emit({ purpose: 'peer', to: message.sender.address, digest: largestDigest(state) })),
+    handle(({ message }, emit) =>
+      emit({ purpose: 'peer', to: message.sender.address, digest: takeLargestDigest(state) }),
+    ),
   )
 
 /**

@@ -23,7 +23,7 @@ import { filterMap, handle, ofKind } from '../lib/operators.js'
 import { pickOne } from '../lib/random.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { seedRequest } from '../rounds/gossip-rounds.js'
-import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { Diagnostic } from '../state/events.js'
 import { isSearching } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
@@ -67,7 +67,7 @@ export const seedSearch = (
       }
       attempts += 1
       const isQuick = attempts < maxQuickAttempts
-      const closedPort$ = ask(seedRequest(state, seed, largestDigest(state))).pipe(
+      const closedPort$ = ask(seedRequest(state, seed, takeLargestDigest(state))).pipe(
         filter(({ kind }) => isQuick && kind === 'unreachable'),
       )
       return merge(timer(nextSeedMs, scheduler), closedPort$)
@@ -159,6 +159,6 @@ export const moves = (
     tap(moveTo),
     switchMap(() => search$),
     filterMap(() => pickOne(random, seeds.others)),
-    handle(({ address }, emit) => emit(seedRequest(state, address, largestDigest(state)))),
+    handle(({ address }, emit) => emit(seedRequest(state, address, takeLargestDigest(state)))),
   )
 }

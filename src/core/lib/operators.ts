@@ -31,8 +31,8 @@ export type Emit<T> = (value: T) => void
 /**
  * Runs statements for each value, which change the state and emit what follows from that.
  *
- * Only `handle`, `perform` and `tap` change the state, so their results must be shared and not subscribed to twice. All other operators
- * select, wait or combine.
+ * The state changes only in `handle`, `perform` and `tap`, and in the statements of a function that starts an inner stream. Such a stream
+ * must be shared, and not subscribed to twice. A callback of `map` or `filter` never changes anything.
  */
 export const handle =
   <T, R>(statements: (value: T, emit: Emit<R>) => void): OperatorFunction<T, R> =>

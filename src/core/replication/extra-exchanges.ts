@@ -15,7 +15,7 @@ import {
 import { BoundedMap } from '../lib/bounded-map.js'
 import { type Emit, handle } from '../lib/operators.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
-import { digestOf, digestOfRows, type DigestState, largestDigest, requestRow } from '../state/digests/digest.js'
+import { digestOf, digestOfRows, type DigestState, takeLargestDigest, requestRow } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import { digestRowOf } from '../state/maps/peer-state.js'
 import type { PeerName } from '../state/messages/message.js'
@@ -85,7 +85,7 @@ export const requestedExchanges = (
   const attempts$ = (name: PeerName, attempt = 1): Observable<unknown> => {
     const peer = state.peers.get(name)
     if (peer?.status !== 'alive') return of(true)
-    const request = { purpose: 'peer', to: peer.address, peer, digest: largestDigest(state) } as const
+    const request = { purpose: 'peer', to: peer.address, peer, digest: takeLargestDigest(state) } as const
     const isComplete$ = merged$.pipe(
       filter((merged) => merged.request === request),
       map(({ message, hasAllPeers }) => {

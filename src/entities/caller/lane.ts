@@ -51,7 +51,7 @@ export class Lane {
   #waitForOwner = Subscription.EMPTY
   /** A batch that an owner may have applied. Only its repetition can bring the results. */
   #doubtful: OpenBatch | undefined
-  /** The time for each command in the last batch. It is 0 if that batch has taken all waiting commands. */
+  /** The time for each command in the last batch. It is 0 if that batch has left no backlog. */
   #lastMsPerCommand = 0
   /** The pace at which the owner works off a backlog: the faster of the last two batches, so that a single pause does not count. */
   #msPerCommand = 0
@@ -154,6 +154,7 @@ export class Lane {
       return this.#sendToOwner()
     }
     if (answer.kind !== 'refused') this.#doubtful = batch
+    // A refusal proves that the batch has not run, unless an earlier attempt is in doubt.
     if (this.#doubtful === undefined) for (const command of batch.commands) command.mayHaveRun = false
     if (answer.kind === 'gone') batch.goneOwners.add(owner)
     if (batch.goneOwners.size === maxGoneOwners) this.#giveUp(batch)

@@ -5,10 +5,10 @@ import type { Process } from '../protocol/teams.js'
 export interface Entity {
   /** The state, as JSON. */
   readonly text: string
-  /** Counts the changes of the state. */
-  readonly version: number
-  /** The branch that has made the last change. */
+  /** The branch, epoch and version of the copy at the last change. They never repeat, not even after an eviction. */
   readonly branch: Branch
+  readonly epoch: number
+  readonly version: number
   /** The stamp of the state that this branch has found and changed. `undefined` if it began from the initial state. */
   readonly origin: string | undefined
   readonly changedMs: number
@@ -16,11 +16,13 @@ export interface Entity {
 }
 
 /** Names one state of an entity among those of all branches. */
-const stampOf = ({ branch, version }: Entity): string => `${branch}/${version}`
+const stampOf = ({ branch, epoch, version }: Entity): string => `${branch}/${epoch}/${version}`
 
-/** Whether `one` has all the commands that `other` has. */
-const continues = (one: Entity, other: Entity): boolean =>
-  one.branch === other.branch ? one.version >= other.version : one.origin === stampOf(other)
+/** Whether `one` is the same state as `other`, or follows from it. */
+const continues = (one: Entity, other: Entity): boolean => {
+  if (one.branch !== other.branch) return one.origin === stampOf(other)
+  return one.epoch === other.epoch ? one.version >= other.version : one.epoch > other.epoch
+}
 
 /** A turn of the event loop may handle a page of each shard, so pages are small. */
 const maxPageRows = 200
@@ -47,14 +49,14 @@ export class Copy {
   }
 
   /** The owner and the backup apply the same changes in the same order. */
-  apply({ written = [], used = [], removed = [], receipt, forgotten = [] }: Change, nowMs: number): void {
+  apply({ written = [], used = [], evicted = [], receipt, forgotten = [] }: Change, nowMs: number): void {
     this.version += 1
     for (const { id, text } of written) this.#putLast(id, this.#changed(this.entities.get(id), text, nowMs))
     for (const id of used) {
       const entity = this.entities.get(id)
       if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
     }
-    for (const id of removed) this.entities.delete(id)
+    for (const id of evicted) this.entities.delete(id)
     if (receipt !== undefined) this.receipts.set(receipt.caller, { receipt, usedMs: nowMs })
     for (const caller of forgotten) this.receipts.delete(caller)
   }
@@ -108,9 +110,10 @@ export class Copy {
   }
 
   #changed(before: Entity | undefined, text: string, nowMs: number): Entity {
-    const { branch } = this
-    const origin = before === undefined || before.branch === branch ? before?.origin : stampOf(before)
-    return { text, version: (before?.version ?? 0) + 1, branch, origin, changedMs: nowMs, usedMs: nowMs }
+    const { branch, epoch, version } = this
+    const isFirstInBranch = before !== undefined && before.branch !== branch
+    const origin = isFirstInBranch ? stampOf(before) : before?.origin
+    return { text, branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs }
   }
 
   #putLast(id: string, entity: Entity): void {
@@ -121,21 +124,21 @@ export class Copy {
 
 const emptyPage = () => ({ entities: [] as EntityRow[], receipts: [] as Page['receipts'][number][], isLast: false })
 
-const rowOf = (id: string, { text, version, branch, origin, changedMs, usedMs }: Entity, nowMs: number): EntityRow => ({
-  id,
-  text,
-  version,
-  branch,
-  origin,
-  changedAgoMs: Math.floor(nowMs - changedMs),
-  usedAgoMs: Math.floor(nowMs - usedMs),
-})
+const rowOf = (
+  id: string,
+  { text, branch, epoch, version, origin, changedMs, usedMs }: Entity,
+  nowMs: number,
+): EntityRow => {
+  const changedAgoMs = Math.floor(nowMs - changedMs)
+  const usedAgoMs = Math.floor(nowMs - usedMs)
+  return { id, text, branch, epoch, version, origin, changedAgoMs, usedAgoMs }
+}
 
-const entityOf = ({ text, version, branch, origin, changedAgoMs, usedAgoMs }: EntityRow, nowMs: number): Entity => ({
-  text,
-  version,
-  branch,
-  origin,
-  changedMs: nowMs - changedAgoMs,
-  usedMs: nowMs - usedAgoMs,
-})
+const entityOf = (
+  { text, branch, epoch, version, origin, changedAgoMs, usedAgoMs }: EntityRow,
+  nowMs: number,
+): Entity => {
+  const changedMs = nowMs - changedAgoMs
+  const usedMs = nowMs - usedAgoMs
+  return { text, branch, epoch, version, origin, changedMs, usedMs }
+}

@@ -7,7 +7,7 @@ import { Shard } from './shard.js'
 /** How the shards are spread, for the metrics and the dashboard. */
 export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
 
-/** The holding side of a process: it has all shards of one type, and passes each request to its shard. */
+/** The holding side of a process: it has a `Shard` for each number, with or without a copy, and passes each request to its shard. */
 export class Holder {
   readonly shards: readonly Shard[]
   /** Emits when the configuration or the owner of a shard has changed. */
@@ -53,10 +53,10 @@ export class Holder {
   /** Whether this process may end: no takeover needs it, or no other process is left to take over. */
   get hasHandedOver(): boolean {
     const { self, live, candidates, missing } = this.context.placement
-    const votes = this.shards.filter(({ isVoter }) => isVoter)
-    if (votes.length === 0 && !candidates.includes(self)) return true
+    const votingShards = this.shards.filter(({ isVoter }) => isVoter)
+    if (votingShards.length === 0 && !candidates.includes(self)) return true
     const isAlone = live.every((process) => process === self)
-    const servesAlone = votes.every(({ owner }) => owner !== undefined && owner.backup === undefined)
+    const servesAlone = votingShards.every(({ owner }) => owner !== undefined && owner.backup === undefined)
     // A failed process may only be cut off, and return in time.
     const isWorthWaiting = this.hasEntities && missing.length > 0
     return isAlone && servesAlone && !isWorthWaiting

@@ -36,13 +36,13 @@ import { execute } from './execute.js'
 /** Twice the longest time for which a caller may repeat a batch. */
 const receiptLifeMs = 600_000
 const maxSweepIntervalMs = 30_000
-const removalsPerTurn = 200
+const evictionsPerTurn = 200
 /** If commands do not wait for the backup, it gets the changes of this time together. A request costs more than ten changes in it. */
 const lateBackupMs = 100
 
 /**
- * Serves one shard for one epoch. It confirms nothing before the backup has it, not even a read: the backup's answer proves that no
- * other owner has taken over.
+ * Serves one shard for one epoch. Unless `waitForBackup` is off, it confirms nothing before the backup has it, not even a read: the
+ * backup's answer proves that no other owner has taken over.
  */
 export class Owner {
   /** The states that the backup has, by id. */
@@ -79,7 +79,7 @@ export class Owner {
       batch.number === last?.number ? { receipt: last } : execute(batch, copy, context.clock().wallMs, context)
     const results = { kind: 'done', response: { branch: copy.branch, results: change.receipt.results } } as const
     this.#warnOfWeakBackup()
-    // Commands that need not wait do so all the same while the backup is behind, or the changes in flight would have no bound.
+    // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
     if (context.waitForBackup || this.#unconfirmedLength >= fullLength) {
       this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : unconfirmed))
     } else {
@@ -94,9 +94,10 @@ export class Owner {
     const changes$ = this.#confirmed.of$(id)
     const states$ = defer(() => {
       const text = copy.entities.get(id)?.text ?? context.initialText
+      // The backup's answer to an empty change proves that this process is still the owner.
       return this.#commit$({}).pipe(switchMap(({ kind }) => (kind === 'done' ? changes$.pipe(startWith(text)) : EMPTY)))
     })
-    // The first subscription keeps the entity from being removed while the backup confirms the read.
+    // The first subscription keeps the entity from being evicted while the backup confirms the read.
     return merge(changes$.pipe(ignoreElements()), states$).pipe(map((text) => ({ branch: copy.branch, text })))
   }
 
@@ -126,10 +127,10 @@ export class Owner {
   /** Removes idle entities and old receipts, a part in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
     const part$ = defer(() => {
-      const removed = this.#idleEntities()
+      const evicted = this.#idleEntities()
       const forgotten = this.#silentCallers()
-      if (removed.length === 0 && forgotten.length === 0) return of({ hasMore: false })
-      return this.#commit$({ removed, forgotten }).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
+      if (evicted.length === 0 && forgotten.length === 0) return of({ hasMore: false })
+      return this.#commit$({ evicted, forgotten }).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
     })
     return part$.pipe(
       observeOn(this.context.scheduler),
@@ -142,7 +143,7 @@ export class Owner {
     const untilMs = this.context.scheduler.now() - this.context.idleMs
     const ids: string[] = []
     for (const [id, { usedMs }] of this.copy.entities) {
-      if (usedMs > untilMs || ids.length === removalsPerTurn) break
+      if (usedMs > untilMs || ids.length === evictionsPerTurn) break
       if (!this.#confirmed.isObserved(id)) ids.push(id)
     }
     return ids

@@ -93,15 +93,19 @@ export class Bundles {
   #begin(key: string, to: Process, kind: Kind, collectMs: number): Bundle {
     const bundle: Bundle = { key, to, kind, steps: [], waiting: [], length: 0, timer: Subscription.EMPTY }
     const collected$ = timer(collectMs, this.scheduler)
-    // Commands collect while those before them are in flight. Otherwise each response would cause several smaller requests.
-    const before$ = kind === 'run' ? this.#inFlight.get(key) : undefined
-    const due$ =
-      before$ === undefined
-        ? collected$
-        : race(before$.pipe(switchMap(() => collected$)), timer(maxFillMs, this.scheduler))
+    const before$ = this.#inFlight.get(key)
+    const due$ = before$ === undefined ? collected$ : this.#after$(before$, kind, collected$)
     bundle.timer = due$.subscribe(() => this.#send(bundle))
     this.#open.set(key, bundle)
     return bundle
+  }
+
+  /** Steps collect while those before them are in flight. So a slow peer gets fewer and larger requests. */
+  #after$(before$: Observable<unknown>, kind: Kind, collected$: Observable<unknown>): Observable<unknown> {
+    // A change is as urgent as its commands, and an installation may last for seconds.
+    if (kind === 'append' || kind === 'install') return collected$
+    const answered$ = before$.pipe(switchMap(() => collected$))
+    return kind === 'run' ? race(answered$, timer(maxFillMs, this.scheduler)) : answered$
   }
 
   #send({ key, to, kind, steps, waiting, timer }: Bundle): void {
@@ -146,7 +150,7 @@ const answersTo$ = (steps: readonly unknown[], handler: StepHandler) =>
     })
   })
 
-/** Leaves out the results of batches that do not fit into one response. They count as unconfirmed, so their callers ask again. */
+/** Leaves out the results of batches that do not fit into one response. The sender takes a missing answer as `unconfirmed`, and asks again. */
 const withinLimit = (answers: readonly Answer<unknown>[]): readonly Answer<unknown>[] => {
   let length = 0
   for (const [i, answer] of answers.entries()) {

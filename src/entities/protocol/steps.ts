@@ -48,10 +48,13 @@ export interface Receipt {
 export interface Change {
   /** The entities that have a new state, as JSON. */
   readonly written?: readonly { readonly id: string; readonly text: string }[] | undefined
-  /** The entities that a command has used without changing them. Their idle time begins again. */
+  /** The entities whose commands have failed or changed nothing. Their idle time begins again. */
   readonly used?: readonly string[] | undefined
-  /** The entities that end. No trace remains, and their subscribers are not told, so only unwatched entities may be removed. */
-  readonly removed?: readonly string[] | undefined
+  /**
+   * Idle entities without a subscriber. They go after `written` has been applied, and their subscribers would not be told. No trace
+   * remains, so a merge may restore them.
+   */
+  readonly evicted?: readonly string[] | undefined
   readonly receipt?: Receipt | undefined
   /** The callers whose receipts end. */
   readonly forgotten?: readonly Process[] | undefined
@@ -143,8 +146,9 @@ export const unconfirmed: Answer<never> = { kind: 'unconfirmed' }
 export interface EntityRow {
   readonly id: string
   readonly text: string
-  readonly version: number
   readonly branch: Branch
+  readonly epoch: number
+  readonly version: number
   readonly origin: string | undefined
   readonly changedAgoMs: number
   readonly usedAgoMs: number

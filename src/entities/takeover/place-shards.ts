@@ -26,16 +26,20 @@ import { teamsOf } from '../protocol/steps.js'
 import { isSameTeam, ownerIn, type Team } from '../protocol/teams.js'
 import { firstRetryMs, Takeover } from './takeover.js'
 
-const tickMs = 1000
+const tickMs = 2000
 
-/** The owner usually moves a shard within a tick by itself. If it is only slow, nudges make it slower, so they become rarer. */
-const isNudgeDue = (ticks: number): boolean => ticks === 2 || ticks === 4 || ticks % 8 === 0
+/** The first nudge usually settles the matter. If the owner is only slow, more nudges would make it slower. */
+const isNudgeDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
 
 /** Keeps all shards where the placement wants them. Never completes. */
 export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext): Observable<never> => {
   const { placement, scheduler } = context
-  // One timer serves all shards, so that their nudges share requests.
-  const ticks$ = interval(tickMs, scheduler).pipe(share())
+  // One timer serves all shards, so that their nudges share requests. It waits while shards still move, because their owners are at work.
+  const ticks$ = merge(...shards.map(({ changed$ }) => changed$)).pipe(
+    startWith(undefined),
+    switchMap(() => interval(tickMs, scheduler)),
+    share(),
+  )
   const place$ = (shard: Shard): Observable<never> =>
     placement.ownerOf$(shard.number).pipe(
       map((owner) => owner === placement.self),
@@ -57,7 +61,7 @@ const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
     first((owner) => owner === undefined),
     switchMap(() => timer(firstRetryMs, scheduler)),
   )
-  const terms$ = defer(() => new Takeover(shard, context).run$()).pipe(
+  const takeovers$ = defer(() => new Takeover(shard, context).run$()).pipe(
     switchMap((team) => race(replaced$(team), resigned$)),
     repeat(),
   )
@@ -68,7 +72,7 @@ const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
   return placement.returned$.pipe(
     tap(askAll),
     startWith(undefined),
-    switchMap(() => terms$),
+    switchMap(() => takeovers$),
     ignoreElements(),
   )
 }

@@ -16,7 +16,7 @@ export type Move =
  * of a replaced team includes a voter that has the newer configuration, and the poll then asks on.
  */
 export class Poll {
-  /** The highest epoch that a process had promised before, if that is not below the epoch of this poll. */
+  /** The highest epoch that has outbid this poll. */
   rivalEpoch: number | undefined
   readonly #votes = new Map<Process, Vote>()
   readonly #asked = new Set<Process>()

@@ -195,7 +195,8 @@ export class Counters<S extends Counter, C extends Command> {
   #forget(local: LocalCounter<S, C>): void {
     this.#locals.delete(local.place.hash)
     this.#forgottenUntilMs = Math.max(this.#forgottenUntilMs, local.allowanceUsedUntilMs)
-    if (this.#due.delete(local)) void this.#sendHits(local)
+    const wasDue = this.#due.delete(local)
+    if (wasDue) void this.#sendHits(local)
   }
 
   #clockMs(): number {

@@ -132,7 +132,8 @@ export class Sessions {
   }
 
   leave(session: Session, room: Room): void {
-    if (!this.has(session) || !session.rooms.delete(room)) return
+    if (!this.has(session) || !session.rooms.has(room)) return
+    session.rooms.delete(room)
     session.version += 1
     this.#removeFromIndex(session, shorten(room))
   }

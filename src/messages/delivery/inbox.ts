@@ -269,7 +269,8 @@ export class Inbox {
   #release(connection: Connection): void {
     const { channel, sender, helloTimeout } = connection
     helloTimeout.unsubscribe()
-    if (!this.#open.delete(connection) || sender === undefined) return
+    const wasOpen = this.#open.delete(connection)
+    if (!wasOpen || sender === undefined) return
     this.#progress.set(sender.key, sender.progress)
     this.context.directory.disconnected(channel.peer, sender.endpoint)
   }

@@ -249,7 +249,8 @@ export class PeerChannel implements Channel, Link {
   #close(how: 'end' | 'destroy', detail?: string): void {
     this.#stage = 'closed'
     this.#opening.unsubscribe()
-    if (!this.context.channels.delete(this)) return
+    const wasOpen = this.context.channels.delete(this)
+    if (!wasOpen) return
     this.#connection?.[how]()
     try {
       if (detail !== undefined) this.events.closed(detail)

@@ -15,7 +15,7 @@ export type DigestState = State<'own' | 'peers' | 'offers' | 'budget'>
 export const roundDigest = (state: DigestState): Digest => {
   const { peers, now, settings } = state
   const isAtRest = now.monotonicMs - peers.regroupedMs > recentRounds * settings.roundIntervalMs
-  return largestDigest(state, isAtRest ? restingDigestBytes : Infinity)
+  return takeLargestDigest(state, isAtRest ? restingDigestBytes : Infinity)
 }
 
 /**
@@ -28,7 +28,7 @@ export const roundDigest = (state: DigestState): Digest => {
  *
  * If names are so long that only one row may fit, every other digest leaves out this node.
  */
-export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest => {
+export const takeLargestDigest = (state: DigestState, maxBytes = Infinity): Digest => {
   const { own, peers, now, sizes, random, settings } = state
   const declined = declinedNames(state)
   const bytes = Math.min(maxBytes, state.budget.digestBytes - declined.bytes)

@@ -2,7 +2,7 @@ import { VirtualTimeScheduler } from 'rxjs'
 import {
   declinedNames,
   type Digest,
-  largestDigest,
+  takeLargestDigest,
   requestRow,
   roundDigest,
 } from '../../../../src/core/state/digests/digest.js'
@@ -24,18 +24,18 @@ const withPeers = (count: number, settings: Partial<Settings> = {}) => {
 describe('a digest', () => {
   it('lists this node first, and is complete if all rows fit exactly', () => {
     const { state } = withPeers(3)
-    const digest = largestDigest(state)
+    const digest = takeLargestDigest(state)
     expect(namesOf(digest)).toEqual(['me', 'p0', 'p1', 'p2'])
-    expect([0, 1].map((less) => largestDigest(state, bytesOf(digest) - less).complete)).toEqual([true, false])
+    expect([0, 1].map((less) => takeLargestDigest(state, bytesOf(digest) - less).complete)).toEqual([true, false])
   })
 
   it('leaves out peers that have been gone for 30 rounds', () => {
     const { clock, state } = withPeers(1)
     meet(state, 'gone', { status: 'failed', ageMs: 29_999 })
     meet(state, 'left', { status: 'left', ageMs: 30_000 })
-    expect(namesOf(largestDigest(state))).toEqual(['me', 'p0', 'gone'])
+    expect(namesOf(takeLargestDigest(state))).toEqual(['me', 'p0', 'gone'])
     clock.frame = 1
-    expect(namesOf(largestDigest(state))).toEqual(['me', 'p0'])
+    expect(namesOf(takeLargestDigest(state))).toEqual(['me', 'p0'])
   })
 })
 
@@ -71,15 +71,15 @@ describe('a partial digest', () => {
 
   it('includes this node, even if only two rows fit', () => {
     const { state } = withPeers(10)
-    const twoRows = 2 * Math.max(...largestDigest(state).rows.map(jsonSizes.row))
-    expect(namesOf(largestDigest(state, twoRows))).toEqual(['me', expect.stringMatching(/^p/)])
+    const twoRows = 2 * Math.max(...takeLargestDigest(state).rows.map(jsonSizes.row))
+    expect(namesOf(takeLargestDigest(state, twoRows))).toEqual(['me', expect.stringMatching(/^p/)])
   })
 
   it('requests unknown peers first, and once', () => {
     const { state } = withPeers(100)
     state.peers.request('stranger')
-    expect(largestDigest(state, budget).rows[1]).toEqual(requestRow('stranger'))
-    expect(namesOf(largestDigest(state, budget))).not.toContain('stranger')
+    expect(takeLargestDigest(state, budget).rows[1]).toEqual(requestRow('stranger'))
+    expect(namesOf(takeLargestDigest(state, budget))).not.toContain('stranger')
   })
 
   it('always lists the peer that changed last, and lists it once', () => {
@@ -87,7 +87,7 @@ describe('a partial digest', () => {
     clock.frame = 500
     meet(state, 'p77', { entries: [set(1, 'k')] })
     for (let i = 0; i < 50; i++) {
-      expect(namesOf(largestDigest(state, budget)).filter((name) => name === 'p77')).toHaveLength(1)
+      expect(namesOf(takeLargestDigest(state, budget)).filter((name) => name === 'p77')).toHaveLength(1)
     }
   })
 
@@ -97,7 +97,7 @@ describe('a partial digest', () => {
     const seen = new Set<string>()
     for (; clock.frame < 300_000; clock.frame += 1000) {
       for (const peer of peers.slice(0, 30)) peer.changedMs = clock.frame
-      for (const name of namesOf(largestDigest(state, 1200))) seen.add(name)
+      for (const name of namesOf(takeLargestDigest(state, 1200))) seen.add(name)
     }
     expect(seen.size).toBe(61)
   })

@@ -8,7 +8,7 @@ export type CounterOptions = Partial<EntitiesOptions<number, number, number>>
 export const ids = Array.from({ length: 100 }, (_, i) => `counter-${i}`)
 
 /** Simulated nodes with counters. A command adds its value, and the reply is the new count. */
-export class Fleet {
+export class CounterFleet {
   readonly cluster: SimulatedCluster
   readonly diagnostics: Diagnostic[] = []
   readonly #crashed = new Set<unknown>()
