@@ -35,7 +35,7 @@ export interface EntitiesOptions<S, C, R> {
    * longer can cause a conflict. Default `60_000`.
    */
   readonly patienceMs?: number | undefined
-  /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the commands of the last 100 ms. Default `true`. */
+  /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the last commands. Default `true`. */
   readonly waitForBackup?: boolean | undefined
 }
 

@@ -105,6 +105,33 @@ test('the patience is a bound although a new process joins every three seconds [
   expect(answered).toBe(ids.length)
 })
 
+test('the patience is a bound although the last voter crashes during the wait [slow]', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 10_000 })
+  await fleet.addToAll('a')
+  for (const host of ['b', 'c']) fleet.crash(host)
+  fleet.start('d')
+  await fleet.cluster.advanceByAsync(8000)
+  fleet.crash('a')
+  const { result, ms } = await fleet.timed(() => fleet.addToAll('d'))
+  expect(result).toEqual([1])
+  expect(ms).toBeLessThan(6000)
+})
+
+test('a new backup that closes during its first takeover leaves no shard waiting for it [slow]', async () => {
+  const fleet = new CounterFleet(['a'], { timeoutMs: 5000 }, { link: { latencyMs: 20 } })
+  fleet.cluster.start('b', { seeds: ['a'] })
+  await fleet.cluster.advanceByAsync(2000)
+  for (let afterMs = 20; afterMs <= 300; afterMs += 20) {
+    const counters = fleet.create('b')
+    await fleet.cluster.advanceByAsync(afterMs)
+    await fleet.settle([counters.close()])
+    expect([afterMs, await fleet.settle(ids.slice(0, 10).map((id) => fleet.on('a').dispatch(id, 0)))]).toEqual([
+      afterMs,
+      Array(10).fill(0),
+    ])
+  }
+})
+
 test('no takeover waits for voters that have restarted, and the possible loss is reported', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('a')

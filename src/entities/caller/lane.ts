@@ -138,7 +138,7 @@ export class Lane {
     let length = 0
     for (const command of this.#commands) {
       commands.push(command)
-      length += command.text.length
+      length += command.id.length + command.text.length
       if (commands.length === maxBatchCommands || length >= fullLength) break
     }
     this.#lastNumber += 1

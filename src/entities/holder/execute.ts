@@ -35,7 +35,7 @@ export const execute = (
     const { state, result } = applyCommand(before, command, { id, nowMs: wallMs }, settings)
     if (state !== before) {
       states.set(id, state)
-      changeLength += state.length - (earlier?.length ?? 0)
+      changeLength += earlier === undefined ? id.length + state.length : state.length - earlier.length
     } else if (settings.idleMs < Infinity) used.push(id)
     results.push(result)
     outputLength += state.length + result.length

@@ -34,9 +34,11 @@ export class Patience {
   countBlocked(epoch: number): number {
     const own = this.wait
     const sinceCountMs = Math.min(maxAttemptMs, this.scheduler.now() - this.#countedMs)
-    const forMs = own?.epoch === epoch ? own.forMs + sinceCountMs : 0
-    this.#set({ epoch, forMs })
-    return forMs
+    // An attempt finds an older configuration if the last process with the newest one has crashed. The wait is still the same.
+    const isSameWait = own !== undefined && own.epoch >= epoch
+    const wait = isSameWait ? { epoch: own.epoch, forMs: own.forMs + sinceCountMs } : { epoch, forMs: 0 }
+    this.#set(wait)
+    return wait.forMs
   }
 
   end(): void {

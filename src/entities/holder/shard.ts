@@ -13,7 +13,7 @@ import {
   takeWhile,
   tap,
 } from 'rxjs'
-import { handle, perform } from '../../core/lib/operators.js'
+import { type Emit, handle, perform } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import type { EntitiesContext } from '../context.js'
 import {
@@ -114,22 +114,28 @@ export class Shard {
     return pages.next().value ?? { entities: [], receipts: [], isLast: true }
   }
 
-  /** Makes this process a holder, and accepts the configuration. It reads the sources, unless it has the only one already. */
-  install$({ config, branch, sources }: Installation): Observable<Answer> {
+  /** Makes this process a holder, and accepts the configuration. */
+  install$(installation: Installation): Observable<Answer> {
+    return this.copyFor$(installation).pipe(
+      handle((copy, emit: Emit<Answer>) => emit(this.hold(copy, installation))),
+      catchError(() => of(refused)),
+    )
+  }
+
+  /** The first half of an installation. It reads the sources, unless this process has the only one already, and errors if that fails. */
+  copyFor$({ config, sources }: Installation): Observable<Copy> {
     const { copy: own } = this
     const isOwn = ({ branch, epoch, version }: Head): boolean =>
       own?.branch === branch && own.epoch === epoch && own.version === version
-    const hasIt = own !== undefined && sources.length === 1 && sources.every(isOwn)
-    const hold = (copy: Copy): Answer => {
-      if (config.epoch !== this.promised) return refused
-      copy.beginEpoch(config.epoch, branch)
-      this.copy = copy
-      return this.accept(config)
-    }
-    return (hasIt ? of(own) : this.#read$(config, sources)).pipe(
-      handle((copy, emit: (answer: Answer) => void) => emit(hold(copy))),
-      catchError(() => of(refused)),
-    )
+    return own !== undefined && sources.length === 1 && sources.every(isOwn) ? of(own) : this.#read$(config, sources)
+  }
+
+  /** The second half of an installation. */
+  hold(copy: Copy, { config, branch }: Installation): Answer {
+    if (config.epoch !== this.promised || this.#isClosed) return refused
+    copy.beginEpoch(config.epoch, branch)
+    this.copy = copy
+    return this.accept(config)
   }
 
   /** Both holders have their copies before any other process gets this step, so that process can drop its own. */

@@ -4,12 +4,14 @@
  * these rules.
  */
 import {
+  catchError,
   concat,
   defer,
   EMPTY,
   every,
   expand,
   first,
+  forkJoin,
   ignoreElements,
   map,
   merge,
@@ -22,6 +24,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { type Emit, handle } from '../../core/lib/operators.js'
 import type { EntitiesContext } from '../context.js'
 import type { Shard } from '../holder/shard.js'
 import {
@@ -32,6 +35,7 @@ import {
   type InEpoch,
   type Installation,
   type PromiseResponse,
+  refused,
   teamsOf,
 } from '../protocol/steps.js'
 import { backupIn, holdersIn, isSameTeam, type Process, type Team } from '../protocol/teams.js'
@@ -171,7 +175,7 @@ export class Takeover {
     ).pipe(every(({ kind }) => kind === 'done'))
   }
 
-  /** Emits the answers of both holders. */
+  /** Makes both processes holders. It has succeeded if each emitted answer is `done`. */
   #install$(installation: Installation): Observable<Answer> {
     const { bundles, placement } = this.context
     const { config, branch, sources } = installation
@@ -180,7 +184,15 @@ export class Takeover {
     if (backup === undefined) return own$
     const backup$ = (from: readonly Head[]): Observable<Answer> =>
       bundles.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
-    if (sources.length <= 1) return merge(backup$(sources), own$)
+    if (sources.length <= 1) {
+      // The backup may have ended since its promise. A configuration with it would make the next takeover wait for it.
+      return forkJoin({ answer: backup$(sources), copy: this.shard.copyFor$(installation) }).pipe(
+        handle(({ answer, copy }, emit: Emit<Answer>) => {
+          emit(answer.kind === 'done' ? this.shard.hold(copy, installation) : answer)
+        }),
+        catchError(() => of(refused)),
+      )
+    }
     // Two merges could decide a close conflict differently, so the backup copies the result of the owner.
     const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false }
     return concat(own$, backup$([merged]))
