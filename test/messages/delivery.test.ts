@@ -1,5 +1,5 @@
 import type { Gap } from 'grapevine-rx/messages'
-import type { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 import { advanceAsync, attach, numbers, silenceDials, startThree } from './simulated.js'
 
@@ -68,6 +68,31 @@ test('a message arrives within 6 s if the port of its receiver is blocked during
   cluster.advanceBy(6000)
   expect(d.received).toEqual([1])
 })
+
+test.each([
+  { namespaces: ['one'], withinMs: 9000 },
+  { namespaces: ['one', 'two'], withinMs: 5000 },
+])(
+  'messages of $namespaces arrive within $withinMs ms if a port is blocked just after it has accepted a connection [slow]',
+  ({ namespaces, withinMs }) => {
+    // These round trips allow a handshake more than 10 s.
+    const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 300 } })
+    cluster.startMany(['a', 'b', 'c'])
+    const senders = namespaces.map((namespace) => attach(cluster, 'a', { namespace }))
+    const receivers = namespaces.map((namespace) => attach(cluster, 'b', { namespace }))
+    cluster.advanceBy(30_000)
+    for (const [from, to] of ['ab', 'ac', 'bc']) cluster.network.setLink(from!, to!, { latencyMs: 1 })
+    for (const [from, to] of ['ba', 'ca', 'cb']) cluster.network.setLink(from!, to!, { latencyMs: 1 })
+    for (const sender of senders) {
+      sender.send(cluster.gossip('b').name, 'x', 1)
+      cluster.advanceBy(1) // the connection is accepted, and the salt is not sent yet
+      cluster.network.blockInbound('b')
+      cluster.advanceBy(100)
+    }
+    cluster.advanceBy(withinMs)
+    expect(receivers.map(({ received }) => received)).toEqual(namespaces.map(() => [1]))
+  },
+)
 
 test('a connection closes after 10 s without traffic, and the next message opens another', () => {
   const { cluster, a, b } = startThree()

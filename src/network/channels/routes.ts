@@ -9,7 +9,6 @@ import {
   merge,
   mergeMap,
   type Observable,
-  of,
   repeat,
   ReplaySubject,
   retry,
@@ -73,7 +72,7 @@ interface Route {
   readonly via: BehaviorSubject<PeerName | undefined>
   readonly ended: ReplaySubject<void>
   /** Whether the peer's machine has accepted the last direct connection. Then the link works, unless a proxy is in between. */
-  isAccepted?: boolean
+  readonly isAccepted: BehaviorSubject<boolean>
   /** Whether this node asks the peer to call back. */
   isListed?: boolean
   isReported?: boolean
@@ -167,6 +166,7 @@ export class Routes {
       peer,
       via: new BehaviorSubject<PeerName | undefined>(undefined),
       ended: new ReplaySubject(1),
+      isAccepted: new BehaviorSubject(false),
     }
     this.#routes.set(peer, route)
     const listing$ = this.#headStart$(route).pipe(
@@ -192,13 +192,20 @@ export class Routes {
     return route
   }
 
-  /** Emits when the direct link has had its time. A peer that accepts connections is probably just busy, and a search would add to its load. */
+  /**
+   * Emits when the direct link has had its time. A peer that accepts connections is probably just busy, and a search would add to its
+   * load. So it gets the time of a handshake, unless a further connection fails.
+   */
   #headStart$(route: Route): Observable<unknown> {
     const { scheduler, roundTripMs } = this.context
     return defer(() => {
       const headStartMs = Math.max(minHeadStartMs, Math.round(3 * roundTripMs()))
       const restOfHandshake$ = patientTimer$(handshakeTimeoutMs(this.context) - headStartMs, scheduler)
-      return patientTimer$(headStartMs, scheduler).pipe(mergeMap(() => (route.isAccepted ? restOfHandshake$ : of(0))))
+      const notAccepted$ = route.isAccepted.pipe(filter((isAccepted) => !isAccepted))
+      return patientTimer$(headStartMs, scheduler).pipe(
+        mergeMap(() => merge(notAccepted$, restOfHandshake$)),
+        take(1),
+      )
     })
   }
 
@@ -224,7 +231,7 @@ export class Routes {
   #retest$(route: Route): Observable<unknown> {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    return inTime$(this.context, this.#answer$(at, new Records(undefined, 'channel', true).saltRecord)).pipe(
+    return inTime$(this.context, this.#answer$(at, new Records(undefined, 'channel', true).saltRecord, route)).pipe(
       tap(({ link }) => {
         link.end()
         route.ended.next()
@@ -234,14 +241,11 @@ export class Routes {
     )
   }
 
-  #answer$(at: Address, salt: Buffer, route?: Route): Observable<Answered> {
-    const record = (isAccepted: boolean): void => {
-      if (route !== undefined) route.isAccepted = isAccepted
-    }
+  #answer$(at: Address, salt: Buffer, route: Route | undefined): Observable<Answered> {
     return this.context.connections.dial$(at).pipe(
-      tap(() => record(true)),
+      tap(() => route?.isAccepted.next(true)),
       mergeMap((connection) => answer$(connection, salt)),
-      tap({ error: () => record(false) }),
+      tap({ error: () => route?.isAccepted.next(false) }),
     )
   }
 
