@@ -4,11 +4,13 @@ import {
   defer,
   EMPTY,
   filter,
+  type Observable,
   race,
   Subject,
   Subscription,
   take,
   takeUntil,
+  tap,
   timer,
 } from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
@@ -77,7 +79,7 @@ export class MessageNode {
     race(this.outbox.whenConfirmed$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#release())
   }
 
-  /** A node that leaves waits for its requests in both directions, and for the confirmation of what it has sent. */
+  /** A node that leaves waits for its requests in both directions, for the confirmation of what it has sent, and for new senders. */
   #delayLeave(): void {
     const { gossip, scheduler } = this.context
     const { requests, answers, runningRequests } = this.calls
@@ -88,6 +90,18 @@ export class MessageNode {
     const confirmed$ = defer(() => this.outbox.whenConfirmed$())
     this.#subscriptions.add(gossip.delayLeave('requests', concat(announced$, runningRequests.idle$)))
     this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
+    this.#subscriptions.add(gossip.delayLeave('first broadcasts', this.#firstBroadcasts$(), { isHandover: true }))
+  }
+
+  /** A new sender needs seconds to get around a blocked port. If this node ended before that, nothing would tell it of the loss. */
+  #firstBroadcasts$(): Observable<unknown> {
+    const { inbox } = this
+    const { losses, scheduler } = this.context
+    const reportGaps = (): void => {
+      for (const peer of inbox.awaitedPeers) losses.missed({ peer, count: undefined })
+    }
+    const givenUp$ = timer(silentPeerMs, scheduler).pipe(tap(reportGaps))
+    return defer(() => (inbox.isReady ? race(inbox.greeted$(), givenUp$).pipe(take(1)) : EMPTY))
   }
 
   #followGossip(): void {

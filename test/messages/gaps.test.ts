@@ -1,4 +1,7 @@
 // Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
+import type { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
+import { listingKey } from '../../src/messages/delivery/listing.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
@@ -29,6 +32,40 @@ test.each([1, 80, 300])(
     expect(d.received).toContain(sentBeforeReady)
   },
 )
+
+describe('a receiver that leaves before a new sender has reached it', () => {
+  const leaveAfterBroadcast = (fault: (network: SimulatedCluster['network']) => void) => {
+    const { cluster, b } = startThree()
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    cluster.advanceBy(15_000) // the first connections are closed again
+    fault(cluster.network)
+    d.broadcast('x', 0)
+    cluster.runUntil(() => isBroadcaster(cluster, 'b', d.name), 1000, 10)
+    cluster.leave('b')
+    const leaveMs = cluster.runUntil(() => !cluster.names.includes('b'), 10_000, 10)
+    return { received: b.received, sender: d.name, leaveMs }
+  }
+
+  const isBroadcaster = (cluster: SimulatedCluster, host: string, peer: string): boolean =>
+    JSON.stringify(cluster.gossip(host).namespace('messages').value(peer, listingKey)).includes('"broadcasts":null')
+
+  test.each(['drop', 'reject'] as const)('waits for the broadcast if its port is set to %s connections', (how) => {
+    const { received, leaveMs } = leaveAfterBroadcast((network) => network.blockInbound('b', how))
+    expect(received).toEqual([0])
+    expect(leaveMs).toBeLessThan(3000)
+  })
+
+  test('sees a gap after 5 s if the broadcast finds no way', () => {
+    const { received, sender, leaveMs } = leaveAfterBroadcast((network) => {
+      const { connections } = network.transportAt({ host: 'd', port: 7000 })!
+      jest.spyOn(connections!, 'dial$').mockReturnValue(NEVER)
+      network.blockInbound('d')
+    })
+    expect(received).toEqual([possibleGap(sender)])
+    expect(leaveMs).toBeLessThan(6500)
+  })
+})
 
 describe('a sender that starts while the receiver is paused', () => {
   const broadcastDuringPause = () => {

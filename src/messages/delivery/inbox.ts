@@ -65,7 +65,8 @@ export class Inbox {
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
   /** Waits for the time to confirm on all connections. */
   #plannedConfirmations: Subscription | undefined
-  readonly #skipped = new Subject<void>()
+  /** Emits when a sender has greeted this node: with a skip, or with its first broadcast. */
+  readonly #greetings = new Subject<void>()
   /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
   readonly #kept: { readonly peer: PeerName; readonly message: Message }[] = []
   #earlyArrivals = 0
@@ -99,15 +100,20 @@ export class Inbox {
     return listing !== undefined && listing.broadcasts !== 0 && !listing.isUnreadable
   }
 
-  /** Emits when each live peer that broadcasts has told this node how many broadcasts came before. */
-  greeted$(): Observable<unknown> {
+  /** The live peers that broadcast, and have not yet told this node how many broadcasts came before. */
+  get awaitedPeers(): PeerName[] {
     const { directory } = this.context
     const hasGreeted = (peer: PeerName): boolean => {
       const listing = directory.sightings.get(peer)?.listing
       if (listing === undefined || !this.expectsGreeting(peer)) return true
       return (this.#progress.get(keyOf(peer, listing.endpointId))?.broadcasts ?? 0) > 0
     }
-    return merge(directory.peers$, this.#skipped).pipe(filter(() => [...directory.livePeers].every(hasGreeted)))
+    return [...directory.livePeers].filter((peer) => !hasGreeted(peer))
+  }
+
+  /** Emits when this node awaits no greeting. */
+  greeted$(): Observable<unknown> {
+    return merge(this.context.directory.peers$, this.#greetings).pipe(filter(() => this.awaitedPeers.length === 0))
   }
 
   /** Takes the number of the broadcasts that an endpoint has made so far. Returns how many of them this node has newly missed. */
@@ -148,6 +154,7 @@ export class Inbox {
     if (sender === undefined) return this.#greet(connection, envelopes[0])
     if (directory.find(channel.peer) === undefined) directory.connected(channel.peer, sender.endpoint)
     const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
+    const hadGreeted = sender.progress.broadcasts > 0
     connection.unconfirmedBytes += frame.length
     for (const envelope of envelopes) {
       this.#take(channel.peer, sender, envelope, isCurrent)
@@ -155,6 +162,8 @@ export class Inbox {
     }
     if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
     else this.#plannedConfirmations ??= scheduler.schedule(() => this.confirmAll(), confirmAfterMs)
+    // After the whole frame, because a node that leaves may stop at once.
+    if (!hadGreeted && sender.progress.broadcasts > 0) this.#greetings.next()
   }
 
   /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
@@ -214,7 +223,6 @@ export class Inbox {
     progress.nextNumber = number
     progress.messages = messagesBefore
     if (count > 0) this.context.losses.missed({ peer, count })
-    this.#skipped.next()
   }
 
   #progressOf(key: string): Progress {
