@@ -83,8 +83,12 @@ export interface FrameConnection extends Link {
 export interface Connections {
   /** Accepts connections at the node's bound address. Resolves to a function that stops this. Rejects with a `BindError`. */
   readonly listen: (accept: (connection: FrameConnection) => void) => Promise<() => Promise<void>>
-  /** An `attempt$` that ends in a later turn. */
-  readonly dial$: (to: Address) => Observable<FrameConnection>
+  /**
+   * An `attempt$` that ends in a later turn.
+   *
+   * @param securing Called when the machine has accepted the connection, if a TLS handshake follows. The caller then limits its time.
+   */
+  readonly dial$: (to: Address, securing?: () => void) => Observable<FrameConnection>
   /** Only with certificates: an `attempt$` of a TLS handshake over a link whose frames are the chunks of a byte stream. */
   readonly secure$?: ((link: Link, isDialler: boolean) => Observable<Link>) | undefined
 }

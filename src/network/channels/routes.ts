@@ -242,8 +242,9 @@ export class Routes {
   }
 
   #answer$(at: Address, salt: Buffer, route: Route | undefined): Observable<Answered> {
-    return this.context.connections.dial$(at).pipe(
-      tap(() => route?.isAccepted.next(true)),
+    const accepted = (): void => route?.isAccepted.next(true)
+    return this.context.connections.dial$(at, accepted).pipe(
+      tap(accepted),
       mergeMap((connection) => answer$(connection, salt)),
       tap({ error: () => route?.isAccepted.next(false) }),
     )

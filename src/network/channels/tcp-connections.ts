@@ -34,9 +34,10 @@ export const tcpConnections = (bound: Address, report: (problem: TransportProble
         if (shared === undefined) await port.close()
       }
     },
-    dial$: (to) =>
+    dial$: (to, securing) =>
       attempt$((succeed, fail) =>
         port.dial(to, {
+          securing,
           connected: (connection) => handOver(connection, succeed),
           failed: ({ detail }) => fail(detail),
         }),

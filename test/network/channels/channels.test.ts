@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
-import { BehaviorSubject, ReplaySubject, Subject } from 'rxjs'
+import { BehaviorSubject, noop, ReplaySubject, Subject } from 'rxjs'
 import { openChannels } from '../../../src/api/channels.js'
 import type { GossipInstance } from '../../../src/api/gossip.js'
 import {
@@ -15,6 +15,7 @@ import {
   type Transport,
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
+import type { PeerChannel } from '../../../src/network/channels/peer-channel.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
 import { Records } from '../../../src/network/security/records.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
@@ -283,6 +284,21 @@ test('with a custom transport, a TCP port in use is a BindError that says why th
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
   await expect(start('a', { port }, custom())).rejects.toThrow(/messages need the TCP port.*in use/)
+})
+
+test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no search for a relay begins [slow]', async () => {
+  const a = await start('a', {}, await certified('a'))
+  const b = await start('b', { seeds: [`127.0.0.1:${a.address.port}`] }, await certified('b'))
+  await next(a.gossip.peers$, (peers) => peers.has('b'))
+  const { server, address } = await rawServer()
+  server.on('connection', (socket) => {
+    socket.pause()
+    setTimeout(() => pipeline(socket, connect(b.address), socket, noop), 2500)
+  })
+  const listed: unknown[] = []
+  b.gossip.namespace('relay').updates$.subscribe(({ key }) => listed.push(key))
+  const { outcome, channel } = await dial(a, { name: 'b', address })
+  expect([outcome, (channel as PeerChannel).way, listed]).toEqual(['opened', 'direct', []])
 })
 
 describe('if two members cannot dial each other', () => {

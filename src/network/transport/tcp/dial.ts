@@ -22,13 +22,18 @@ export interface DialFailure {
 // A name may stand for hundreds of nodes. A few of them show whether it can be reached now.
 const maxAttempts = 3
 
-/** Resolves the host, connects to one of its addresses at random, and makes the TLS handshake. `signal` destroys the socket. */
+/**
+ * Resolves the host, connects to one of its addresses at random, and makes the TLS handshake. `signal` destroys the socket.
+ *
+ * @param securing See `DialEvents`.
+ */
 export const dial = async (
   to: Address,
   names: HostNames,
   { connectTimeoutMs, random }: Pick<NssocketTransportOptions, 'connectTimeoutMs' | 'random'>,
   signal: AbortSignal,
   tls?: Tls,
+  securing?: () => void,
 ): Promise<Either<DialFailure, Established>> => {
   const resolved = await names.resolve(to.host, signal).then(right, left<Error>)
   if (isLeft(resolved)) return left(failureOf([resolved.left]))
@@ -40,7 +45,9 @@ export const dial = async (
       const tcp = await connectTo({ host, port: to.port }, timeoutMs, signal)
       const remote = formatAddress({ host: withoutMapping(host), port: to.port })
       const socket = { tcp, stream: tcp, remote, dialled: formatAddress(to) }
-      return tls === undefined ? right(socket) : await secure(socket, tls, connectTimeoutMs)
+      if (tls === undefined) return right(socket)
+      securing?.()
+      return await secure(socket, tls, securing === undefined ? connectTimeoutMs : undefined)
     } catch (error) {
       errors.push(error as Error)
     }
@@ -68,14 +75,15 @@ const connectTo = async (to: Address, ms: number, signal: AbortSignal): Promise<
   throw Object.assign(new Error(`connect ECONNREFUSED ${formatAddress(to)}`), { code: 'ECONNREFUSED' })
 }
 
-const secure = async (socket: Established, tls: Tls, ms: number): Promise<Either<DialFailure, Established>> => {
+const secure = async (socket: Established, tls: Tls, timeoutMs?: number): Promise<Either<DialFailure, Established>> => {
   const fail = (kind: DialFailure['kind'], detail: string): Either<DialFailure, never> => {
     socket.tcp.destroy()
     return left({ kind, refused: false, detail })
   }
   const handshake = tls.connect(socket.tcp).then(right, left<Error>)
   // The machine has accepted the connection, so its process may only be paused.
-  if (!(await isSettledIn(ms, handshake))) return fail('stalled', `no TLS handshake in ${ms} ms`)
+  if (timeoutMs !== undefined && !(await isSettledIn(timeoutMs, handshake)))
+    return fail('stalled', `no TLS handshake in ${timeoutMs} ms`)
   const secured = await handshake
   if (isLeft(secured)) return fail('unreachable', secured.left.message)
   const { fault } = secured.right.certificate

@@ -27,6 +27,8 @@ export interface Protocol {
 
 /** The outcome of `dial`. It never comes in the same turn. */
 export interface DialEvents {
+  /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
+  readonly securing?: (() => void) | undefined
   /** Must give the connection its handler. */
   readonly connected: (connection: Connection) => void
   readonly failed: (failure: DialFailure) => void
@@ -83,13 +85,13 @@ export class TcpPort implements ConnectionContext {
   }
 
   /** Opens a connection. Until it is connected, the returned function may cancel the attempt, which then fails as `cancelled`. */
-  dial(to: Address, { connected, failed }: DialEvents): () => void {
+  dial(to: Address, { securing, connected, failed }: DialEvents): () => void {
     const attempt = new AbortController()
     this.#dials.add(attempt)
     if (this.#stage === 'closed') attempt.abort()
     const connect = async (): Promise<void> => {
-      const result = await dial(to, this.names, this.options, attempt.signal, this.tls).catch((cause: unknown) =>
-        left<DialFailure>({ kind: 'not-sent', refused: false, detail: messageOf(cause) }),
+      const result = await dial(to, this.names, this.options, attempt.signal, this.tls, securing).catch(
+        (cause: unknown) => left<DialFailure>({ kind: 'not-sent', refused: false, detail: messageOf(cause) }),
       )
       if (attempt.signal.aborted) failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
       else if (isLeft(result)) failed(result.left)
