@@ -31,7 +31,7 @@ import {
   teamsOf,
   type Vote,
 } from '../protocol/steps.js'
-import { backupIn, holdersIn, nameOf } from '../protocol/teams.js'
+import { backupIn, holdersIn, nameOf, type Team } from '../protocol/teams.js'
 import { Copy } from './copy.js'
 import { Owner } from './owner.js'
 import { Patience } from './patience.js'
@@ -42,6 +42,8 @@ export class Shard {
   promised = 0
   /** The configuration of the latest takeover that has reached this process. */
   config: Config | undefined
+  /** The team that this process has offered to a backup, until it accepts a configuration. The backup may have accepted that team. */
+  offeredTeam: Team | undefined
   /** Exists while this process is a holder in that configuration. */
   copy: Copy | undefined
   /** Exists while this process serves the shard. */
@@ -71,9 +73,15 @@ export class Shard {
     this.patience = new Patience(context.scheduler)
   }
 
+  /** The teams that the next takeover may need, as far as this process knows. */
+  get teams(): readonly Team[] {
+    const accepted = this.config === undefined ? [] : teamsOf(this.config)
+    return this.offeredTeam === undefined ? accepted : [...accepted, this.offeredTeam]
+  }
+
   /** Whether a takeover may need this process. */
   get isVoter(): boolean {
-    return this.config !== undefined && teamsOf(this.config).some((team) => team.includes(this.context.placement.self))
+    return this.teams.some((team) => team.includes(this.context.placement.self))
   }
 
   /** Whether a command or a subscriber waits for this process to serve the shard. */
@@ -142,6 +150,7 @@ export class Shard {
   accept(config: Config): Answer {
     if (config.epoch !== this.promised) return refused
     this.config = config
+    this.offeredTeam = undefined
     this.patience.end()
     if (!holdersIn(config.team).includes(this.context.placement.self)) {
       this.copy = undefined

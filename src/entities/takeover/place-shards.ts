@@ -22,7 +22,6 @@ import {
 import { perform } from '../../core/lib/operators.js'
 import type { EntitiesContext } from '../context.js'
 import type { Shard } from '../holder/shard.js'
-import { teamsOf } from '../protocol/steps.js'
 import { isSameTeam, ownerIn, type Team } from '../protocol/teams.js'
 import { firstRetryMs, Takeover } from './takeover.js'
 
@@ -82,10 +81,9 @@ const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: EntitiesCon
   const { placement, bundles } = context
   const due$ = merge(ticks$.pipe(filter((_, index) => isNudgeDue(index + 1))), placement.returned$)
   const nudges$ = (team: Team): Observable<never> => {
-    const { config, isVoter } = shard
     const owner = ownerIn(team)
-    if (!isVoter || config === undefined || owner === undefined) return EMPTY
-    if (teamsOf(config).every((other) => isSameTeam(other, team))) return EMPTY
+    if (!shard.isVoter || owner === undefined) return EMPTY
+    if (shard.teams.every((other) => isSameTeam(other, team))) return EMPTY
     return due$.pipe(
       exhaustMap(() =>
         bundles.ask$(owner, 'nudge', { shard: shard.number, epoch: shard.promised, branch: shard.copy?.branch }),

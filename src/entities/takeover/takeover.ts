@@ -185,6 +185,7 @@ export class Takeover {
     const backup$ = (from: readonly Head[]): Observable<Answer> =>
       bundles.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
     if (sources.length <= 1) {
+      this.shard.offeredTeam = config.team
       // The backup may have ended since its promise. A configuration with it would make the next takeover wait for it.
       return forkJoin({ answer: backup$(sources), copy: this.shard.copyFor$(installation) }).pipe(
         handle(({ answer, copy }, emit: Emit<Answer>) => {
