@@ -10,6 +10,7 @@ export interface ClusterFlags {
   readonly key?: string
 }
 
+/** Adds a command with the flags that find a cluster. */
 export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
   program
     .command(nameAndArguments)
@@ -21,6 +22,7 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
 
+/** Turns these flags into options of `createGossip`. It reads the file with the keys. */
 export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   const secret = readSecret('--key', key, 'GOSSIP_KEY')
   return {

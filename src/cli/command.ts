@@ -36,6 +36,7 @@ export function whenAborted(signal: AbortSignal): Observable<unknown> {
   return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))))
 }
 
+/** Returns a parser for the argument of a flag. */
 export const numberIn =
   (min: number, max: number, { whole = false } = {}) =>
   (text: string): number => {
@@ -46,6 +47,7 @@ export const numberIn =
 
 export const integerIn = (min: number, max: number) => numberIn(min, max, { whole: true })
 
+/** Parses a flag that may be repeated. */
 export const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text]
 
 const rejectOverflow = (_key: string, value: unknown): unknown => {
@@ -53,16 +55,21 @@ const rejectOverflow = (_key: string, value: unknown): unknown => {
   return value
 }
 
+export interface Assignment {
+  readonly key: string
+  readonly value: Json
+}
+
 /** Reads `KEY=VALUE`. A value that is not JSON is a text. So is one whose number overflows, such as the commit hash `12e4567`. */
-export const parseAssignment = (text: string): [key: string, value: Json] => {
+export const parseAssignment = (text: string): Assignment => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
   const key = text.slice(0, end)
   const value = text.slice(end + 1)
   try {
-    return [key, JSON.parse(value, rejectOverflow) as Json]
+    return { key, value: JSON.parse(value, rejectOverflow) as Json }
   } catch {
-    return [key, value]
+    return { key, value }
   }
 }
 

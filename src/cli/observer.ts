@@ -1,5 +1,5 @@
 import { isRight } from 'fp-ts/lib/Either.js'
-import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWhile, timeout } from 'rxjs'
+import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWhile, tap, timeout } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
@@ -26,6 +26,7 @@ import { readerService } from '../shared-map/readers.js'
 const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
+/** How many holders `map$` tries, one after the other. */
 const maxHolders = 3
 /** How long a member may take for its next answer. */
 const silenceMs = 10_000
@@ -36,6 +37,7 @@ const silenceMs = 10_000
  */
 export class Observer {
   readonly gossip: Gossip
+  /** Empty until the first reply. */
   sourceName = ''
   /** The source's explanation of the last failure of the peer `why`. */
   explanation: string | undefined
@@ -102,13 +104,14 @@ export class Observer {
       return this.#answers$(readerService(name), holder).pipe(
         map(entriesOf),
         takeWhile((slice) => slice !== undefined),
-        concatMap((slice) => {
+        tap((slice) => {
           for (const entry of slice) {
             const value = valueAt(entry, Date.now())
             if (value !== undefined) values.set(entry.key, value)
           }
-          return slice.length === 0 ? [values] : []
         }),
+        filter((slice) => slice.length === 0), // an empty slice ends the map
+        map(() => values),
       )
     }
     return from(this.holdersOf(name).slice(0, maxHolders)).pipe(concatMap(readFrom$), take(1))
@@ -130,7 +133,8 @@ export class Observer {
         ask()
       }
       const events = { opened: ask, received, drained: () => undefined, closed: () => subscriber.complete() }
-      const channel = channels.connect(name, (name === this.sourceName && this.#sourceAddress) || address, events)
+      const dialled = name === this.sourceName ? (this.#sourceAddress ?? address) : address
+      const channel = channels.connect(name, dialled, events)
       return () => channel.end()
     }).pipe(timeout({ each: silenceMs, with: () => EMPTY }))
   }

@@ -11,10 +11,13 @@ export const simulationEpochMs = Date.UTC(2026, 0, 1)
  */
 export class NodeTime implements SchedulerLike {
   #rate = 1
+  /** The time of the simulation at the last change of the rate, and the monotonic clock at that moment. */
   #baseMs: number
   #monotonicMs: number
+  /** How far the wall clock is off. */
   #stepMs = 0
-  #paused = false
+  #isPaused = false
+  /** The work that has become due during a pause. */
   readonly #late: (() => void)[] = []
   readonly #timers: Timers<Subscription> = {
     start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
@@ -54,27 +57,27 @@ export class NodeTime implements SchedulerLike {
   }
 
   get paused(): boolean {
-    return this.#paused
+    return this.#isPaused
   }
 
   /** Pauses the process. Timers and messages wait, and the clocks keep running. */
   pause(): void {
-    this.#paused = true
+    this.#isPaused = true
   }
 
   /** Resumes the process. All work that became due during the pause runs at once, in order. */
   resume(): void {
-    this.#paused = false
+    this.#isPaused = false
     for (const work of this.#late.splice(0)) this.whenRunning(work)
   }
 
   /** Runs the work as soon as the process is not paused and its core is free. */
   whenRunning(work: () => void): void {
     const unlessPaused = (): void => {
-      if (this.#paused) this.#late.push(work)
+      if (this.#isPaused) this.#late.push(work)
       else work()
     }
-    if (this.core === undefined || this.#paused) unlessPaused()
+    if (this.core === undefined || this.#isPaused) unlessPaused()
     else this.core.run(unlessPaused)
   }
 

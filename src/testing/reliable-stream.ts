@@ -29,6 +29,7 @@ interface Segment {
  * later one arrives, and otherwise after a timeout. Acknowledgements are never lost, and there is no congestion window.
  */
 export class ReliableStream {
+  /** Whether the process has closed its socket. The stream then gives up sooner. */
   isOrphan = false
   readonly #undelivered: Segment[] = []
   /** These wait for bandwidth. */
@@ -56,19 +57,18 @@ export class ReliableStream {
   send(bytes: number, deliver: () => void, deliverPart?: () => void): void {
     const { links, from, to } = this
     const segment = {
-      sequence: this.#nextSequence++,
+      sequence: this.#nextSequence,
       bytes,
       sentMs: links.scheduler.now(),
       deliver,
       deliverPart,
       hasArrived: false,
     }
+    this.#nextSequence += 1
     this.#undelivered.push(segment)
-    if (links.ruleOf(from, to).bytesPerSecond === Infinity) this.#start(segment)
-    else {
-      this.#unsent.push(segment)
-      if (this.#unsent.length === 1) this.#sendPacket(segment, bytes)
-    }
+    if (links.ruleOf(from, to).bytesPerSecond === Infinity) return this.#start(segment)
+    this.#unsent.push(segment)
+    if (this.#unsent.length === 1) this.#sendPacket(segment, bytes)
   }
 
   abort(): void {
@@ -114,13 +114,17 @@ export class ReliableStream {
 
   #transmit(segment: Segment): void {
     const travelMs = this.#travelMs(segment)
-    if (travelMs !== undefined) return void this.#later(() => this.#arrive(segment), travelMs)
+    if (travelMs === undefined) this.#awaitRetransmission(segment)
+    else this.#later(() => this.#arrive(segment), travelMs)
+  }
+
+  #awaitRetransmission(segment: Segment): void {
     this.#lost.splice(this.#lost.findLastIndex(({ sequence }) => sequence < segment.sequence) + 1, 0, segment)
     const timeoutMs = segment.sequence === 0 ? handshakeTimeoutMs : minTimeoutMs + this.#roundTripMs
     this.#timer ??= this.#later(() => this.#timeOut(), Math.min(maxTimeoutMs, timeoutMs * 2 ** this.#timeoutsInARow))
   }
 
-  /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. */
+  /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. It counts the losses. */
   #travelMs(segment: Segment): number | undefined {
     const { links, from, to } = this
     const { bytes } = segment

@@ -21,6 +21,7 @@ interface Process<S extends object> {
   readonly known: Known
 }
 
+/** What the cluster remembers of a node after its end, for `restart` and for faults that name it. */
 interface Known {
   readonly nodeOptions: NodeOptions
   address: Address
@@ -59,12 +60,18 @@ export class SimulatedCluster<S extends object = Schema> {
   /** The latest process of each name, also after it has stopped. */
   readonly #known = new Map<string, Known>()
 
-  constructor(private readonly cluster: SimulatedClusterOptions<S> = {}) {
-    this.random = seededRandom(cluster.seed ?? 1)
-    const { link = {}, encode = false, inputCostMs = 0 } = cluster
+  constructor(private readonly setup: SimulatedClusterOptions<S> = {}) {
+    this.random = seededRandom(setup.seed ?? 1)
+    const { link = {}, encode = false, inputCostMs = 0 } = setup
     this.core = new SimulatedCore(this.scheduler, inputCostMs)
     const hostOf = (name: string): string => this.#addressOf(name).host
-    this.network = new SimulatedNetwork({ scheduler: this.scheduler, random: this.#derived(), link, encode, hostOf })
+    this.network = new SimulatedNetwork({
+      scheduler: this.scheduler,
+      random: this.#derivedRandom(),
+      link,
+      encode,
+      hostOf,
+    })
   }
 
   /** The names of all running, paused and prepared nodes. */
@@ -108,19 +115,12 @@ export class SimulatedCluster<S extends object = Schema> {
     const time = new NodeTime(this.scheduler, Math.floor(this.random() * 1e9), this.core)
     time.step(nodeOptions.clockOffsetMs ?? 0)
     const transport = this.network.transport(time)
-    const withPort = (seed: string): string => (seed.includes(':') ? seed : formatAddress(this.#addressOf(seed)))
-    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map(withPort)
-    const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds, zone: machine }
-    const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
-    // The simulated machine has one address, which is the name of the node.
-    if (isWildcard(options.host ?? name)) options.host = name
-    const config = parseOptions(options, { ...this.cluster.settings, ...nodeOptions.settings })
-    if (isLeft(config)) throw new ConfigError(config.left)
-    if (config.right.keys !== undefined) this.network.encodes = true
-    const watch = this.cluster.watch ?? (() => undefined)
-    const environment = { transport, scheduler: time, clock: time.clock, random: this.#derived(), watch }
-    const gossip = new GossipInstance<ValuesFor<S>>(config.right, environment)
-    const known = { nodeOptions, address: { host: config.right.host, port: config.right.ports[0] ?? simulatedPort } }
+    const config = this.#configOf(name, nodeOptions)
+    if (config.keys !== undefined) this.network.encodes = true
+    const watch = this.setup.watch ?? (() => undefined)
+    const environment = { transport, scheduler: time, clock: time.clock, random: this.#derivedRandom(), watch }
+    const gossip = new GossipInstance<ValuesFor<S>>(config, environment)
+    const known = { nodeOptions, address: { host: config.host, port: config.ports[0] ?? simulatedPort } }
     const process = { gossip, time, transport, known }
     if (machine === undefined) this.network.machines.delete(known.address.host)
     else this.network.machines.set(known.address.host, machine)
@@ -299,6 +299,20 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.scheduler.follow(testScheduler, durationMs)
   }
 
+  /** Throws a `ConfigError` for an invalid option. */
+  #configOf(name: string, nodeOptions: NodeOptions<S>): GossipInstance<ValuesFor<S>>['config'] {
+    const withPort = (seed: string): string => (seed.includes(':') ? seed : formatAddress(this.#addressOf(seed)))
+    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map(withPort)
+    const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds, zone: nodeOptions.machine }
+    const options = mergeOptions({ ...place, ...this.setup.options }, nodeOptions.options)
+    // The simulated machine has one address, which is the name of the node.
+    if (isWildcard(options.host ?? name)) options.host = name
+    const config = parseOptions(options, { ...this.setup.settings, ...nodeOptions.settings })
+    if (isLeft(config)) throw new ConfigError(config.left)
+    return config.right
+  }
+
+  /** The name that `start` got, for that name or for the one under which the peers know the node. */
   #givenName(name: string): string {
     if (this.#known.has(name)) return name
     return [...this.#known].findLast(([, { peerName }]) => peerName === name)?.[0] ?? name
@@ -318,7 +332,7 @@ export class SimulatedCluster<S extends object = Schema> {
     if (this.#running.get(name) === process) this.#running.delete(name)
   }
 
-  #derived(): Random {
+  #derivedRandom(): Random {
     return seededRandom(Math.floor(this.random() * 2 ** 31))
   }
 }

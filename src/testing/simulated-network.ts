@@ -150,7 +150,8 @@ export class SimulatedTransport implements Transport {
     const address = formatAddress(to)
     if (this.#port === undefined || !isDialable(to)) {
       const detail = this.#port === undefined ? 'sent before listening' : 'not an address that can be dialled'
-      return void this.#owner.time.schedule(() => this.#report('unreachable', address, detail))
+      this.#owner.time.schedule(() => this.#report('unreachable', address, detail))
+      return
     }
     const pooled = route === 'any' ? this.#pool.get(address) : undefined
     const gossip = pooled ?? this.#dialGossip(this.#port, to, route)
@@ -162,8 +163,10 @@ export class SimulatedTransport implements Transport {
 
   /** Resolves at once. The messages in transit still arrive, and so do those whose connection is being opened. */
   readonly close = (): Promise<void> => {
-    if (this.#stage === 'open' && this.#port !== undefined) this.network.unbind(this.#port.bound)
-    if (this.#stage === 'open') this.#stage = 'closed'
+    if (this.#stage === 'open') {
+      if (this.#port !== undefined) this.network.unbind(this.#port.bound)
+      this.#stage = 'closed'
+    }
     for (const gossip of this.#gossips) gossip.stop()
     this.#received.complete()
     this.#problems.complete()
@@ -233,6 +236,7 @@ export class SimulatedTransport implements Transport {
   }
 }
 
+/** Hands a socket to `take` as a connection of frames, and returns the events that feed it. */
 const channelOn = (socket: SimulatedSocket, take: (connection: FrameConnection) => void): SocketEvents => {
   const connection: FrameConnection = {
     remote: formatAddress(socket.remote),

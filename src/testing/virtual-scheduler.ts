@@ -103,7 +103,11 @@ export class VirtualScheduler implements SchedulerLike {
       alarm?.unsubscribe()
       const dueMs = Math.min(this.#queue.peek()?.dueMs ?? Infinity, endMs)
       if (following.closed || dueMs === Infinity) return
-      const ring = (): void => (this.#runNext(dueMs) || dueMs < endMs ? setAlarm() : following.unsubscribe())
+      const ring = (): void => {
+        const hasRun = this.#runNext(dueMs)
+        if (hasRun || dueMs < endMs) setAlarm()
+        else following.unsubscribe()
+      }
       alarm = scheduler.schedule(ring, Math.max(0, dueMs - offsetMs - scheduler.now()))
     }
     this.#leader = { now: () => Math.min(endMs, scheduler.now() + offsetMs), setAlarm }
@@ -112,7 +116,8 @@ export class VirtualScheduler implements SchedulerLike {
   }
 
   #enqueue(run: () => void, delayMs: number): Timer {
-    const timer = { dueMs: this.now() + delayMs, order: ++this.#enqueued, run }
+    this.#enqueued += 1
+    const timer = { dueMs: this.now() + delayMs, order: this.#enqueued, run }
     this.#queue.push(timer)
     if (this.#leader !== undefined && this.#queue.peek() === timer) this.#leader.setAlarm()
     return timer

@@ -34,7 +34,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
       const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })
       gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
-      for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))
+      for (const assignment of flags.set ?? []) publish(gossip, assignment)
       const events = merge(gossip.updates$, gossip.membership$)
         .pipe(takeUntil(whenAborted(signal)))
         .forEach((event) => void stdout.write(`${flags.json ? JSON.stringify(event) : lineOf(event)}\n`))
@@ -47,13 +47,18 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
       if (gossip.status.reason !== undefined) throw gossip.status.reason
     })
 
+const publish = (gossip: Gossip, assignment: string): void => {
+  const { key, value } = parseAssignment(assignment)
+  gossip.set(key, value)
+}
+
 /** The input ends when the parent process does, so the node does not outlive it. */
 const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
   const lines = createInterface({ input })
   lines.on('close', () => void gossip.leave())
   lines.on('line', (line) => {
     try {
-      gossip.set(...parseAssignment(line))
+      publish(gossip, line)
     } catch (cause) {
       stderr.write(`error: ${(cause as Error).message}\n`)
     }

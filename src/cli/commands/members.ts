@@ -3,6 +3,7 @@ import { debounceTime, filter, map, merge, type Observable, startWith, takeUntil
 import { formatAddress, parseAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import { type Json, jsonEqual } from '../../core/lib/json.js'
+import { type Emit, handle } from '../../core/lib/operators.js'
 import { generationStartMs } from '../../core/state/generation.js'
 import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../index.js'
 import { memberStates, stateOf } from '../../lib/words.js'
@@ -51,7 +52,7 @@ export const watch: AddCommand = (program, environment) =>
         replies$
           .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(environment.signal)))
           .subscribe(() => void environment.stderr.write('no node answers; still trying\n'))
-        return selectedEvents(gossip, isSelected).pipe(
+        return selectedEvents$(gossip, isSelected).pipe(
           filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
           map((event) => (flags.json ? JSON.stringify({ ...event, ...noEvidence }) : lineOf(event))),
         )
@@ -61,15 +62,17 @@ export const watch: AddCommand = (program, environment) =>
 /** An observer has no evidence of its own for a failure: `why` asks for it. */
 const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
 
-function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<UnknownValues> | MembershipEvent> {
+type WatchedEvent = Update<UnknownValues> | MembershipEvent
+
+function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<WatchedEvent> {
   // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
   const members = new Map(gossip.members)
   return merge(gossip.updates$, gossip.membership$).pipe(
-    filter((event) => {
+    handle((event, emit: Emit<WatchedEvent>) => {
       if (!('key' in event)) for (const [name, member] of gossip.members) members.set(name, member)
       const member = members.get(event.peer)
       if (event.kind === 'forgotten') members.delete(event.peer)
-      return member !== undefined && isSelected(member, gossip)
+      if (member !== undefined && isSelected(member, gossip)) emit(event)
     }),
   )
 }
@@ -109,7 +112,7 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
     hasName(member.name) &&
     (role === undefined || member.roles.includes(role)) &&
     (status === undefined || status === member.status || status === stateOf(member)) &&
-    wanted.every(([key, value]) => {
+    wanted.every(({ key, value }) => {
       const actual = gossip.value(member.name, key)
       return actual !== undefined && jsonEqual(actual as Json, value)
     })

@@ -66,7 +66,9 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .action(({ option, json, ...flags }: Partial<SimulationSetup> & { option?: string[]; json?: boolean }) => {
       const setup = { ...defaultSetup, ...flags, options: optionsOf(option) }
       releaseSignals?.()
-      const measures = runSimulation(setup, (phase) => stderr.isTTY === true && stderr.write(`${phase} ...\n`))
+      const measures = runSimulation(setup, (phase) => {
+        if (stderr.isTTY === true) stderr.write(`${phase} ...\n`)
+      })
       stdout.write(`${json ? jsonText(documentOf(setup, measures)) : tableOf(setup, measures)}\n`)
     })
 }
@@ -74,7 +76,7 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
 /** Turns `tuning.fanout=2` into `{ tuning: { fanout: 2 } }`. Throws a `UsageError` for an invalid option. */
 export const optionsOf = (assignments: readonly string[] = []): SimulationSetup['options'] => {
   let options: Record<string, unknown> = {}
-  for (const [path, value] of assignments.map(parseAssignment)) {
+  for (const { key: path, value } of assignments.map(parseAssignment)) {
     const [name = '', nested] = path.split(/\.(.*)/)
     options = { ...options, [name]: nested === undefined ? value : { ...(options[name] as object), [nested]: value } }
   }
@@ -85,24 +87,25 @@ export const optionsOf = (assignments: readonly string[] = []): SimulationSetup[
   return options
 }
 
+/** One summary for each time that has samples. */
 const summariesOf = ({ times }: Pick<Measures, 'times'>) =>
   (Object.keys(times) as TimeName[]).flatMap((name) => {
     const samples = times[name]
     const summary = { min: quantile(samples, 0), median: quantile(samples, 0.5), max: quantile(samples, 1) }
-    return samples.length === 0 ? [] : [[name, { ...summary, samples: samples.length }] as const]
+    return samples.length === 0 ? [] : [{ name, ...summary, samples: samples.length }]
   })
 
 /** The same flags give the same document. JSON has `null` in place of `Infinity`. */
 const documentOf = (setup: SimulationSetup, { idleCpuMsPerNodeSecond: _, ...measures }: Measures) => ({
   setup,
   ...measures,
-  times: Object.fromEntries(summariesOf(measures)),
+  times: Object.fromEntries(summariesOf(measures).map(({ name, ...summary }) => [name, summary])),
   falseFailuresPerNodeHour: measures.falseFailures / measures.nodeHours,
 })
 
 const tableOf = (setup: SimulationSetup, measures: Measures): string => {
   const { idle, falseFailures, nodeHours, rumorBytesPerNodeAndWrite, largestMessageBytes } = measures
-  const times = summariesOf(measures).map(([name, { min, median, max, samples }]) => {
+  const times = summariesOf(measures).map(({ name, min, median, max, samples }) => {
     return [timeLabels[name], ...[min, median, max].map(inSeconds), String(samples)]
   })
   // Without any failure, the rule of three gives the upper bound with 95 % confidence.

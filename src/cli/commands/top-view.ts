@@ -1,10 +1,11 @@
-import { defaultIfEmpty, exhaustMap, filter, finalize, merge, mergeMap, type Observable, tap, timer } from 'rxjs'
+import { defaultIfEmpty, exhaustMap, filter, merge, mergeMap, type Observable, tap, timer } from 'rxjs'
 import type { NodeFigures } from '../../api/traffic.js'
-import type { MembershipEvent } from '../../index.js'
+import type { MembershipEvent, Peer } from '../../index.js'
 import type { Shards } from '../../integrations/metrics/shards.js'
 import type { JobStatus } from '../../jobs/index.js'
 import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatDuration } from '../../core/lib/clock.js'
+import { exhaustMapBy } from '../../core/lib/operators.js'
 import { formatAge, formatCount, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
 import { replyTimeoutMs } from '../cluster.js'
 import type { Observer } from '../observer.js'
@@ -21,9 +22,14 @@ const maxEvents = 5
 const columnsForAddress = 140
 
 const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
-type Line = readonly [style: keyof typeof styles, text: string]
+type Style = keyof typeof styles
 
-const styleOf = (kind: string | undefined): Line[0] => (kind === 'failed' ? 'bad' : kind === 'left' ? 'quiet' : 'plain')
+interface Line {
+  readonly style: Style
+  readonly text: string
+}
+
+const styleOf = (kind: string | undefined): Style => (kind === 'failed' ? 'bad' : kind === 'left' ? 'quiet' : 'plain')
 
 const countOrNone = (count = 0): string => (count > 0 ? formatCount(count) : '')
 
@@ -58,6 +64,7 @@ const jobColumns = (nowMs: number): Table<JobStatus> => ({
 /** What `top` knows of the cluster, and the lines of the screen that show it. */
 export class TopView {
   jobs: readonly JobStatus[] = []
+  /** The members on the screen that `lines` has drawn last. */
   visibleNames: readonly string[] = []
   readonly #figures = new Map<string, Pick<Row, 'latest' | 'earlier'>>()
   #events: readonly Line[] = []
@@ -73,7 +80,7 @@ export class TopView {
   add(event: MembershipEvent): void {
     this.#figures.delete(event.peer)
     if (event.kind === 'forgotten') return
-    this.#events = [[styleOf(event.kind), lineOf(event)], ...this.#events.slice(0, maxEvents - 1)]
+    this.#events = [{ style: styleOf(event.kind), text: lineOf(event) }, ...this.#events.slice(0, maxEvents - 1)]
   }
 
   /** `undefined` if the member has not answered. */
@@ -88,14 +95,14 @@ export class TopView {
 
   /** One line for each row of the terminal. The jobs and the events each get at most a quarter of them. */
   lines(members: readonly TopMember[], { width, height }: { width: number; height: number }, nowMs: number): string[] {
-    const sections: Line[][] = [this.#jobLines(nowMs), [['heading', 'EVENTS'], ...this.#events]]
+    const sections: Line[][] = [this.#jobLines(nowMs), [{ style: 'heading', text: 'EVENTS' }, ...this.#events]]
     const below = sections
       .map((lines) => lines.slice(0, height / 4))
       .flatMap((lines) => (lines.length > 1 ? lines : []))
     this.#pageRows = Math.max(1, height - below.length - 3)
     this.#firstRow = Math.max(0, Math.min(this.#firstRow, members.length - this.#pageRows))
     const lines = [this.#title(members), ...this.#table(members, width), ...below, this.#footer(members.length)]
-    return lines.slice(0, height).map(([style, text]) => {
+    return lines.slice(0, height).map(({ style, text }) => {
       const fitted = text.length > width ? `${text.slice(0, width - 1)}…` : text.padEnd(width)
       return this.hasColors ? `\u001b[${styles[style]}m${fitted}\u001b[0m` : fitted
     })
@@ -103,12 +110,16 @@ export class TopView {
 
   #title(members: readonly Member[]): Line {
     const { sourceName, silentForMs } = this.observer
-    if (silentForMs > replyTimeoutMs) return ['bad', `${this.cluster}: no answer for ${formatDuration(silentForMs)}`]
+    if (silentForMs > replyTimeoutMs)
+      return { style: 'bad', text: `${this.cluster}: no answer for ${formatDuration(silentForMs)}` }
     const counts = memberStates.flatMap((state) => {
       const { length } = members.filter((member) => stateOf(member) === state)
       return length > 0 ? `${length} ${state}` : []
     })
-    return ['title', `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${sourceName}`]
+    return {
+      style: 'title',
+      text: `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${sourceName}`,
+    }
   }
 
   #table(members: readonly TopMember[], width: number): Line[] {
@@ -119,8 +130,11 @@ export class TopView {
     this.visibleNames = rows.map(({ name }) => name)
     const address = width < columnsForAddress && { ADDRESS: () => undefined }
     const [heading = '', ...texts] = tableOf(rows, { ...memberColumns, ...address, ...figureColumns, ...valuesColumn })
-    const page = Array.from({ length: this.#pageRows }, (_, i): Line => [styleOf(rows[i]?.status), texts[i] ?? ''])
-    return [['heading', heading], ...page]
+    const page = Array.from({ length: this.#pageRows }, (_, i): Line => ({
+      style: styleOf(rows[i]?.status),
+      text: texts[i] ?? '',
+    }))
+    return [{ style: 'heading', text: heading }, ...page]
   }
 
   /** Failed jobs come first, and then those that are due next. */
@@ -129,12 +143,15 @@ export class TopView {
       lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
     const jobs = this.jobs.toSorted((one, other) => rankOf(one) - rankOf(other))
     const [heading = '', ...texts] = tableOf(jobs, jobColumns(nowMs))
-    return [['heading', heading], ...texts.map((text, i): Line => [styleOf(jobs[i]?.lastRun?.state), text])]
+    return [
+      { style: 'heading', text: heading },
+      ...texts.map((text, i): Line => ({ style: styleOf(jobs[i]?.lastRun?.state), text })),
+    ]
   }
 
   #footer(members: number): Line {
     const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
-    return ['quiet', `q quit${members > this.#pageRows ? position : ''}`]
+    return { style: 'quiet', text: `q quit${members > this.#pageRows ? position : ''}` }
   }
 }
 
@@ -143,18 +160,15 @@ const askIntervalMs = 2000
 
 /** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
 export const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
-  const asked = new Set<string>()
+  const ask$ = (member: Peer): Observable<unknown> =>
+    observer.figures$(member).pipe(
+      defaultIfEmpty(undefined),
+      tap((figures) => view.setFigures(member.name, figures)),
+    )
   const figures$ = timer(0, askIntervalMs).pipe(
     mergeMap(() => view.visibleNames.flatMap((name) => observer.gossip.members.get(name) ?? [])),
-    filter(({ name, status }) => status === 'alive' && !asked.has(name)),
-    mergeMap((member) => {
-      asked.add(member.name)
-      return observer.figures$(member).pipe(
-        defaultIfEmpty(undefined),
-        tap((figures) => view.setFigures(member.name, figures)),
-        finalize(() => asked.delete(member.name)),
-      )
-    }),
+    filter(({ status }) => status === 'alive'),
+    exhaustMapBy(({ name }) => name, ask$),
   )
   const jobs$ = timer(0, askIntervalMs).pipe(
     exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),

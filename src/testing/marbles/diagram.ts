@@ -100,13 +100,19 @@ const brief = (value: unknown): string => {
 const drawBoth = ({ expected, received }: Comparison): string => {
   const lettered = withLetters(received, expected)
   const times = [...new Set([...expected, ...received].map(({ atMs }) => atMs))].sort((a, b) => a - b)
-  const columns = times.map((atMs) => [time(atMs), marblesAt(expected, atMs), marblesAt(lettered, atMs)] as const)
-  const row = (index: 0 | 1 | 2, filler: string): string =>
-    columns.map((cells) => cells[index].padEnd(Math.max(...cells.map(({ length }) => length)) + 2, filler)).join('')
+  const columns = times.map((atMs) => ({
+    time: time(atMs),
+    expected: marblesAt(expected, atMs),
+    received: marblesAt(lettered, atMs),
+  }))
+  const row = (side: keyof (typeof columns)[number], filler: string): string =>
+    columns
+      .map((cells) => cells[side].padEnd(Math.max(...Object.values(cells).map(({ length }) => length)) + 2, filler))
+      .join('')
   return [
-    `              ${row(0, ' ')}`.trimEnd(),
-    `  expected  --${row(1, '-')}`,
-    `  received  --${row(2, '-')}`,
+    `              ${row('time', ' ')}`.trimEnd(),
+    `  expected  --${row('expected', '-')}`,
+    `  received  --${row('received', '-')}`,
     '',
     ...legend('expected', expected),
     ...legend('received', lettered),
