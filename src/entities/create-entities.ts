@@ -59,7 +59,7 @@ const open = (gossip: Gossip, type: string, settings: Settings): Entities<unknow
       const owner = ownerIn(context.placement.teamOf(shardOf(id)))
       return owner === undefined ? undefined : nameOf(owner)
     },
-    ready: () => context.messages.ready(),
+    ready: () => node.ready(),
     close,
     [Symbol.asyncDispose]: close,
   }

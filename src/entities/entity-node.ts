@@ -12,7 +12,7 @@ import {
   timer,
 } from 'rxjs'
 import { written$ } from '../api/own-values.js'
-import type { Gossip, Namespace } from '../index.js'
+import { type Gossip, LifecycleError, type Namespace } from '../index.js'
 import { show } from '../lib/show.js'
 import { Dispatcher } from './caller/dispatcher.js'
 import type { EntitiesContext } from './context.js'
@@ -49,6 +49,15 @@ export class EntityNode {
     this.#holder = new Holder(this.context)
     this.dispatcher = new Dispatcher(this.context)
     this.#start()
+  }
+
+  /** Resolves when the node has joined. The messages are shared with other types, so they do not end with these entities. */
+  async ready(): Promise<void> {
+    const refuse = (): never => {
+      const cause = this.gossip.status.reason
+      throw new LifecycleError(`the entities ${show(this.type)} were closed before they were ready`, { cause })
+    }
+    await Promise.race([this.context.messages.ready(), this.closed$.forEach(refuse)])
   }
 
   /** Hands the shards over, for at most `timeoutMs`, and ends. */
