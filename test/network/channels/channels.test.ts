@@ -15,7 +15,6 @@ import {
   type Transport,
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
-import type { PeerChannel } from '../../../src/network/channels/peer-channel.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
 import { Records } from '../../../src/network/security/records.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
@@ -298,7 +297,7 @@ test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no 
   const listed: unknown[] = []
   b.gossip.namespace('relay').updates$.subscribe(({ key }) => listed.push(key))
   const { outcome, channel } = await dial(a, { name: 'b', address })
-  expect([outcome, (channel as PeerChannel).way, listed]).toEqual(['opened', 'direct', []])
+  expect({ outcome, channel, listed }).toMatchObject({ outcome: 'opened', channel: { way: 'direct' }, listed: [] })
 })
 
 describe('if two members cannot dial each other', () => {
