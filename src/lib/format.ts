@@ -3,7 +3,7 @@ import { show } from './show.js'
 
 /** Data that a node has found and cannot read. */
 export interface Unreadable extends Pick<Diagnostic, 'peer' | 'key'> {
-  /** What has the data, as the subject of a sentence: `the record of the job "report"`. The inspector shows it, so it quotes no values. */
+  /** Names the unreadable data, such as `the record of the job "report"`. The inspector shows it, so it quotes no values. */
   readonly subject: string
   /** The version that the data names: see `versionOf`. */
   readonly version: unknown
