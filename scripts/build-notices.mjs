@@ -7,7 +7,9 @@ const root = join(import.meta.dirname, '..')
 /** The licence file of a package, or the last section of its README, or the terms of the licence that its package.json names. */
 function licenceOf(folder, { name, license, author }) {
   const read = (pattern) => {
-    const file = readdirSync(folder).find((file) => pattern.test(file))
+    const file = readdirSync(folder)
+      .sort()
+      .find((file) => pattern.test(file))
     return file && readFileSync(join(folder, file), 'utf8')
   }
   const text = read(/^licen[cs]e/i) ?? /^#+ licen[cs]e$(.*)/ims.exec(read(/^readme/i) ?? '')?.[1]
