@@ -7,3 +7,8 @@
 export { createEntities } from './create-entities.js'
 export { EntityError } from './types.js'
 export type * from './types.js'
+export type { Eventual } from '../lib/eventual.js'
+export { memoryStore } from './stores/memory.js'
+export { type PostgresPool, postgresStore } from './stores/postgres.js'
+export { type SqliteDatabase, sqliteStore } from './stores/sqlite.js'
+export { type StoreRow, type EntityStore, type StoreWrite, NotSavedError, type SqlEntityStore } from './stores/store.js'

@@ -1,0 +1,75 @@
+import { type EntityStore, memoryStore, postgresStore, sqliteStore } from 'grapevine-rx/entities'
+import { checkEntityStore } from 'grapevine-rx/testing'
+import { map, mergeMap, type Observable } from 'rxjs'
+import { type Eventual, eventual$ } from '../../../src/lib/eventual.js'
+
+test('the memory store keeps the rules of a store', () =>
+  expect(checkEntityStore(memoryStore())).resolves.toBe(undefined))
+
+test.each<[string, <T>(result$: Observable<T>) => Eventual<T>]>([
+  ['an Observable', (result$) => result$],
+  ['a promise of an Observable', (result$) => Promise.resolve(result$)],
+])('the methods of a store may return %s', async (_, wrap) => {
+  const store = memoryStore()
+  const wrapped: EntityStore = {
+    load: (...input) => wrap(eventual$(() => store.load(...input))),
+    save: (...input) => wrap(eventual$(() => store.save(...input))),
+    due: (...input) => wrap(eventual$(() => store.due(...input))),
+    list: (...input) => wrap(eventual$(() => store.list(...input))),
+  }
+  await expect(checkEntityStore(wrapped)).resolves.toBe(undefined)
+})
+
+describe('checkEntityStore names the rule that is broken by a store that', () => {
+  const mistakes: Record<string, { rule: string; change: (store: EntityStore) => Partial<EntityStore> }> = {
+    'overwrites any version': {
+      rule: 'save writes only the rows that have the expected version',
+      change: (store) => ({
+        save: (type, writes) =>
+          eventual$(() =>
+            store.load(
+              type,
+              writes.map(({ id }) => id),
+            ),
+          ).pipe(
+            map((rows) => new Map(rows.map(({ id, version }) => [id, version]))),
+            map((versions) => writes.map((write) => ({ ...write, expectedVersion: versions.get(write.id) ?? 0 }))),
+            mergeMap((forced) => eventual$(() => store.save(type, forced))),
+          ),
+      }),
+    },
+    'gives a bigint as a string': {
+      rule: 'version and dueMs are numbers',
+      change: (store) => ({
+        load: (type, ids) =>
+          eventual$(() => store.load(type, ids)).pipe(
+            map((rows) => rows.map((row) => ({ ...row, dueMs: row.dueMs?.toString() as never }))),
+          ),
+      }),
+    },
+    'ignores the case of ids': {
+      rule: 'ids that differ in any way have different rows',
+      change: (store) => ({
+        load: (type, ids) =>
+          store.load(
+            type,
+            ids.map((id) => id.toLowerCase()),
+          ),
+      }),
+    },
+    'ignores the limit of due': {
+      rule: 'due gives the ids whose time has come',
+      change: (store) => ({ due: (type, nowMs) => store.due(type, nowMs, Infinity) }),
+    },
+  }
+
+  test.each(Object.entries(mistakes))('%s', async (_, { rule, change }) => {
+    const store = memoryStore()
+    await expect(checkEntityStore({ ...store, ...change(store) })).rejects.toThrow(`- ${rule}`)
+  })
+})
+
+test('a store refuses a connection string or a path in place of its database', () => {
+  expect(() => postgresStore('postgres://db' as never)).toThrow('must be a Pool of the package "pg"')
+  expect(() => sqliteStore('entities.db' as never)).toThrow('must be a database of node:sqlite or better-sqlite3')
+})
