@@ -7,7 +7,7 @@
 export { createEntities } from './create-entities.js'
 export { EntityError } from './types.js'
 export type * from './types.js'
-export type { Eventual } from '../lib/eventual.js'
+export type { Awaitable } from '../lib/awaited.js'
 export { memoryStore } from './stores/memory.js'
 export { type PostgresPool, postgresStore } from './stores/postgres.js'
 export { type SqliteDatabase, sqliteStore } from './stores/sqlite.js'

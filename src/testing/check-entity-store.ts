@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { firstValueFrom } from 'rxjs'
 import type { StoreRow, EntityStore, StoreWrite } from '../entities/stores/store.js'
-import { type Eventual, eventual$ } from '../lib/eventual.js'
+import { type Awaitable, awaited$ } from '../lib/awaited.js'
 import { randomId } from '../lib/random.js'
 import { reasonOf } from '../lib/show.js'
 
@@ -48,8 +48,8 @@ class Table {
   }
 }
 
-const listOf = async <T>(factory: () => Eventual<readonly T[]>): Promise<T[]> => {
-  const result = await firstValueFrom(eventual$(factory), { defaultValue: undefined })
+const listOf = async <T>(factory: () => Awaitable<readonly T[]>): Promise<T[]> => {
+  const result = await firstValueFrom(awaited$(factory), { defaultValue: undefined })
   assert.ok(result, 'the method has given no list')
   return [...result]
 }

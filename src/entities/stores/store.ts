@@ -1,5 +1,5 @@
 import { GossipError } from '../../lib/errors.js'
-import type { Eventual } from '../../lib/eventual.js'
+import type { Awaitable } from '../../lib/awaited.js'
 import { reasonOf } from '../../lib/show.js'
 
 /** One entity in a database. A store gives each field back exactly as it was saved. */
@@ -31,18 +31,18 @@ export interface StoreWrite extends StoreRow {
  */
 export interface EntityStore {
   /** The rows that exist, tombstones included, in any order. It must see each earlier commit, so it cannot read from a replica. */
-  load(type: string, ids: readonly string[]): Eventual<readonly StoreRow[]>
+  load(type: string, ids: readonly string[]): Awaitable<readonly StoreRow[]>
   /**
    * Writes each row that has its `expectedVersion`, and gives the ids of the rows that it has committed. It must not have written the
    * others. The comparison and the write of a row are one atomic step. The rows have different ids, and need no common transaction.
    *
    * If it fails, the rows may have been written, unless the error is a {@link NotSavedError}.
    */
-  save(type: string, writes: readonly StoreWrite[]): Eventual<readonly string[]>
+  save(type: string, writes: readonly StoreWrite[]): Awaitable<readonly string[]>
   /** Up to `limit` ids whose `dueMs` is at most `nowMs`, tombstones included, the earliest first. It runs each second, so it needs an index. */
-  due(type: string, nowMs: number, limit: number): Eventual<readonly string[]>
+  due(type: string, nowMs: number, limit: number): Awaitable<readonly string[]>
   /** The next `limit` ids after `afterId`, without tombstones, in a fixed order in which the empty string comes first. */
-  list(type: string, afterId: string, limit: number): Eventual<readonly string[]>
+  list(type: string, afterId: string, limit: number): Awaitable<readonly string[]>
 }
 
 /** A store that keeps its rows in the table `grapevine_entities`. */

@@ -1,21 +1,21 @@
 import { type EntityStore, memoryStore, postgresStore, sqliteStore } from 'grapevine-rx/entities'
 import { checkEntityStore } from 'grapevine-rx/testing'
 import { map, mergeMap, type Observable } from 'rxjs'
-import { type Eventual, eventual$ } from '../../../src/lib/eventual.js'
+import { type Awaitable, awaited$ } from '../../../src/lib/awaited.js'
 
 test('the memory store keeps the rules of a store', () =>
   expect(checkEntityStore(memoryStore())).resolves.toBe(undefined))
 
-test.each<[string, <T>(result$: Observable<T>) => Eventual<T>]>([
+test.each<[string, <T>(result$: Observable<T>) => Awaitable<T>]>([
   ['an Observable', (result$) => result$],
   ['a promise of an Observable', (result$) => Promise.resolve(result$)],
 ])('the methods of a store may return %s', async (_, wrap) => {
   const store = memoryStore()
   const wrapped: EntityStore = {
-    load: (...input) => wrap(eventual$(() => store.load(...input))),
-    save: (...input) => wrap(eventual$(() => store.save(...input))),
-    due: (...input) => wrap(eventual$(() => store.due(...input))),
-    list: (...input) => wrap(eventual$(() => store.list(...input))),
+    load: (...input) => wrap(awaited$(() => store.load(...input))),
+    save: (...input) => wrap(awaited$(() => store.save(...input))),
+    due: (...input) => wrap(awaited$(() => store.due(...input))),
+    list: (...input) => wrap(awaited$(() => store.list(...input))),
   }
   await expect(checkEntityStore(wrapped)).resolves.toBe(undefined)
 })
@@ -26,7 +26,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
       rule: 'save writes only the rows that have the expected version',
       change: (store) => ({
         save: (type, writes) =>
-          eventual$(() =>
+          awaited$(() =>
             store.load(
               type,
               writes.map(({ id }) => id),
@@ -34,7 +34,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
           ).pipe(
             map((rows) => new Map(rows.map(({ id, version }) => [id, version]))),
             map((versions) => writes.map((write) => ({ ...write, expectedVersion: versions.get(write.id) ?? 0 }))),
-            mergeMap((forced) => eventual$(() => store.save(type, forced))),
+            mergeMap((forced) => awaited$(() => store.save(type, forced))),
           ),
       }),
     },
@@ -42,7 +42,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
       rule: 'version and dueMs are numbers',
       change: (store) => ({
         load: (type, ids) =>
-          eventual$(() => store.load(type, ids)).pipe(
+          awaited$(() => store.load(type, ids)).pipe(
             map((rows) => rows.map((row) => ({ ...row, dueMs: row.dueMs?.toString() as never }))),
           ),
       }),

@@ -3,7 +3,7 @@ import { checkEntityStore } from 'grapevine-rx/testing'
 import pg from 'pg'
 import { usePostgres } from '../../support/postgres.js'
 
-const { connectionString, admin } = usePostgres('SELECT')
+const { connectionString, admin } = usePostgres()
 const pool = new pg.Pool({ connectionString })
 const store = postgresStore(pool)
 
