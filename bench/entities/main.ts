@@ -127,7 +127,7 @@ const simulate = async (seeds: number): Promise<Row[]> => {
     const start = (host: string) =>
       createEntities(cluster.start(host, { seeds: cluster.names }), 'counter', {
         initial: 0,
-        reduce: (n) => ({ state: n + 1 }),
+        commands: { add: (n) => ({ state: n + 1 }) },
       })
     const [counters] = ['a', 'b', 'c'].map(start)
     cluster.advanceBy(5000)
@@ -135,7 +135,7 @@ const simulate = async (seeds: number): Promise<Row[]> => {
       let longestMs = 0
       for (const endMs = cluster.scheduler.now() + forMs; cluster.scheduler.now() < endMs;) {
         const fromMs = cluster.scheduler.now()
-        await cluster.settle(Promise.all(Array.from({ length: 200 }, (_, i) => counters!.dispatch(`key-${i}`, null))))
+        await cluster.settle(Promise.all(Array.from({ length: 200 }, (_, i) => counters!.dispatch(`key-${i}`, 'add'))))
         longestMs = Math.max(longestMs, cluster.scheduler.now() - fromMs)
       }
       return longestMs

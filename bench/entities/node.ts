@@ -12,7 +12,10 @@ type Add = (id: string, by: number) => Promise<number>
 type Redis = new (port: number, host: string) => { incr(key: string): Promise<number> }
 
 const host = '127.0.0.1'
-const counter = { initial: 0, reduce: (count: number, by: number) => ({ state: count + by, reply: count + by }) }
+const counter = {
+  initial: 0,
+  commands: { add: (count: number, by: number) => ({ state: count + by, reply: count + by }) },
+}
 const systems = {} as Record<System, Add>
 let gossip: Gossip
 let longestTurnMs = 0
@@ -30,8 +33,8 @@ const commands = {
       createEntities(gossip, `counter-${waitForBackup}`, { ...counter, waitForBackup }),
     )
     const redis = new (loadClient('ioredis') as Redis)(redisPort, host)
-    systems.backup = (id, by) => safe!.dispatch(id, by)
-    systems['no-wait'] = (id, by) => fast!.dispatch(id, by)
+    systems.backup = (id, by) => safe!.dispatch(id, 'add', by)
+    systems['no-wait'] = (id, by) => fast!.dispatch(id, 'add', by)
     systems.redis = (id) => redis.incr(id)
     await gossip.start()
     return `${host}:${gossip.address.port}`

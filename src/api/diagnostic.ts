@@ -135,6 +135,14 @@ export const diagnosticKinds = table({
     severity: 'error',
     redacted: ({ key }) => `both sides of a long partition have changed some of the entities ${JSON.stringify(key)}`,
   },
+  'entities-bug': {
+    severity: 'error',
+    redacted: ({ key }) => `a command, a timer or the migration of the entities ${JSON.stringify(key)} has failed`,
+  },
+  'entities-event-failed': {
+    severity: 'warning',
+    redacted: ({ key }) => `the handler of an event of the entities ${JSON.stringify(key)} has failed`,
+  },
   'entities-one-zone': { severity: 'warning', redacted: false },
   'entities-backlog': { severity: 'warning', redacted: false },
   'entities-not-handed-over': { severity: 'warning', redacted: false },

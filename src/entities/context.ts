@@ -11,4 +11,6 @@ export interface EntitiesContext extends Settings, Pick<Namespace, 'clock' | 'sc
   readonly bundles: Bundles
   readonly placement: Placement
   readonly reports: Reports
+  /** The key of a new event. No other event has it, on any process. */
+  readonly newKey: () => string
 }

@@ -11,26 +11,26 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { written$ } from '../api/own-values.js'
 import { type Gossip, LifecycleError, type Namespace } from '../index.js'
+import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
+import { BackupForm } from './backup-form.js'
 import { Dispatcher } from './caller/dispatcher.js'
+import { Reader } from './caller/reader.js'
 import type { EntitiesContext } from './context.js'
-import { Holder, type ShardCounts } from './holder/holder.js'
+import type { Form } from './form.js'
 import { Placement } from './placement.js'
 import { Bundles } from './protocol/bundles.js'
 import { TypeMessages } from './protocol/type-messages.js'
 import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
-import { placeShards$ } from './takeover/place-shards.js'
-
-const countsIntervalMs = 1000
 
 /** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
 export class EntityNode {
   readonly context: EntitiesContext
   readonly dispatcher: Dispatcher
-  readonly #holder: Holder
+  readonly reader: Reader
+  readonly #form: Form
   readonly #keys: Namespace
   /** All that ends with the entities. */
   readonly #subscriptions = new Subscription()
@@ -46,8 +46,9 @@ export class EntityNode {
   ) {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings)
-    this.#holder = new Holder(this.context)
-    this.dispatcher = new Dispatcher(this.context)
+    this.#form = new BackupForm(gossip, this.#keys, type, this.context)
+    this.dispatcher = new Dispatcher(this.#form, this.context)
+    this.reader = new Reader(this.#form, this.context, this.closed$)
     this.#start()
   }
 
@@ -71,37 +72,29 @@ export class EntityNode {
 
   #start(): void {
     const { gossip, context } = this
-    const { placement, reports, scheduler } = context
-    const counts$ = this.#holder.changed$.pipe(
-      auditTime(countsIntervalMs, scheduler),
-      switchMap(() => written$(this.#keys, () => this.#publishCounts(this.#holder.counts))),
-    )
-    const shards$ = this.#keys.membersKnown$.pipe(
-      switchMap(() => merge(placement.follow$(), placeShards$(this.#holder.shards, context))),
-    )
+    const { placement, reports } = context
+    const serve$ = this.#keys.membersKnown$.pipe(switchMap(() => merge(placement.follow$(), this.#form.work$())))
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(reports.work$().subscribe())
-    // The counts come first, because a lone process takes its shards in the turn in which it begins.
-    this.#subscriptions.add(counts$.subscribe())
-    this.#subscriptions.add(shards$.subscribe())
+    this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
   }
 
-  /** Completes when no takeover needs this process, and all its commands have their results. */
+  /** Completes when no entity needs this process, and all its commands have their results. */
   #handover$(): Observable<unknown> {
-    const { placement, scheduler } = this.context
-    return merge(this.#holder.changed$, placement.changed$, this.dispatcher.becameIdle$).pipe(
+    const { scheduler } = this.context
+    return merge(this.#form.changed$, this.dispatcher.becameIdle$).pipe(
       startWith(undefined),
       auditTime(0, scheduler),
-      first(() => this.dispatcher.isIdle && this.#holder.hasHandedOver),
+      first(() => this.dispatcher.isIdle && this.#form.hasHandedOver),
       tap(() => this.#retire()),
     )
   }
 
   /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
   #retire(): void {
-    this.#holder.close()
+    this.#form.retire()
     if (this.gossip.status.kind !== 'stopped') this.context.placement.withdraw()
   }
 
@@ -109,19 +102,12 @@ export class EntityNode {
     const { reports, messages } = this.context
     this.#subscriptions.unsubscribe()
     reports.flush()
-    if (this.#holder.hasEntities)
-      reports.warn('entities-not-handed-over', 'this process ends, and no other process has taken all of them')
     this.#retire()
-    if (this.gossip.status.kind !== 'stopped' && this.#keys.get('shards') !== undefined) this.#publishCounts(undefined)
+    this.#form.end()
     this.dispatcher.close()
     messages.close()
     this.#closed.next()
     this.#closed.complete()
-  }
-
-  /** One key holds the counts of all types. `undefined` removes those of this type. */
-  #publishCounts(counts: ShardCounts | undefined): void {
-    this.#keys.set('shards', { ...(this.#keys.get('shards') as object), [this.type]: counts })
   }
 }
 
@@ -134,5 +120,14 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
     if (!settings.isLossy) keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
-  return { ...settings, scheduler, clock, random, messages, placement, bundles, reports }
+  return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
+}
+
+const uniqueKeys = (): (() => string) => {
+  const prefix = randomId(8)
+  let count = 0
+  return () => {
+    count += 1
+    return `${prefix}-${count}`
+  }
 }

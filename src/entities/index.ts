@@ -1,11 +1,11 @@
 /**
- * Entities: state that lives on one process for each id, has a backup on another, and moves when processes come and go.
+ * Entities: state that lives on one process for each id, changes by commands, and moves when processes come and go.
  *
  * @see docs/guides/entities.md
  * @module
  */
 export { createEntities } from './create-entities.js'
-export { EntityError } from './types.js'
+export { EntityError, Refusal } from './errors.js'
 export type * from './types.js'
 export type { Awaitable } from '../lib/awaited.js'
 export { memoryStore } from './stores/memory.js'

@@ -2,7 +2,7 @@ import { type Observable, Subject } from 'rxjs'
 import { paced, perform } from '../core/lib/operators.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import type { Diagnostic, Namespace } from '../index.js'
-import { show } from '../lib/show.js'
+import { show, stackOf } from '../lib/show.js'
 import type { Branch } from './protocol/steps.js'
 
 type Kind = Diagnostic['kind'] & `entities-${string}`
@@ -30,6 +30,19 @@ export class Reports {
   /** Reports a lasting condition, each kind at most once a minute. */
   warn(kind: Kind, detail: string): void {
     if (this.#warnings.tryAcquire(kind, this.node.scheduler.now())) this.#report(kind, detail)
+  }
+
+  /**
+   * Reports that a function of the application has failed, each function at most once a minute.
+   *
+   * @param culprit Names the function, such as `the command "join"`.
+   */
+  noteFailure(kind: 'entities-bug' | 'entities-event-failed', culprit: string, id: string, thrown: unknown): void {
+    if (!this.#warnings.tryAcquire(culprit, this.node.scheduler.now())) return
+    this.#report(
+      kind,
+      `${culprit} has failed for ${show(id)}: ${typeof thrown === 'string' ? thrown : stackOf(thrown)}`,
+    )
   }
 
   /** Notes that a shard may have lost confirmed commands. Losses are collected for a moment, and never left out. */

@@ -1,17 +1,34 @@
 import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../api/schema.js'
-import { ConfigError } from '../index.js'
-import { aFlag, aFunction, anything, aText, checkOptions, checkValue, numberIn, where } from '../lib/arguments.js'
-import { reasonOf } from '../lib/show.js'
+import { ConfigError, type Schema } from '../index.js'
+import {
+  aFlag,
+  aFunction,
+  anObject,
+  anything,
+  aText,
+  checkOptions,
+  checkValue,
+  numberIn,
+  type Rule,
+  where,
+} from '../lib/arguments.js'
+import type { Awaitable } from '../lib/awaited.js'
+import { reasonOf, show } from '../lib/show.js'
 import { textOf } from './protocol/json-text.js'
-import type { EntitiesOptions } from './types.js'
+import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
-export type AnyOptions = EntitiesOptions<unknown, unknown, unknown>
+export type AnyOptions = EntitiesOptions<unknown>
+
+type Timer = (state: unknown) => unknown
+type Handler = (event: EntityEvent, context: EventContext) => Awaitable<unknown>
 
 /** The options with their defaults. {@link EntitiesOptions} explains them. */
 export interface Settings {
   readonly initialText: string
-  readonly reduce: AnyOptions['reduce']
-  readonly codec: ValueCodec
+  readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
+  readonly timers: ReadonlyMap<string, Timer>
+  readonly handlers: ReadonlyMap<string, Handler>
+  readonly migrate: AnyOptions['migrate']
   readonly role: string | undefined
   readonly idleMs: number
   readonly timeoutMs: number
@@ -21,24 +38,55 @@ export interface Settings {
   readonly isLossy: boolean
 }
 
+const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
+
 /** Throws a `ConfigError` that names the invalid option. */
 export const settingsOf = (options: AnyOptions): Settings => {
   checkOptions('createEntities', options, {
     initial: anything,
-    reduce: anything,
-    schema: where('an io-ts codec or a Standard Schema validator', isCodec),
+    commands: anything,
+    timers: anObject,
+    onEvent: anObject,
+    migrate: aFunction,
+    schemas: anObject,
     role: aText,
     idleMs: numberIn(1),
     timeoutMs: numberIn(1, 300_000),
     patienceMs: numberIn(1),
     waitForBackup: aFlag,
   })
-  const { initial, reduce, schema, role } = options
-  const { idleMs = Infinity, timeoutMs = 30_000, patienceMs = 60_000, waitForBackup = true } = options
-  checkValue('option "reduce"', reduce, aFunction)
-  const codec = schema === undefined ? anyValue : valueCodecOf(schema)
-  const initialText = initialTextOf(initial)
-  return { initialText, reduce, codec, role, idleMs, timeoutMs, patienceMs, waitForBackup, isLossy: false }
+  checkValue('option "commands"', options.commands, anObject)
+  const functions = tableOf<Commands<unknown>[string]>('commands', options.commands, aFunction)
+  const schemas = tableOf<Schema[string]>('schemas', options.schemas, aSchema)
+  const timers = tableOf<Timer>('timers', options.timers, aFunction)
+  checkNames('schemas', schemas, functions)
+  checkNames('timers', timers, functions)
+  const codecOf = (schema: Schema[string] | undefined) => (schema === undefined ? anyValue : valueCodecOf(schema))
+  return {
+    initialText: initialTextOf(options.initial),
+    commands: new Map([...functions].map(([name, run]) => [name, { run, codec: codecOf(schemas.get(name)) }])),
+    timers,
+    handlers: tableOf<Handler>('onEvent', options.onEvent, aFunction),
+    migrate: options.migrate,
+    role: options.role,
+    idleMs: options.idleMs ?? Infinity,
+    timeoutMs: options.timeoutMs ?? 30_000,
+    patienceMs: options.patienceMs ?? 60_000,
+    waitForBackup: options.waitForBackup ?? true,
+    isLossy: false,
+  }
+}
+
+/** Unlike an object, a map has no inherited entries such as `toString`. */
+const tableOf = <T>(option: string, entries: object | undefined, rule: Rule): ReadonlyMap<string, T> => {
+  const table = new Map(Object.entries(entries ?? {}) as [string, T][])
+  for (const [name, entry] of table) checkValue(`option "${option}.${name}"`, entry, rule)
+  return table
+}
+
+const checkNames = (option: string, table: ReadonlyMap<string, unknown>, commands: ReadonlyMap<string, unknown>) => {
+  const unknown = [...table.keys()].find((name) => !commands.has(name))
+  if (unknown !== undefined) throw new ConfigError(`option "${option}" names ${show(unknown)}, which is no command`)
 }
 
 const initialTextOf = (initial: unknown): string => {

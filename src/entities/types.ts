@@ -1,34 +1,115 @@
 import type { Observable } from 'rxjs'
-import { GossipError, type PeerName, type Schema } from '../index.js'
-import { show } from '../lib/show.js'
-import type { RemoteError } from '../messages/index.js'
+import type { Schema, StandardSchema } from '../api/schema.js'
+import type { PeerName } from '../index.js'
+import type { Awaitable } from '../lib/awaited.js'
 
-/** What a command does. Without `state`, the entity stays as it is. Both are JSON of at most 1 MiB. */
-export interface Outcome<S, R> {
-  readonly state?: S
-  readonly reply?: R
+/** Something that a command wants done outside the entity, as JSON. `kind` selects its handler. */
+export interface EntityEvent {
+  /** Any text. The empty one is named so that TypeScript infers a literal type for each kind. */
+  readonly kind: '' | (string & {})
 }
 
-/** The third argument of a reducer. */
+/** What a command does, all of it or nothing. The state, the reply and the list of events are JSON of at most 1 MiB each. */
+export interface Outcome<S> {
+  /** The new state. Without it, the entity keeps the state that the command got, with any changes that the command has made to it. */
+  readonly state?: S | undefined
+  /** Deletes the entity and its timers. Its events are still delivered. It excludes `state`. */
+  readonly delete?: boolean | undefined
+  /** What `dispatch` resolves with. */
+  readonly reply?: unknown
+  readonly events?: readonly EntityEvent[] | undefined
+}
+
+/** The third argument of a command. */
 export interface CommandContext {
   readonly id: string
   /** The wall clock of the owner, in Unix ms. */
   readonly nowMs: number
 }
 
+/** The second argument of the handler of an event. */
+export interface EventContext {
+  readonly id: string
+  /** Is the same in each delivery of this event, and differs for all others. Use it to recognize a repetition. */
+  readonly key: string
+}
+
+/**
+ * The commands of a type of entities, by name. A command gets its own copy of the state, or of `initial` if the entity does not exist.
+ * It must be synchronous and have no side effects, because it may run more than once. It refuses by throwing a `Refusal`.
+ *
+ * @example const commands = { add: (count, by: number) => ({ state: count + by }) } satisfies Commands<number>
+ */
+export type Commands<S> = Record<
+  string,
+  // A method, so that each command may narrow the type of its input.
+  { run(state: S, input: unknown, context: CommandContext): Outcome<S> }['run']
+>
+
+/** The arguments of `dispatch` after the name of a command. */
+export type InputOf<Command> = Command extends (state: never, ...rest: infer Rest) => unknown
+  ? Rest extends []
+    ? []
+    : undefined extends Rest[0]
+      ? [input?: Rest[0]]
+      : [input: Rest[0]]
+  : never
+
+type OutcomeOf<Command> = Command extends (...all: never) => infer O ? O : never
+type PartOf<O, Key> = O extends unknown ? (Key extends keyof O ? O[Key] : undefined) : never
+
+/** What `dispatch` resolves with. */
+export type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
+
+/** The events that the commands can emit. */
+export type EventOf<C> = Extract<PartOf<OutcomeOf<C[keyof C]>, 'events'>, readonly EntityEvent[]>[number]
+
+/** A handler for each kind of event. Further ones are allowed, because a handler should ship one release before its events. */
+export type EventHandlers<E extends EntityEvent> = {
+  readonly [Kind in Exclude<E['kind'], ''>]: (
+    event: Extract<E, { kind: Kind }>,
+    context: EventContext,
+  ) => Awaitable<unknown>
+} & { readonly [kind: string]: (event: never, context: EventContext) => Awaitable<unknown> }
+
+/** For a command without an input: when it runs by itself, in Unix ms. `null` or `undefined` mean never. */
+export type Timers<S, C> = {
+  readonly [Name in keyof C as [] extends InputOf<C[Name]> ? Name : never]?: (state: S) => number | null | undefined
+}
+
+/** An io-ts codec or a Standard Schema validator whose output is a `T`. */
+export type SchemaOf<T> = StandardSchema<T> | (Schema[string] & { readonly _A: T })
+
 /** How the entities of one type behave. */
-export interface EntitiesOptions<S, C, R> {
-  /** The state of an entity before its first command. */
+export interface EntitiesOptions<S, C = Commands<S>> {
+  /** The state that the first command of an entity gets. */
   readonly initial: S
-  /** Applies a command on the owner. It must be synchronous and have no side effects. It gets a copy of the state. */
-  readonly reduce: (state: S, command: C, context: CommandContext) => Outcome<S, R>
-  /** What a command must be: an io-ts codec or a Standard Schema validator. The caller and the owner check it. */
-  readonly schema?: Schema[string] | undefined
+  readonly commands: C & Commands<S>
+  /**
+   * Commands that run by themselves, at a time that follows from the state. Such a command must end its timer, or move it to a later
+   * time. A due timer runs before each later command or read. If it fails, it is reported and tried again, and commands pass it.
+   */
+  readonly timers?: NoInfer<Timers<S, C>> | undefined
+  /**
+   * Each event reaches the handler of its kind at least once, after its command is confirmed. The events of an entity start in their
+   * order, each after the one before has succeeded. A handler that fails or outlasts `timeoutMs` is reported and called again.
+   */
+  readonly onEvent?: EventHandlers<EventOf<C>> | undefined
+  /**
+   * Turns a state of any release into one of this release, before a command, a timer or a reader sees it. It also gets its own results
+   * and the states of newer releases, so it must be pure and keep unknown fields. It causes no write.
+   */
+  readonly migrate?: ((stored: NoInfer<S>) => NoInfer<S>) | undefined
+  /** Checks the input of a command, on the caller and on the owner. A transform must keep the type of the input. */
+  readonly schemas?: NoInfer<{ readonly [Name in keyof C]?: SchemaOf<InputOf<C[Name]>[number]> }> | undefined
   /** This node holds entities only if it has this role. It can dispatch in any case. By default, all nodes except tools hold them. */
   readonly role?: string | undefined
-  /** An entity without a command for this long is deleted, unless it has a subscriber. By default, entities stay. */
+  /**
+   * An entity without a command for this long is deleted, unless it has a subscriber, a timer or an undelivered event. By default,
+   * entities stay.
+   */
   readonly idleMs?: number | undefined
-  /** How long `dispatch` waits, at most 5 minutes. Default `30_000`. */
+  /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
   readonly timeoutMs?: number | undefined
   /**
    * How long entities wait for missing processes that may hold a newer state, before they go on without them. A partition that lasts
@@ -40,60 +121,41 @@ export interface EntitiesOptions<S, C, R> {
 }
 
 /**
- * The entities of one type. Each confirmed command is applied once, and all nodes see one order of the commands of an entity.
+ * The entities of one type, with the state `S` and the commands `C`. Each confirmed command is applied once, and all nodes see one order
+ * of the commands of an entity. An id has 1 to 1,000 characters, without NUL or a lone surrogate.
  *
  * That ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
  */
-export interface Entities<S, C, R = void> extends AsyncDisposable {
+export interface Entities<S, C> extends AsyncDisposable {
   /**
-   * Applies a command on the owner of an entity, and resolves with the reply once the backup holds the result. A lone node confirms
-   * alone. While the entity moves, the command waits. The commands of one node for one entity keep their order.
+   * Runs a command on the owner of an entity, and resolves with the reply once the outcome is confirmed. While the entity moves, the
+   * command waits. The commands of one node for one entity keep their order.
    *
-   * Rejects with an {@link EntityError}.
+   * Rejects with the `Refusal` that the command has thrown, or with an `EntityError`.
    *
-   * @example const seats = await rooms.dispatch('lobby', { kind: 'enter', user })
+   * @example const seat = await rooms.dispatch('lobby', 'enter', user)
    */
-  dispatch(id: string, command: C): Promise<R>
+  dispatch<Name extends keyof C & string>(id: string, name: Name, ...input: InputOf<C[Name]>): Promise<ReplyOf<C[Name]>>
   /**
-   * The confirmed state of an entity, and then its changes, on any node. It continues when the entity moves. It may skip states, and
-   * never goes back unless a loss was reported. Completes on `close`.
+   * The frozen state of an entity, with each command that was confirmed before this call. It is `undefined` if the entity does not
+   * exist. Rejects with an `EntityError`.
+   */
+  read(id: string): Promise<S | undefined>
+  /**
+   * What `read` gives, and then its changes, with `initial` while the entity does not exist. It continues when the entity moves. It may
+   * skip states, and never goes back unless a loss was reported. Completes on `close`, and errors for an invalid id or if `migrate` throws.
    */
   state$(id: string): Observable<S>
+  /**
+   * Each entity that exists throughout the iteration, once, in no particular order. Others may appear, too. Throws an `EntityError`.
+   *
+   * @example for await (const id of games.ids()) console.log(await games.read(id))
+   */
+  ids(): AsyncIterable<string>
   /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. */
   owner(id: string): PeerName | undefined
   /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>
   /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */
   close(): Promise<void>
-}
-
-/** Why a command has no reply. With each code but `OUTCOME_UNKNOWN`, the command has changed nothing. */
-export class EntityError extends GossipError {
-  declare readonly cause?: RemoteError
-
-  constructor(
-    /**
-     * - `INVALID_COMMAND`: the command fails validation, is not JSON, or is too large.
-     * - `REDUCER_FAILED`: the reducer has thrown `cause`.
-     * - `INVALID_OUTCOME`: the new state or the reply is not JSON, or is too large.
-     * - `BACKLOG`: so many commands wait before this one that it could not be sent in time.
-     * - `UNAVAILABLE`: no owner has taken the command within `timeoutMs`.
-     * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time, or two owners have failed while they had the command. The
-     *   command may have been applied, or may still be.
-     * - `CLOSED`: the entities of this node were closed before the command was sent.
-     */
-    readonly code:
-      | 'INVALID_COMMAND'
-      | 'REDUCER_FAILED'
-      | 'INVALID_OUTCOME'
-      | 'BACKLOG'
-      | 'UNAVAILABLE'
-      | 'OUTCOME_UNKNOWN'
-      | 'CLOSED',
-    readonly id: string,
-    cause: RemoteError | string,
-  ) {
-    const isText = typeof cause === 'string'
-    super(`the command for ${show(id)} failed: ${isText ? cause : cause.message}`, isText ? undefined : { cause })
-  }
 }

@@ -17,7 +17,8 @@ interface Part extends AsyncDisposable {
 
 const factories: Record<string, (gossip: Gossip, options?: object) => Part> = {
   createAdapter,
-  createEntities: (gossip, options) => createEntities(gossip, 'room', { initial: 0, reduce: () => ({}), ...options }),
+  createEntities: (gossip, options) =>
+    createEntities(gossip, 'room', { initial: 0, commands: { add: () => ({}) }, ...options }),
   createJobs,
   createMessages,
   createPresence,

@@ -81,9 +81,15 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
   test('in a command to an entity, from its owner and from another node', async () => {
     const { cluster, nodes, schema } = startTwo(cents)
     const tills = both(nodes, (gossip) =>
-      createEntities(gossip, 'till', { schema, initial: 0, reduce: (_, amount: number) => ({ reply: amount }) }),
+      createEntities(gossip, 'till', {
+        schemas: { add: schema },
+        initial: 0,
+        commands: { add: (_, amount: number) => ({ reply: amount }) },
+      }),
     )
-    expect(await cluster.settle(Promise.all(tills.map((till) => till.dispatch('one', 19))))).toEqual([1900, 1900])
+    expect(await cluster.settle(Promise.all(tills.map((till) => till.dispatch('one', 'add', 19))))).toEqual([
+      1900, 1900,
+    ])
   })
 })
 

@@ -9,7 +9,7 @@ test('a paused process delays only the shards that it holds, also while another 
     for (const id of list)
       void fleet
         .on('a')
-        .dispatch(id, 1)
+        .dispatch(id, 'add', 1)
         .then(() => answered.push(id))
     await fleet.cluster.advanceByAsync(ms)
     return [...answered]
@@ -26,10 +26,10 @@ test('a paused process delays only the shards that it holds, also while another 
 test('a peak of nine times the load is refused early, and normal service returns within 30 s [slow]', async () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 1, bytesPerSecond: 100_000 } })
   const text = 'x'.repeat(10_000)
-  const reduce = ({ edits }: { edits: number }) => ({ state: { edits: edits + 1, text } })
+  const add = ({ edits }: { edits: number }) => ({ state: { edits: edits + 1, text } })
   const [docs] = cluster
     .startMany(['a', 'b', 'c'])
-    .map((gossip) => createEntities(gossip, 'doc', { initial: { edits: 0 }, reduce }))
+    .map((gossip) => createEntities(gossip, 'doc', { initial: { edits: 0 }, commands: { add } }))
   await cluster.advanceByAsync(3000)
   let sent = 0
   /** Returns the outcomes of the commands, which fill up as they end. */
@@ -37,7 +37,7 @@ test('a peak of nine times the load is refused early, and normal service returns
     const outcomes: string[] = []
     for (let second = 0; second < seconds; second++) {
       for (let i = 0; i < perSecond; i++) {
-        docs!.dispatch(`doc${sent++ % 600}`, null).then(
+        docs!.dispatch(`doc${sent++ % 600}`, 'add').then(
           () => outcomes.push('confirmed'),
           (error: unknown) => outcomes.push((error as EntityError).code),
         )
@@ -56,7 +56,7 @@ test('a peak of nine times the load is refused early, and normal service returns
 
 test('a scale-up from 6 to 12 on a tight CPU settles within 30 s, and no command times out [slow]', async () => {
   const cluster = new SimulatedCluster({ inputCostMs: 0.001 })
-  const options = { initial: 0, reduce: (count: number, by: number) => ({ state: count + by }) }
+  const options = { initial: 0, commands: { add: (count: number, by: number) => ({ state: count + by }) } }
   const start = (host: string) => {
     const gossip = cluster.start(host, { seeds: cluster.names.slice(0, 6) })
     return ['one', 'other'].map((type) => createEntities(gossip, type, options))
@@ -69,7 +69,7 @@ test('a scale-up from 6 to 12 on a tight CPU settles within 30 s, and no command
   for (let step = 0; step < 70; step++) {
     if (step < 6) start(`new-${step}`)
     if (step === 60) lastBusyMs = cluster.core.busyMs
-    commands.push(counters.dispatch(ids[step]!, 1))
+    commands.push(counters.dispatch(ids[step]!, 'add', 1))
     await cluster.advanceByAsync(500)
   }
   expect((cluster.core.busyMs - lastBusyMs) / 5000).toBeLessThan(0.5)

@@ -1,13 +1,13 @@
 import { ConfigError, LifecycleError } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, Refusal } from 'grapevine-rx/entities'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { z } from 'zod'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 test('the commands of one node keep their order, and all nodes continue the same state', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c'])
-  expect(await fleet.settle([1, 10, 100].map((by) => fleet.on('a').dispatch('x', by)))).toEqual([1, 11, 111])
-  expect(await fleet.settle([fleet.on('c').dispatch('x', 1000)])).toEqual([1111])
+  expect(await fleet.settle([1, 10, 100].map((by) => fleet.on('a').dispatch('x', 'add', by)))).toEqual([1, 11, 111])
+  expect(await fleet.settle([fleet.on('c').dispatch('x', 'add', 1000)])).toEqual([1111])
   expect(fleet.problems).toEqual([])
 })
 
@@ -22,7 +22,7 @@ test('a command without a confirmation fails exactly at its timeout, and says th
   fleet.cluster.pause('b')
   const failure = fleet
     .on('a')
-    .dispatch('x', 1)
+    .dispatch('x', 'add', 1)
     .catch((error: unknown) => [error, scheduler.now()])
   const expected = [{ code: 'OUTCOME_UNKNOWN', id: 'x' }, scheduler.now() + 70]
   expect(await fleet.cluster.settle(failure)).toMatchObject(expected)
@@ -30,21 +30,21 @@ test('a command without a confirmation fails exactly at its timeout, and says th
 
 test('a command that no process can take names the role, and says that it was not applied', async () => {
   const fleet = new CounterFleet(['a'], { role: 'absent', timeoutMs: 70 })
-  await expect(fleet.cluster.settle(fleet.on('a').dispatch('x', 1))).rejects.toMatchObject({
+  await expect(fleet.cluster.settle(fleet.on('a').dispatch('x', 'add', 1))).rejects.toMatchObject({
     code: 'UNAVAILABLE',
     message: expect.stringMatching(/role .absent.*not applied/) as unknown,
   })
 })
 
-test('owner names the node whose reducer runs', async () => {
+test('owner names the node that runs the commands', async () => {
   const cluster = new SimulatedCluster()
   const types = cluster
     .startMany(['a', 'b', 'c'])
-    .map((gossip) => createEntities(gossip, 'x', { initial: 0, reduce: () => ({ reply: gossip.name }) }))
+    .map((gossip) => createEntities(gossip, 'x', { initial: 0, commands: { add: () => ({ reply: gossip.name }) } }))
   const [entities] = types as [(typeof types)[number]]
   const some = ids.slice(0, 20)
   cluster.advanceBy(2000)
-  const runners = await cluster.settle(Promise.all(some.map((id) => entities.dispatch(id, null))))
+  const runners = await cluster.settle(Promise.all(some.map((id) => entities.dispatch(id, 'add'))))
   expect([some.map((id) => entities.owner(id)), new Set(runners).size]).toEqual([runners, 3])
 })
 
@@ -68,6 +68,13 @@ describe('a command that is refused changes nothing, and the commands around it 
       list.push('half done')
       throw Object.assign(new Error('the room is full'), { code: 'FULL', data: { seats: 2 } })
     },
+    refuse: (list) => {
+      list.push('half done')
+      throw new Refusal('FULL', 'the room is full', { seats: 2 })
+    },
+    both: () => ({ state: [], delete: true }),
+    event: (list) => ({ state: [...list, 1], events: [{ name: 'no kind' }] }),
+    rejection: () => Promise.reject(new Error('too late')),
     large: () => ({ state: ['x'.repeat(1024 * 1024)] }),
     map: () => ({ state: [new Map()] }),
     bare: (list) => [...list, 1],
@@ -77,22 +84,26 @@ describe('a command that is refused changes nothing, and the commands around it 
   test.each<[unknown, object]>([
     [
       'throw',
-      { code: 'REDUCER_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
+      { code: 'COMMAND_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
     ],
-    ['large', { code: 'INVALID_OUTCOME' }],
-    ['map', { code: 'INVALID_OUTCOME' }],
-    ['bare', { code: 'INVALID_OUTCOME' }],
-    ['promise', { code: 'INVALID_OUTCOME' }],
-    [7, { code: 'INVALID_COMMAND' }],
+    ['refuse', { name: 'Refusal', code: 'FULL', message: 'the room is full', data: { seats: 2 } }],
+    ['both', { code: 'COMMAND_FAILED' }],
+    ['event', { code: 'COMMAND_FAILED' }],
+    ['rejection', { code: 'COMMAND_FAILED' }],
+    ['large', { code: 'COMMAND_FAILED' }],
+    ['map', { code: 'COMMAND_FAILED' }],
+    ['bare', { code: 'COMMAND_FAILED' }],
+    ['promise', { code: 'COMMAND_FAILED' }],
+    [7, { code: 'INVALID_INPUT' }],
   ])('%s', async (command, expected) => {
     const fleet = new CounterFleet(['a'])
     const lists = createEntities(fleet.cluster.gossip('a'), 'list', {
       initial: [] as unknown[],
-      schema: z.string(),
-      reduce: (list, action: unknown) => actions[action as string]!(list) as object,
+      commands: { act: (list, action: string) => actions[action]!(list) as object },
+      schemas: { act: z.string() },
     })
     const commands = ['add', command, 'add'].map((one) =>
-      lists.dispatch('x', one as string).catch((error: unknown) => error),
+      lists.dispatch('x', 'act', one as string).catch((error: unknown) => error),
     )
     expect(await fleet.settle(commands)).toMatchObject([1, expected, 2])
   })
@@ -100,16 +111,18 @@ describe('a command that is refused changes nothing, and the commands around it 
 
 test('commands that exceed the size of a batch keep their order', async () => {
   const fleet = new CounterFleet(['a', 'b'])
-  const reduce = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
-  const [texts] = ['a', 'b'].map((host) => createEntities(fleet.cluster.gossip(host), 'text', { initial: '', reduce }))
-  const lengths = await fleet.settle(Array.from({ length: 8 }, () => texts!.dispatch('x', 100_000)))
+  const add = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
+  const [texts] = ['a', 'b'].map((host) =>
+    createEntities(fleet.cluster.gossip(host), 'text', { initial: '', commands: { add } }),
+  )
+  const lengths = await fleet.settle(Array.from({ length: 8 }, () => texts!.dispatch('x', 'add', 100_000)))
   expect(lengths).toEqual(Array.from({ length: 8 }, (_, i) => (i + 1) * 100_000))
 })
 
 test('state$ works in a marble test, and continues when the entity moves', () => {
   const fleet = new CounterFleet(['a', 'b', 'c'])
   const { cluster } = fleet
-  const add = () => void fleet.on('c').dispatch('x', 1)
+  const add = () => void fleet.on('c').dispatch('x', 'add', 1)
   withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
     timeline('-+a+b+', { '+': add, a: () => cluster.leave('a'), b: () => cluster.leave('b') })
     expectStream(fleet.on('c').state$('x')).toBe('01-2-3', { 0: 0, 1: 1, 2: 2, 3: 3 })
@@ -118,9 +131,13 @@ test('state$ works in a marble test, and continues when the entity moves', () =>
 
 test('createEntities refuses invalid options and a second creation, and close makes room for another', async () => {
   const gossip = new SimulatedCluster().start('a')
-  const options = { initial: 0, reduce: () => ({}) }
+  const options = { initial: 0, commands: { add: () => ({}) } }
   const mistakes = [
-    { reduce: 1 },
+    { commands: undefined },
+    { commands: { add: 1 } },
+    { timers: { end: () => null } },
+    { schemas: { end: z.string() } },
+    { onEvent: { won: 1 } },
     { initial: new Map() },
     { idleMs: 0 },
     { timeoutMs: 1e6 },

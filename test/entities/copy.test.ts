@@ -1,12 +1,13 @@
 import { Copy } from '../../src/entities/holder/copy.js'
 
-const write = (copy: Copy, text: string, nowMs: number): void => copy.apply({ written: [{ id: 'x', text }] }, nowMs)
+const write = (copy: Copy, text: string, nowMs: number): void =>
+  copy.apply({ written: [{ id: 'x', state: text }] }, nowMs)
 
 /** Combines copies as a takeover does. */
 const merged = (...sources: Copy[]) => {
   const copy = new Copy()
   const conflicts = sources.flatMap((source) => [...source.pages(100)].flatMap((page) => copy.merge(page, 100)))
-  return { copy, outcome: { text: copy.entities.get('x')?.text, conflicts } }
+  return { copy, outcome: { text: copy.entities.get('x')?.state, conflicts } }
 }
 
 /** Two sides of a partition with the same state. The second has begun a branch. */
@@ -41,3 +42,12 @@ test('a merge keeps an entity that one side has evicted and created again', () =
   write(copies.old, 'new', 20)
   expectInBothOrders(copies, { text: 'new', conflicts: [] })
 })
+
+test.each(['old', 'branch'] as const)(
+  'an idle side does not bring back an entity that the side "%s" has deleted',
+  (side) => {
+    const copies = sides()
+    copies[side].apply({ written: [{ id: 'x', state: null }] }, 10)
+    expectInBothOrders(copies, { text: null, conflicts: [] })
+  },
+)

@@ -2,7 +2,10 @@ import type { Diagnostic } from 'grapevine-rx'
 import { createEntities, type Entities, type EntitiesOptions, type EntityError } from 'grapevine-rx/entities'
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
 
-export type CounterOptions = Partial<EntitiesOptions<number, number, number>>
+const commands = { add: (count: number, by: number) => ({ state: count + by, reply: count + by }) }
+
+export type Counters = Entities<number, typeof commands>
+export type CounterOptions = Partial<EntitiesOptions<number, typeof commands>>
 
 /** Enough ids to use most shards. */
 export const ids = Array.from({ length: 100 }, (_, i) => `counter-${i}`)
@@ -12,7 +15,7 @@ export class CounterFleet {
   readonly cluster: SimulatedCluster
   readonly diagnostics: Diagnostic[] = []
   readonly #crashed = new Set<unknown>()
-  readonly #counters = new Map<string, Entities<number, number, number>>()
+  readonly #counters = new Map<string, Counters>()
 
   constructor(
     hosts: readonly string[],
@@ -29,7 +32,7 @@ export class CounterFleet {
     return [...new Set(this.diagnostics.map(({ kind }) => kind))].filter((kind) => kind.startsWith('entities-'))
   }
 
-  start(host: string, roles: readonly string[] = []): Entities<number, number, number> {
+  start(host: string, roles: readonly string[] = []): Counters {
     this.cluster.start(host, { seeds: this.cluster.names, options: { roles } })
     return this.create(host)
   }
@@ -46,28 +49,27 @@ export class CounterFleet {
   }
 
   /** Creates the counters on a node that runs. */
-  create(host: string, options = this.options): Entities<number, number, number> {
+  create(host: string, options = this.options): Counters {
     const gossip = this.cluster.gossip(host)
     gossip.diagnostics$.subscribe((diagnostic) => this.#crashed.has(gossip) || this.diagnostics.push(diagnostic))
-    const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
-    const counters = createEntities(gossip, 'counter', { initial: 0, reduce, ...options })
+    const counters = createEntities(gossip, 'counter', { initial: 0, commands, ...options })
     this.#counters.set(host, counters)
     return counters
   }
 
-  on(host: string): Entities<number, number, number> {
+  on(host: string): Counters {
     return this.#counters.get(host)!
   }
 
   /** Advances the time until each command has its reply, or the code of its error. */
-  settle(commands: readonly Promise<unknown>[]): Promise<unknown[]> {
-    const outcomes = commands.map((command) => command.catch((error: unknown) => (error as EntityError).code))
+  settle(calls: readonly Promise<unknown>[]): Promise<unknown[]> {
+    const outcomes = calls.map((call) => call.catch((error: unknown) => (error as EntityError).code))
     return this.cluster.settle(Promise.all(outcomes), 120_000)
   }
 
   /** Adds to all counters. Returns the different outcomes. */
   async addToAll(host: string, by = 1): Promise<unknown[]> {
-    return [...new Set(await this.settle(ids.map((id) => this.on(host).dispatch(id, by))))].sort()
+    return [...new Set(await this.settle(ids.map((id) => this.on(host).dispatch(id, 'add', by))))].sort()
   }
 
   /** A killed process reports nothing. */

@@ -2,7 +2,7 @@ import { CounterFleet, ids } from './counter-fleet.js'
 
 test('an idle entity is deleted unless it has a subscriber', async () => {
   const fleet = new CounterFleet(['a', 'b'], { idleMs: 2000 })
-  const addToBoth = () => fleet.settle(['idle', 'watched'].map((id) => fleet.on('a').dispatch(id, 1)))
+  const addToBoth = () => fleet.settle(['idle', 'watched'].map((id) => fleet.on('a').dispatch(id, 'add', 1)))
   fleet.on('b').state$('watched').subscribe()
   await addToBoth()
   fleet.cluster.advanceBy(4000)
@@ -12,7 +12,7 @@ test('an idle entity is deleted unless it has a subscriber', async () => {
 test('state$ does not go back if it begins while its entity is being deleted', async () => {
   const fleet = new CounterFleet(['a', 'b'], { idleMs: 2000 }, { link: { latencyMs: 100 } })
   const seen = new Map(ids.slice(0, 20).map((id) => [id, [] as number[]]))
-  const addToAll = () => fleet.settle([...seen.keys()].map((id) => fleet.on('a').dispatch(id, 1)))
+  const addToAll = () => fleet.settle([...seen.keys()].map((id) => fleet.on('a').dispatch(id, 'add', 1)))
   await addToAll()
   await fleet.cluster.advanceByAsync(1500)
   for (const [id, counts] of seen) {

@@ -31,7 +31,7 @@ export const interruptMove = async ({
   const add = (host: string, id: string): Promise<unknown> =>
     fleet
       .on(host)
-      .dispatch(id, 1)
+      .dispatch(id, 'add', 1)
       .then(
         (count) =>
           replies.get(id)!.has(count) ? broken.add('a confirmed command was lost') : replies.get(id)!.add(count),
@@ -82,7 +82,7 @@ export const interruptMove = async ({
   cluster.network.heal()
   await fleet.settle(commands)
   await cluster.runUntilAsync(() => leaving.every((host) => !cluster.names.includes(host)), 30_000, 100)
-  const counts = await fleet.settle(ids.map((id) => fleet.on(other).dispatch(id, 0)))
+  const counts = await fleet.settle(ids.map((id) => fleet.on(other).dispatch(id, 'add', 0)))
   for (const [i, id] of ids.entries()) {
     const count = counts[i]
     const { size } = replies.get(id)!

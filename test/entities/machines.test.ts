@@ -48,7 +48,7 @@ describe('when a side returns from a partition that has outlasted the patience [
     fleet.cluster.network.heal()
     const commands: Promise<number>[] = []
     for (let i = 0; i < 20; i++) {
-      commands.push(...ids.map((id) => fleet.on('a').dispatch(id, 1000)))
+      commands.push(...ids.map((id) => fleet.on('a').dispatch(id, 'add', 1000)))
       await fleet.cluster.advanceByAsync(500)
     }
     await fleet.settle(commands)
@@ -79,11 +79,11 @@ test('a caller reports the shard whose holders have all restarted, because no ho
   const fleet = new CounterFleet([], { role: 'store' })
   fleet.start('gateway')
   fleet.start('a', ['store'])
-  await fleet.settle([fleet.on('gateway').dispatch('x', 1)])
+  await fleet.settle([fleet.on('gateway').dispatch('x', 'add', 1)])
   fleet.crash('a')
   fleet.start('a', ['store'])
   await fleet.cluster.advanceByAsync(3000)
-  expect(await fleet.settle([fleet.on('gateway').dispatch('x', 1)])).toEqual([1])
+  expect(await fleet.settle([fleet.on('gateway').dispatch('x', 'add', 1)])).toEqual([1])
   await fleet.cluster.advanceByAsync(10)
   const losses = fleet.diagnostics.filter(({ kind }) => kind === 'entities-lost')
   expect(losses).toMatchObject([{ message: expect.stringMatching(/the shards \d+ may continue/) as unknown }])
@@ -97,7 +97,7 @@ test('the patience is a bound although a new process joins every three seconds [
   const count = (): void => {
     answered += 1
   }
-  for (const id of ids) void fleet.on('a').dispatch(id, 1).then(count)
+  for (const id of ids) void fleet.on('a').dispatch(id, 'add', 1).then(count)
   for (const host of ['d', 'e', 'f', 'g', 'h']) {
     fleet.start(host)
     await fleet.cluster.advanceByAsync(3000)
@@ -125,7 +125,7 @@ test('a new backup that closes during its first takeover leaves no shard waiting
     const counters = fleet.create('b')
     await fleet.cluster.advanceByAsync(afterMs)
     await fleet.settle([counters.close()])
-    expect([afterMs, await fleet.settle(ids.slice(0, 10).map((id) => fleet.on('a').dispatch(id, 0)))]).toEqual([
+    expect([afterMs, await fleet.settle(ids.slice(0, 10).map((id) => fleet.on('a').dispatch(id, 'add', 0)))]).toEqual([
       afterMs,
       Array(10).fill(0),
     ])
@@ -160,19 +160,21 @@ test('a command that crashes its owner is tried on two processes [slow]', async 
   const { cluster } = new CounterFleet([])
   const victims: string[] = []
   const start = (host: string, roles: string[]) => {
-    const reduce = () => {
+    const explode = () => {
       victims.push(host)
       cluster.network.partition([host])
       cluster.scheduler.schedule(() => cluster.crash(host))
       return {}
     }
     const gossip = cluster.start(host, { seeds: cluster.names, options: { roles } })
-    return createEntities(gossip, 'bomb', { role: 'worker', initial: 0, reduce })
+    return createEntities(gossip, 'bomb', { role: 'worker', initial: 0, commands: { explode } })
   }
   const bombs = start('caller', [])
   for (const host of ['a', 'b', 'c', 'd', 'e']) start(host, ['worker'])
   cluster.advanceBy(3000)
-  await expect(cluster.settle(bombs.dispatch('x', null), 60_000)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await expect(cluster.settle(bombs.dispatch('x', 'explode'), 60_000)).rejects.toMatchObject({
+    code: 'OUTCOME_UNKNOWN',
+  })
   await cluster.advanceByAsync(10_000)
   expect(victims).toHaveLength(2)
 })

@@ -29,7 +29,7 @@ test('a rolling deploy loses none of the edits that all processes make meanwhile
   const edit = async (): Promise<void> => {
     for (let step = 0; step < 30; step++) {
       const hosts = fleet.cluster.names.filter((host) => fleet.cluster.gossip(host).status.kind === 'ready')
-      edits.push(...docs.map((id, i) => fleet.on(hosts[(step + i) % hosts.length]!).dispatch(id, 1)))
+      edits.push(...docs.map((id, i) => fleet.on(hosts[(step + i) % hosts.length]!).dispatch(id, 'add', 1)))
       await fleet.cluster.advanceByAsync(10)
     }
   }
@@ -42,7 +42,7 @@ test('a rolling deploy loses none of the edits that all processes make meanwhile
   await edit()
   expect((await fleet.settle(edits)).filter((reply) => typeof reply !== 'number')).toEqual([])
   await fleet.cluster.advanceByAsync(3000)
-  expect(await fleet.settle(docs.map((id) => fleet.on('c2').dispatch(id, 0)))).toEqual(docs.map(() => 7 * 30))
+  expect(await fleet.settle(docs.map((id) => fleet.on('c2').dispatch(id, 'add', 0)))).toEqual(docs.map(() => 7 * 30))
   expect([fleet.cluster.names, fleet.problems]).toEqual([['a2', 'b2', 'c2'], []])
 })
 
@@ -50,13 +50,13 @@ test('states of almost 1 MiB move, and so do replies that together exceed a resp
   const fleet = new CounterFleet(['a'])
   const options = {
     initial: '',
-    reduce: (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text }),
+    commands: { add: (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text }) },
   }
   createEntities(fleet.cluster.gossip('a'), 'text', options)
   fleet.start('b')
   const texts = createEntities(fleet.cluster.gossip('b'), 'text', options)
   const addToAll = (more: number) =>
-    fleet.settle(ids.slice(0, 10).map(async (id) => (await texts.dispatch(id, more)).length))
+    fleet.settle(ids.slice(0, 10).map(async (id) => (await texts.dispatch(id, 'add', more)).length))
   await addToAll(1_000_000)
   await fleet.leave('a')
   expect(new Set(await addToAll(0))).toEqual(new Set([1_000_000]))

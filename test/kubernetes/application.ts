@@ -20,7 +20,7 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   gossip.delayReady('orders', orders.ready())
   const lists = createEntities(gossip, 'list', {
     initial: [] as readonly string[],
-    reduce: (list, id: string | null) => (id === null ? { reply: list } : { state: [...list, id], reply: [] }),
+    commands: { append: (list, id: string) => ({ state: [...list, id], reply: [] }) },
   })
   const limit = createRateLimitStore(gossip, 'api')
   limit.init({ windowMs: 60_000 })
@@ -42,8 +42,8 @@ export const createHandler = (gossip: Gossip): RequestListener => {
       orders.set(key, true)
       return orders.replicated()
     },
-    command: (key, id) => lists.dispatch(key, id),
-    list: (key) => lists.dispatch(key, null),
+    command: (key, id) => lists.dispatch(key, 'append', id),
+    list: async (key) => (await lists.read(key)) ?? [],
     hit: async (key) => (await limit.increment(key)).totalHits,
     written: () => Promise.resolve([...new Map(orders.entries()).keys()]),
   }

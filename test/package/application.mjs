@@ -29,7 +29,10 @@ async function start(name, seeds, { transport, options }) {
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
-  const counters = createEntities(gossip, 'counter', { initial: 0, reduce: (n) => ({ state: n + 1, reply: n + 1 }) })
+  const counters = createEntities(gossip, 'counter', {
+    initial: 0,
+    commands: { add: (n) => ({ state: n + 1, reply: n + 1 }) },
+  })
   await gossip.start()
   return { ...node, counters, messages: createMessages(gossip) }
 }
@@ -64,14 +67,14 @@ async function use(network) {
   await Promise.all([ada, bob].map(({ jobs }) => jobs.once('count', () => void runs++)))
   assert.equal(runs, 1)
 
-  assert.equal(await ada.counters.dispatch('visits', null), 1)
+  assert.equal(await ada.counters.dispatch('visits', 'add'), 1)
 
   await openDashboard(ada.gossip)
 
   const left = first(bob.gossip.membership$, ({ kind }) => kind === 'left')
   await ada.gossip.leave()
   await left
-  assert.equal(await bob.counters.dispatch('visits', null), 2)
+  assert.equal(await bob.counters.dispatch('visits', 'add'), 2)
   await bob.gossip.leave()
 }
 

@@ -3,6 +3,7 @@ import { TerminusModule } from '@nestjs/terminus'
 import { EntitiesModule, GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
 import { z } from 'zod'
 import { HealthController } from './health.controller.js'
+import { likeCommands } from './web/likes.controller.js'
 import { WebModule } from './web/web.module.js'
 import { WorkerModule } from './worker/worker.module.js'
 
@@ -23,10 +24,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, 
     }),
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
-    EntitiesModule.forRoot('likes', {
-      initial: 0,
-      reduce: (count, by: number) => ({ state: count + by, reply: count + by }),
-    }),
+    EntitiesModule.forRoot('likes', { initial: 0, commands: likeCommands }),
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

@@ -2,110 +2,124 @@ import { Subject, type Subscription } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import { reasonOf, show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
-import { textOf } from '../protocol/json-text.js'
-import type { Failure, Result } from '../protocol/steps.js'
-import { shardCount, shardOf } from '../protocol/teams.js'
-import { EntityError } from '../types.js'
-import { backlog, type Command, Lane } from './lane.js'
+import { Refusal } from '../errors.js'
+import type { Form } from '../form.js'
+import { isInCrowdedHandler } from '../life/outbox.js'
+import { checkId, encodeCall, errorOf, type Failure, type Result } from '../protocol/commands.js'
+import { closed, unavailable } from './failures.js'
+import { backlog, type Command, type Lane } from './lane.js'
 
-const maxIdLength = 1000
 /** The memory for waiting commands, in characters. */
 const maxWaitingLength = 256 * 1024 * 1024
-/** What a waiting command takes beside its texts. */
+/** What a waiting command takes beside its text. */
 const overheadLength = 200
 
-/** The calling side of a process: it checks each command, gives it to the lane of its shard, and ends it at its timeout. */
+/** The calling side of a process: it checks each command, gives it to its lane, and ends it at its timeout. */
 export class Dispatcher {
-  readonly #lanes: readonly Lane[]
+  /** The commands without a result. All have the same timeout, so this is the order of their deadlines, and one timer is enough. */
+  readonly #waiting = new Set<Command>()
+  #waitingLength = 0
   readonly #dispatched = new Subject<void>()
   readonly #becameIdle = new Subject<void>()
   readonly #timeouts: Subscription
-  #waitingLength = 0
 
   /** Emits when the last waiting command has its result. */
   readonly becameIdle$ = this.#becameIdle.asObservable()
 
-  constructor(private readonly context: EntitiesContext) {
+  constructor(
+    private readonly form: Form,
+    private readonly context: EntitiesContext,
+  ) {
     const { scheduler, timeoutMs } = context
-    this.#lanes = Array.from({ length: shardCount }, (_, shard) => new Lane(shard, context))
-    // All commands have the same timeout, so one timer for the oldest is enough.
-    const waitMsOf = ({ oldest }: Lane): number => (oldest ? oldest.deadlineMs - scheduler.now() : timeoutMs)
-    const pauseMs = (): number => Math.min(...this.#lanes.map(waitMsOf))
+    const pauseMs = (): number => {
+      const [oldest] = this.#waiting
+      return oldest === undefined ? timeoutMs : oldest.deadlineMs - scheduler.now()
+    }
     this.#timeouts = this.#dispatched
       .pipe(paced({ delayMs: timeoutMs, pauseMs, hasWork: () => !this.isIdle }, scheduler))
       .subscribe(() => this.#expire())
   }
 
   get isIdle(): boolean {
-    return this.#waitingLength === 0
+    return this.#waiting.size === 0
   }
 
-  dispatch(id: string, command: unknown): Promise<unknown> {
+  dispatch(id: string, name: string, input: unknown): Promise<unknown> {
     const { scheduler, timeoutMs } = this.context
     return new Promise((resolve, reject) => {
-      if (this.#timeouts.closed) throw new EntityError('CLOSED', id, 'the entities of this node are closed')
-      const text = this.#textOf(id, command)
-      const lane = this.#laneWithRoomFor(id)
-      const length = id.length + text.length + overheadLength
+      const text = this.#encode(id, name, input)
+      const lane = this.#laneWithRoomFor(id, name)
       const settle = (result: Result): void => {
-        if ('code' in result) reject(new EntityError(result.code, id, result.cause))
+        if ('code' in result) reject(commandError(result, id, name))
+        else if ('refusal' in result)
+          reject(new Refusal(result.refusal.code, result.refusal.message, result.refusal.data))
         else resolve(result.reply)
-        this.#waitingLength -= length
-        if (this.isIdle) this.#becameIdle.next()
+        this.#remove(command)
       }
-      this.#waitingLength += length
+      const command: Command = { text, lane, deadlineMs: scheduler.now() + timeoutMs, settle, mayHaveRun: false }
+      this.#waiting.add(command)
+      this.#waitingLength += text.length + overheadLength
       this.#dispatched.next()
-      lane.add({ id, text, deadlineMs: scheduler.now() + timeoutMs, settle, mayHaveRun: false })
+      lane.add(command)
     })
   }
 
   close(): void {
     this.#timeouts.unsubscribe()
-    const failureOf = ({ mayHaveRun }: Command): Failure =>
-      mayHaveRun
-        ? unknownOutcome('this node has closed')
-        : { code: 'CLOSED', cause: 'this node has closed before it could send it' }
-    for (const lane of this.#lanes) lane.expire(Infinity, failureOf)
+    for (const command of this.#waiting)
+      command.lane.settle(command, command.mayHaveRun ? unknownOutcome('this node has closed') : closed)
   }
 
-  #textOf(id: string, command: unknown): string {
+  #encode(id: string, name: string, input: unknown): string {
+    const { context } = this
+    checkId(id, 'a command')
+    if (this.#timeouts.closed) throw commandError(closed, id, name)
+    const command = context.commands.get(name)
+    if (command === undefined) {
+      const cause = `there is no such command, only ${[...context.commands.keys()].join(', ')}`
+      throw commandError({ code: 'UNKNOWN_COMMAND', cause }, id, name)
+    }
     try {
-      if (typeof id !== 'string' || id.length > maxIdLength)
-        throw new Error(`an id must be a string of at most ${maxIdLength} characters, not ${show(id)}`)
-      return textOf({ command: this.context.codec.encode(command) })
+      const isFromHandler = isInCrowdedHandler(context, id)
+      return encodeCall({ id, name, isFromHandler, input: command.codec.encode(input) })
     } catch (cause) {
-      throw new EntityError('INVALID_COMMAND', id, reasonOf(cause))
+      throw commandError({ code: 'INVALID_INPUT', cause: reasonOf(cause) }, id, name)
     }
   }
 
   /** Throws if the command would only lengthen a backlog. An early refusal lets the backlog end soon after its cause. */
-  #laneWithRoomFor(id: string): Lane {
-    const { reports } = this.context
-    const lane = this.#lanes[shardOf(id)] as Lane
-    if (lane.hasRoom && this.#waitingLength < maxWaitingLength) return lane
-    reports.warn(
-      'entities-backlog',
-      'this node refuses commands, because they come faster than their owners confirm them',
-    )
-    throw new EntityError(backlog.code, id, backlog.cause)
+  #laneWithRoomFor(id: string, name: string): Lane {
+    const lane = this.#waitingLength < maxWaitingLength ? this.form.laneOf(id) : undefined
+    if (lane?.hasRoom === true) return lane
+    const detail = 'this node refuses commands, because they come faster than their owners confirm them'
+    this.context.reports.warn('entities-backlog', detail)
+    throw commandError(backlog, id, name)
+  }
+
+  #remove(command: Command): void {
+    this.#waiting.delete(command)
+    this.#waitingLength -= command.text.length + overheadLength
+    if (this.isIdle) this.#becameIdle.next()
   }
 
   #expire(): void {
-    const { scheduler, timeoutMs } = this.context
-    const failureOf = ({ mayHaveRun }: Command): Failure =>
-      mayHaveRun
-        ? unknownOutcome(`no confirmation came within ${timeoutMs} ms`)
-        : { code: 'UNAVAILABLE', cause: `${this.#whyUnavailable()}; it was not applied` }
-    for (const lane of this.#lanes) lane.expire(scheduler.now(), failureOf)
-  }
-
-  #whyUnavailable(): string {
-    const { placement, role, timeoutMs } = this.context
-    return role !== undefined && placement.candidates.length === 0
-      ? `no process with the role ${show(role)} has these entities`
-      : `no owner has taken it within ${timeoutMs} ms`
+    const { context } = this
+    const nowMs = context.scheduler.now()
+    const unconfirmed = unknownOutcome(`no confirmation came within ${context.timeoutMs} ms`)
+    for (const command of this.#waiting) {
+      if (command.deadlineMs > nowMs) break
+      command.lane.settle(command, command.mayHaveRun ? unconfirmed : notApplied(unavailable(context)))
+    }
   }
 }
+
+const commandError = (failure: Failure, id: string, name: string): Error =>
+  errorOf(failure, `the command ${show(name)}`, id)
+
+const notApplied = ({ code, cause }: ReturnType<typeof unavailable>): Failure => ({
+  code,
+  cause: `${cause}; it was not applied`,
+})
 
 const unknownOutcome = (reason: string): Failure => ({
   code: 'OUTCOME_UNKNOWN',

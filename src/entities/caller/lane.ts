@@ -1,13 +1,14 @@
-import { EMPTY, map, type Observable, retry, Subscription, switchMap, take, throwIfEmpty, timer } from 'rxjs'
+import { type Observable, Subscription } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
-import type { AnswerTo } from '../protocol/bundles.js'
-import { type Failure, fullLength, type Result, type Steps } from '../protocol/steps.js'
-import { backupIn, nameOf, ownerIn, type Process } from '../protocol/teams.js'
+import type { Failure, Result } from '../protocol/commands.js'
+import { type Answer, fullLength } from '../protocol/steps.js'
+import { nameOf, type Process } from '../protocol/teams.js'
 
 /** A call of `dispatch` that has no result yet. */
 export interface Command {
-  readonly id: string
+  /** Its encoded `Call`. */
   readonly text: string
+  readonly lane: Lane
   /** By the scheduler. */
   readonly deadlineMs: number
   /** Is called once. */
@@ -17,7 +18,7 @@ export interface Command {
 }
 
 /** A batch on the caller's side. */
-interface OpenBatch {
+export interface OpenBatch {
   readonly number: number
   readonly commands: readonly Command[]
   /** The characters of its commands. */
@@ -28,6 +29,18 @@ interface OpenBatch {
   readonly goneOwners: Set<Process>
 }
 
+/** Where the batches of a lane go. */
+export interface Route {
+  /** The process for a first attempt, if there is one. */
+  readonly owner: Process | undefined
+  /** Emits the process for a further attempt, once that attempt can succeed, and completes. */
+  servingOwner$(): Observable<Process>
+  /** The number of a new batch. It is higher than all before. */
+  nextNumber(): number
+  /** Responds once, and not before it has returned. The response is the JSON of a `Result[]` for the first commands of the batch. */
+  send(owner: Process, batch: OpenBatch, respond: (answer: Answer<string>) => void): void
+}
+
 export const backlog: Failure = { code: 'BACKLOG', cause: 'too many commands wait before it; it was not applied' }
 
 const maxBatchCommands = 500
@@ -35,18 +48,16 @@ const maxBatchCommands = 500
 const maxGoneOwners = 2
 /** No command waits behind others for more than this share of the timeout. The rest is for a move, or a slower owner. */
 const maxBacklogShare = 1 / 3
-const firstRetryMs = 4
-const maxRetryMs = 512
 
 /**
- * The commands of this process for one shard. One numbered batch is in flight at a time, so the owner can recognize a repetition.
+ * The commands of this process for one shard, or with a store for one entity. One numbered batch is in flight at a time, so the owner
+ * can recognize a repetition.
  *
- * A lane is idle, has a batch in flight, or waits until the owner says that it serves. It never sends commands to try its luck.
+ * A lane is idle, has a batch in flight, or waits until its route names an owner that serves. It never sends commands to try its luck.
  */
 export class Lane {
   /** The commands without a result, in their order. */
   readonly #commands = new Set<Command>()
-  #lastNumber = 0
   #isInFlight = false
   #waitForOwner = Subscription.EMPTY
   /** A batch that an owner may have applied. Only its repetition can bring the results. */
@@ -57,13 +68,9 @@ export class Lane {
   #msPerCommand = 0
 
   constructor(
-    private readonly shard: number,
-    private readonly context: EntitiesContext,
+    private readonly route: Route,
+    private readonly context: Pick<EntitiesContext, 'scheduler' | 'timeoutMs'>,
   ) {}
-
-  get oldest(): Command | undefined {
-    return this.#commands.values().next().value
-  }
 
   /** Whether a further command would be confirmed in time. */
   get hasRoom(): boolean {
@@ -79,58 +86,33 @@ export class Lane {
     if (!this.#isInFlight && this.#waitForOwner.closed) this.#sendToOwner()
   }
 
-  /** Ends the commands whose deadline is at or before a time. */
-  expire(untilMs: number, resultFor: (command: Command) => Result): void {
-    for (const command of this.#commands) {
-      if (command.deadlineMs > untilMs) break
-      this.#settle(command, resultFor(command))
-    }
+  /** Ends a command, unless it has ended before. */
+  settle(command: Command, result: Result): void {
+    const isWaiting = this.#commands.delete(command)
+    if (!isWaiting) return
     if (this.#commands.size === 0) this.#waitForOwner.unsubscribe()
+    command.settle(result)
   }
 
   #sendToOwner(): void {
-    const owner = ownerIn(this.context.placement.teamOf(this.shard))
+    if (this.#commands.size === 0) return
+    const { owner } = this.route
     if (owner === undefined) this.#sendWhenServed()
     else this.#send(owner)
   }
 
   #sendWhenServed(): void {
     if (this.#commands.size === 0) return
-    this.#waitForOwner = this.#servingOwner$().subscribe((owner) => this.#send(owner))
-  }
-
-  /** Emits the owner as soon as it serves the shard. */
-  #servingOwner$(): Observable<Process> {
-    const { shard } = this
-    const { placement, messages, scheduler } = this.context
-    const pause$ = (_: unknown, failures: number) =>
-      timer(Math.min(maxRetryMs, firstRetryMs * 2 ** failures), scheduler)
-    const whenServing$ = (owner: Process): Observable<Process> =>
-      messages.stream$(nameOf(owner), 'serving', { to: owner, shard }).pipe(
-        throwIfEmpty(),
-        retry({ delay: pause$ }),
-        map(() => owner),
-      )
-    return placement.ownerOf$(shard).pipe(
-      switchMap((owner) => (owner === undefined ? EMPTY : whenServing$(owner))),
-      take(1),
-    )
+    this.#waitForOwner = this.route.servingOwner$().subscribe((owner) => this.#send(owner))
   }
 
   #send(owner: Process): void {
-    if (this.#commands.size === 0) return
-    const { shard } = this
-    const { placement, bundles, scheduler } = this.context
     if (!this.#doubtful?.commands.some((command) => this.#commands.has(command))) this.#doubtful = undefined
     const batch = this.#doubtful ?? this.#nextBatch()
     for (const command of batch.commands) command.mayHaveRun = true
-    const commands = batch.commands.map(({ id, text }) => ({ id, text }))
-    const step = { shard, caller: placement.self, number: batch.number, commands }
-    const sentMs = scheduler.now()
-    // Only shards with the same backup share a request, so a backup that hangs delays no others.
-    const packing = { length: batch.length, group: backupIn(placement.teamOf(shard)) }
+    const sentMs = this.context.scheduler.now()
     this.#isInFlight = true
-    bundles.ask(owner, 'run', step, (answer) => this.#takeAnswer(answer, batch, owner, sentMs), packing)
+    this.route.send(owner, batch, (answer) => this.#takeAnswer(answer, batch, owner, sentMs))
   }
 
   #nextBatch(): OpenBatch {
@@ -138,18 +120,17 @@ export class Lane {
     let length = 0
     for (const command of this.#commands) {
       commands.push(command)
-      length += command.id.length + command.text.length
+      length += command.text.length
       if (commands.length === maxBatchCommands || length >= fullLength) break
     }
-    this.#lastNumber += 1
     const isFull = commands.length < this.#commands.size
-    return { number: this.#lastNumber, commands, length, isFull, goneOwners: new Set() }
+    return { number: this.route.nextNumber(), commands, length, isFull, goneOwners: new Set() }
   }
 
-  #takeAnswer(answer: AnswerTo<'run'>, batch: OpenBatch, owner: Process, sentMs: number): void {
+  #takeAnswer(answer: Answer<string>, batch: OpenBatch, owner: Process, sentMs: number): void {
     this.#isInFlight = false
     if (answer.kind === 'done') {
-      this.#takeResults(answer.response, batch, sentMs)
+      this.#takeResults(JSON.parse(answer.response) as readonly Result[], batch, sentMs)
       if (!this.hasRoom) this.#refuseExcess()
       return this.#sendToOwner()
     }
@@ -161,36 +142,28 @@ export class Lane {
     this.#sendWhenServed()
   }
 
-  #takeResults(response: Steps['run']['response'], { commands, isFull }: OpenBatch, sentMs: number): void {
-    const { reports, scheduler } = this.context
-    const results = JSON.parse(response.results) as readonly Result[]
+  #takeResults(results: readonly Result[], { commands, isFull }: OpenBatch, sentMs: number): void {
     const hasBacklog = isFull || results.length < commands.length
     this.#doubtful = undefined
-    const msPerCommand = hasBacklog ? (scheduler.now() - sentMs) / results.length : 0
+    const msPerCommand = hasBacklog ? (this.context.scheduler.now() - sentMs) / results.length : 0
     this.#msPerCommand = Math.min(msPerCommand, this.#lastMsPerCommand)
     this.#lastMsPerCommand = msPerCommand
-    reports.noteBranch(this.shard, response.branch)
     commands.forEach((command, i) => {
       const result = results[i]
       if (result === undefined) command.mayHaveRun = false
-      else this.#settle(command, result)
+      else this.settle(command, result)
     })
   }
 
   /** Refuses the last commands of a backlog that grew before its pace was known. They would only time out, and delay later ones. */
   #refuseExcess(): void {
     const excess = [...this.#commands].slice(Math.ceil(this.#maxBacklogMs / this.#msPerCommand))
-    for (const command of excess) this.#settle(command, backlog)
+    for (const command of excess) this.settle(command, backlog)
   }
 
   #giveUp({ commands, goneOwners }: OpenBatch): void {
     const names = [...goneOwners].map(nameOf).join(' and ')
     const cause = `${names} have each failed while they had it, so it is not tried again; it may have been applied`
-    for (const command of commands) this.#settle(command, { code: 'OUTCOME_UNKNOWN', cause })
-  }
-
-  #settle(command: Command, result: Result): void {
-    const isWaiting = this.#commands.delete(command)
-    if (isWaiting) command.settle(result)
+    for (const command of commands) this.settle(command, { code: 'OUTCOME_UNKNOWN', cause })
   }
 }

@@ -1,7 +1,8 @@
-import { EMPTY, first, map, merge, type Observable, Subject, switchMap, takeUntil } from 'rxjs'
+import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
-import { refused, type Sighting, type Topics } from '../protocol/steps.js'
+import { refused, type Topics } from '../protocol/steps.js'
 import { backupIn, shardCount, shardOf } from '../protocol/teams.js'
+import type { Owner } from './owner.js'
 import { Shard } from './shard.js'
 
 /** How the shards are spread, for the metrics and the dashboard. */
@@ -33,7 +34,10 @@ export class Holder {
     })
     messages.answer('page', (step, { peer }) => this.#at(step.shard).page(step, peer))
     messages.answerStream('serving', (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
-    messages.answerStream('watch', (id) => this.#watch$(id).pipe(takeUntil(this.#closed)))
+    messages.answerStream('watch', (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
+    messages.answerStream('ids', ({ shard, afterId }) =>
+      this.#whileServing$(shard, (owner) => owner.ids$(afterId)).pipe(take(1)),
+    )
   }
 
   get counts(): ShardCounts {
@@ -47,7 +51,7 @@ export class Holder {
   }
 
   get hasEntities(): boolean {
-    return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > 0)
+    return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > copy.tombstones.size)
   }
 
   /** Whether this process may end: no takeover needs it, or no other process is left to take over. */
@@ -81,10 +85,13 @@ export class Holder {
       )
   }
 
-  /** The confirmed states of an entity, whenever this process serves its shard. */
-  #watch$(id: string): Observable<Sighting> {
-    return this.#at(shardOf(id))
+  /** A stream of the owner of a shard, whenever this process is that owner. */
+  #whileServing$<T>(shard: number, streamOf$: (owner: Owner) => Observable<T>): Observable<T> {
+    return this.#at(shard)
       .wantedOwner$()
-      .pipe(switchMap((owner) => owner?.watch$(id) ?? EMPTY))
+      .pipe(
+        switchMap((owner) => (owner === undefined ? EMPTY : streamOf$(owner))),
+        takeUntil(this.#closed),
+      )
   }
 }

@@ -3,6 +3,7 @@ import {
   defer,
   EMPTY,
   exhaustMap,
+  filter,
   ignoreElements,
   interval,
   map,
@@ -18,7 +19,10 @@ import {
 } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { EntitiesContext } from '../context.js'
+import { Outbox } from '../life/outbox.js'
+import { firstTimerMs, lengthOfEvents } from '../life/record.js'
 import type { Respond } from '../protocol/bundles.js'
+import type { StateUpdate } from '../protocol/patches.js'
 import {
   type Answer,
   type Batch,
@@ -27,32 +31,38 @@ import {
   fullLength,
   refused,
   type Sighting,
+  type IdsPage,
   unconfirmed,
 } from '../protocol/steps.js'
 import type { Process } from '../protocol/teams.js'
+import { Alarms } from './alarms.js'
 import type { Copy } from './copy.js'
-import { execute } from './execute.js'
+import { sweepOf } from './sweep.js'
+import { Turn } from './turn.js'
 
-/** Twice the longest time for which a caller may repeat a batch. */
-const receiptLifeMs = 600_000
 const maxSweepIntervalMs = 30_000
-const evictionsPerTurn = 200
+const maxAlarmsPerTurn = 200
 /** If commands do not wait for the backup, it gets the changes of this time together. A request costs more than ten changes in it. */
 const lateBackupMs = 100
 
 /**
  * Serves one shard for one epoch. Unless `waitForBackup` is off, it confirms nothing before the backup has it, not even a read: the
- * backup's answer proves that no other owner has taken over.
+ * backup's answer proves that no other owner has taken over. Subscribers and the handlers of events always wait for that answer.
  */
 export class Owner {
-  /** The states that the backup has, by id. */
-  readonly #confirmed = new KeyedSubject<string>()
-  readonly #sweeps: Subscription
+  /** The changes of state that the backup has, by id. */
+  readonly #confirmed = new KeyedSubject<StateUpdate>()
+  readonly #alarms: Alarms
+  readonly #outbox: Outbox
+  readonly #work: Subscription
   /** The characters of the changes that the backup has not confirmed yet. */
   #unconfirmedLength = 0
   #isStopped = false
 
-  /** @param resign Is called when the backup refuses or fails. It must stop this owner. */
+  /**
+   * @param copy The backup has it, too, so its events count as confirmed.
+   * @param resign Is called when the backup refuses or fails. It must stop this owner.
+   */
   constructor(
     private readonly shard: number,
     private readonly copy: Copy,
@@ -61,13 +71,24 @@ export class Owner {
     private readonly resign: () => void,
   ) {
     const { idleMs, scheduler } = context
-    const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler)
-    this.#sweeps = sweeps$.pipe(exhaustMap(() => this.#sweep$())).subscribe()
+    this.#alarms = new Alarms(context)
+    this.#outbox = new Outbox(context, (id, key) => this.#commit({ delivered: { id, key } }, () => undefined))
+    for (const [id, entity] of copy.scheduled) {
+      this.#alarms.set(id, firstTimerMs(entity))
+      this.#outbox.add(id, entity.events)
+    }
+    const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler).pipe(exhaustMap(() => this.#sweep$()))
+    const timers$ = this.#alarms.next$().pipe(
+      switchMap(() => this.#fireDueTimers$()),
+      repeat(),
+    )
+    this.#work = merge(sweeps$, timers$).subscribe()
   }
 
   stop(): void {
     this.#isStopped = true
-    this.#sweeps.unsubscribe()
+    this.#work.unsubscribe()
+    this.#outbox.close()
   }
 
   /** Applies a batch unless it is a repetition, and responds with its results. */
@@ -75,9 +96,12 @@ export class Owner {
     const { copy, context } = this
     const last = copy.receipts.get(batch.caller)?.receipt
     if (last !== undefined && batch.number < last.number) return respond(unconfirmed) // the caller has given it up
-    const change =
-      batch.number === last?.number ? { receipt: last } : execute(batch, copy, context.clock().wallMs, context)
-    const results = { kind: 'done', response: { branch: copy.branch, results: change.receipt.results } } as const
+    const turn = new Turn(copy, context)
+    const { caller, number, calls } = batch
+    const receipt = number === last?.number ? last : { caller, number, results: turn.run(calls) }
+    const { written, used } = this.#end(turn)
+    const change = { written, used, receipt }
+    const results = { kind: 'done', response: { branch: copy.branch, results: receipt.results } } as const
     this.#warnOfWeakBackup()
     // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
     if (context.waitForBackup || this.#unconfirmedLength >= fullLength) {
@@ -88,29 +112,59 @@ export class Owner {
     }
   }
 
-  /** The confirmed state of an entity, and then its changes. */
+  /** The confirmed state of an entity after its due timers, and then its changes. */
   watch$(id: string): Observable<Sighting> {
     const { copy, context } = this
     const changes$ = this.#confirmed.of$(id)
-    const states$ = defer(() => {
-      const text = copy.entities.get(id)?.text ?? context.initialText
-      // The backup's answer to an empty change proves that this process is still the owner.
-      return this.#commit$({}).pipe(switchMap(({ kind }) => (kind === 'done' ? changes$.pipe(startWith(text)) : EMPTY)))
+    const updates$ = defer(() => {
+      const turn = new Turn(copy, context)
+      turn.fireTimers(id)
+      const state = turn.lives.get(id)?.state ?? null
+      // A read does not count as a use, or a list of all entities would keep the idle ones.
+      const { written } = this.#end(turn)
+      return this.#whenConfirmed$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
     })
     // The first subscription keeps the entity from being evicted while the backup confirms the read.
-    return merge(changes$.pipe(ignoreElements()), states$).pipe(map((text) => ({ branch: copy.branch, text })))
+    return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: copy.branch, update })))
+  }
+
+  /** Emits a page of ids, unless this process turns out to be the owner no longer. */
+  ids$(afterId: string): Observable<IdsPage> {
+    return defer(() => {
+      const page = this.copy.idsAfter(afterId)
+      return this.#whenConfirmed$({}).pipe(map(() => page))
+    })
+  }
+
+  #fireDueTimers$(): Observable<unknown> {
+    const turn = new Turn(this.copy, this.context)
+    while (!turn.isFull && turn.lives.size < maxAlarmsPerTurn) {
+      const id = this.#alarms.takeDue()
+      if (id === undefined) break
+      turn.fireTimers(id)
+    }
+    const { written = [] } = this.#end(turn)
+    // The next timers wait for the backup, which bounds the changes in flight.
+    return written.length === 0 ? EMPTY : this.#commit$({ written })
+  }
+
+  /** Sets the alarms of a turn's entities, and returns its change. */
+  #end(turn: Turn): Change {
+    for (const [id, { dueMs }] of turn.lives) this.#alarms.set(id, dueMs)
+    return turn.change
   }
 
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
-  #commit(change: Change, respond: Respond<'append'>): void {
+  #commit(whole: Change, respond: Respond<'append'>): void {
     if (this.#isStopped) return respond(refused)
     const { shard, copy, backup, context } = this
-    copy.apply(change, context.scheduler.now())
-    const length = lengthOf(change)
+    const change = copy.asPatches(whole)
+    copy.apply(whole, context.scheduler.now())
+    const length = lengthOf(whole)
     this.#unconfirmedLength += length
     const takeAnswer: Respond<'append'> = (answer) => {
       this.#unconfirmedLength -= length
-      if (answer.kind === 'done') for (const { id, text } of change.written ?? []) this.#confirmed.next(id, text)
+      if (answer.kind === 'done') this.#publish(change)
       else if (!this.#isStopped) this.resign()
       respond(answer)
     }
@@ -124,34 +178,31 @@ export class Owner {
     return bindCallback((respond: Respond<'append'>) => this.#commit(change, respond))()
   }
 
-  /** Removes idle entities and old receipts, a part in each turn of the event loop. */
+  /** Emits if the backup takes the change. Even for an empty change, that proves that this process is still the owner. */
+  #whenConfirmed$(change: Change): Observable<unknown> {
+    return this.#commit$(change).pipe(filter(({ kind }) => kind === 'done'))
+  }
+
+  /** Passes a confirmed change to subscribers and handlers. After a stop, the next owner delivers its events. */
+  #publish({ written = [] }: Change<StateUpdate>): void {
+    for (const { id, state, addedEvents } of written) {
+      if (state !== undefined) this.#confirmed.next(id, state)
+      if (addedEvents !== undefined && !this.#isStopped) this.#outbox.add(id, addedEvents)
+    }
+  }
+
+  /** Sweeps a part in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
     const part$ = defer(() => {
-      const evicted = this.#idleEntities()
-      const forgotten = this.#silentCallers()
-      if (evicted.length === 0 && forgotten.length === 0) return of({ hasMore: false })
-      return this.#commit$({ evicted, forgotten }).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
+      const change = sweepOf(this.copy, (id) => this.#confirmed.isObserved(id), this.context)
+      if (change === undefined) return of({ hasMore: false })
+      return this.#commit$(change).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
     })
     return part$.pipe(
       observeOn(this.context.scheduler),
       repeat(),
       takeWhile(({ hasMore }) => hasMore),
     )
-  }
-
-  #idleEntities(): string[] {
-    const untilMs = this.context.scheduler.now() - this.context.idleMs
-    const ids: string[] = []
-    for (const [id, { usedMs }] of this.copy.entities) {
-      if (usedMs > untilMs || ids.length === evictionsPerTurn) break
-      if (!this.#confirmed.isObserved(id)) ids.push(id)
-    }
-    return ids
-  }
-
-  #silentCallers(): Process[] {
-    const untilMs = this.context.scheduler.now() - receiptLifeMs
-    return [...this.copy.receipts].filter(([, { usedMs }]) => usedMs <= untilMs).map(([caller]) => caller)
   }
 
   #warnOfWeakBackup(): void {
@@ -163,5 +214,9 @@ export class Owner {
   }
 }
 
-const lengthOf = ({ written = [], receipt }: Change): number =>
-  written.reduce((sum, { id, text }) => sum + id.length + text.length, receipt?.results.length ?? 0)
+const lengthOf = ({ written = [], receipt }: Change): number => {
+  let length = receipt?.results.length ?? 0
+  for (const { id, state, addedEvents = [] } of written)
+    length += id.length + (state?.length ?? 0) + lengthOfEvents(addedEvents)
+  return length
+}

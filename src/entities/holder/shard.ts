@@ -184,7 +184,9 @@ export class Shard {
   /** The backup takes each change of its epoch, and in order. */
   append({ epoch, version, change }: Steps['append']['request']): Answer {
     if (epoch !== this.promised || this.copy?.version !== version - 1) return refused
-    this.copy.apply(change, this.context.scheduler.now())
+    const whole = this.copy.fromPatches(change)
+    if (whole === undefined) return refused
+    this.copy.apply(whole, this.context.scheduler.now())
     return done
   }
 

@@ -1,7 +1,7 @@
 /** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
 import type { PeerName } from '../../index.js'
-import type { RemoteError } from '../../messages/index.js'
-import type { EntityError } from '../types.js'
+import type { EntityRecord } from '../life/record.js'
+import type { StateUpdate } from './patches.js'
 import type { Process, Team } from './teams.js'
 
 /**
@@ -29,12 +29,9 @@ export interface Batch {
   readonly shard: number
   readonly caller: Process
   readonly number: number
-  /** Each text is the JSON of `{ command }`. */
-  readonly commands: readonly { readonly id: string; readonly text: string }[]
+  /** Each is an encoded `Call`. */
+  readonly calls: readonly string[]
 }
-
-export type Result = { readonly reply?: unknown } | Failure
-export type Failure = { readonly code: EntityError['code']; readonly cause: RemoteError | string }
 
 /** Proves that a batch has been applied. A shard keeps the last receipt of each caller. */
 export interface Receipt {
@@ -44,15 +41,24 @@ export interface Receipt {
   readonly results: string
 }
 
+/** The new parts of an entity. The others stay as they are. */
+export interface Written<State = string | null> {
+  readonly id: string
+  /** `null` deletes the entity. */
+  readonly state?: State | undefined
+  readonly timers?: EntityRecord['timers'] | undefined
+  readonly addedEvents?: EntityRecord['events'] | undefined
+}
+
 /** What an owner does to its copy in one step, and its backup after it. */
-export interface Change {
-  /** The entities that have a new state, as JSON. */
-  readonly written?: readonly { readonly id: string; readonly text: string }[] | undefined
+export interface Change<State = string | null> {
+  readonly written?: readonly Written<State>[] | undefined
+  /** An event whose handler has succeeded. */
+  readonly delivered?: { readonly id: string; readonly key: string } | undefined
   /** The entities whose commands have failed or changed nothing. Their idle time begins again. */
   readonly used?: readonly string[] | undefined
   /**
-   * Idle entities without a subscriber. They go after `written` has been applied, and their subscribers would not be told. No trace
-   * remains, so a merge may restore them.
+   * Idle entities without a subscriber, and old tombstones. No trace remains, so a merge may restore them.
    */
   readonly evicted?: readonly string[] | undefined
   readonly receipt?: Receipt | undefined
@@ -117,7 +123,7 @@ export interface Release {
 /** The requests that travel in bundles. */
 export interface Steps {
   run: { request: Batch; response: { readonly branch: Branch; readonly results: Receipt['results'] } }
-  append: { request: InEpoch & { readonly version: number; readonly change: Change }; response: undefined }
+  append: { request: InEpoch & { readonly version: number; readonly change: Change<StateUpdate> }; response: undefined }
   promise: { request: InEpoch & { readonly wait?: Wait | undefined }; response: PromiseResponse }
   install: { request: Installation; response: undefined }
   accept: { request: Config; response: undefined }
@@ -142,10 +148,12 @@ export const unconfirmed: Answer<never> = { kind: 'unconfirmed' }
 
 // Other requests and streams
 
-/** An entity on its way to a new holder. Its times are durations, so the clocks of the two machines do not matter. */
+/** An entity on its way to a new holder. Its times of change and use are durations, so the clocks of the two machines do not matter. */
 export interface EntityRow {
   readonly id: string
-  readonly text: string
+  readonly state: EntityRecord['state']
+  readonly timers?: EntityRecord['timers'] | undefined
+  readonly events?: EntityRecord['events'] | undefined
   readonly branch: Branch
   readonly epoch: number
   readonly version: number
@@ -161,10 +169,16 @@ export interface Page {
   readonly isLast: boolean
 }
 
-/** A confirmed state of an entity. */
+/** A confirmed state of an entity. The first one of a stream is whole. */
 export interface Sighting {
   readonly branch: Branch
-  readonly text: string
+  readonly update: StateUpdate
+}
+
+export interface IdsPage {
+  readonly ids: readonly string[]
+  /** Whether further ids follow the last one. This page is then sorted. */
+  readonly hasMore: boolean
 }
 
 export interface Topics {
@@ -178,4 +192,6 @@ export interface Topics {
   serving: { request: { readonly to: Process; readonly shard: number }; response: true }
   /** A stream of the confirmed states of the entity with this id. */
   watch: { request: string; response: Sighting }
+  /** A stream that emits one page of the ids of a shard, as soon as the process serves it. */
+  ids: { request: { readonly shard: number; readonly afterId: string }; response: IdsPage }
 }

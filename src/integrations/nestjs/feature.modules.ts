@@ -1,6 +1,6 @@
 import { type DynamicModule, type FactoryProvider, Inject, Module } from '@nestjs/common'
 import { defer } from 'rxjs'
-import { createEntities, type EntitiesOptions } from '../../entities/index.js'
+import { type Commands, createEntities, type EntitiesOptions } from '../../entities/index.js'
 import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
 import type { AsyncOptions } from './options.js'
 import { GossipService } from './services.js'
@@ -43,25 +43,25 @@ export const entitiesToken = (type: string): string => `Entities(${type})`
 /**
  * Injects the entities of an `EntitiesModule`.
  *
- * @example constructor(\@InjectEntities('counter') private readonly counters: Entities<number, number, number>) {}
+ * @example constructor(\@InjectEntities('counter') private readonly counters: Entities<number, typeof commands>) {}
  */
 export const InjectEntities = (type: string): ReturnType<typeof Inject> => Inject(entitiesToken(type))
 
 /**
  * Provides entities to the whole application. Import it once for each type. A shutdown hands them over to the other processes.
  *
- * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, reduce })]
+ * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, commands })]
  */
 @Module({})
 export class EntitiesModule {
   /** The parameters are those of `createEntities`. */
-  static forRoot<S, C, R = void>(type: string, options: EntitiesOptions<S, C, R>): DynamicModule {
+  static forRoot<S, C extends Commands<S>>(type: string, options: EntitiesOptions<S, C>): DynamicModule {
     return EntitiesModule.forRootAsync(type, { useFactory: () => options })
   }
 
-  static forRootAsync<S, C, R = void>(
+  static forRootAsync<S, C extends Commands<S>>(
     type: string,
-    { imports = [], inject = [], useFactory }: AsyncOptions<EntitiesOptions<S, C, R>>,
+    { imports = [], inject = [], useFactory }: AsyncOptions<EntitiesOptions<S, C>>,
   ): DynamicModule {
     const provider: FactoryProvider = {
       provide: entitiesToken(type),

@@ -1,6 +1,6 @@
 // The owner's side of a rate limit: where a counter lives, and what a node sends to it.
 import { createHash } from 'node:crypto'
-import type { Outcome } from '../../entities/index.js'
+import type { Entities } from '../../entities/index.js'
 import { Format } from '../../lib/format.js'
 import { type Command, type Counter, type Kept, readAt, type Reading, type Rules } from './rules.js'
 
@@ -42,7 +42,7 @@ export interface Report {
   readonly leftMs: number
 }
 
-/** The command of an entity. The owner applies the reports, and then the command of a request that waits, if there is one. */
+/** The input of a bucket's command. The owner applies the reports, and then the command of a request that waits, if there is one. */
 export interface Update<C> {
   readonly format: number
   readonly hash: string
@@ -50,6 +50,13 @@ export interface Update<C> {
   readonly reports: readonly Report[]
   readonly command?: C
 }
+
+interface Updated<S> {
+  readonly state: Bucket<S>
+  readonly reply: Reading<S>
+}
+
+export type Buckets<S, C> = Entities<Bucket<S>, { update: (bucket: Bucket<S>, update: Update<C>) => Updated<S> }>
 
 export const withReports = <S extends Counter, C extends Command>(
   rules: Rules<S, C>,
@@ -80,13 +87,13 @@ const recentCounters = <S extends Counter>(
 const hasRoom = (counters: object, hash: string): boolean =>
   hash in counters || Object.keys(counters).length < maxCountersPerBucket
 
-/** The reducer of a bucket. It throws if the bucket is full, or if the bucket or the update has another format. */
+/** The one command of a bucket. It throws if the bucket is full, or if the bucket or the update has another format. */
 export const applyUpdate = <S extends Counter, C extends Command>(
   rules: Rules<S, C>,
   bucket: Bucket<S>,
   update: Update<C>,
   wallMs: number,
-): Required<Outcome<Bucket<S>, Reading<S>>> => {
+): Updated<S> => {
   checkFormat('a bucket of counters', bucket.format)
   checkFormat('the update of a counter', update.format)
   const { hash, command } = update

@@ -2,12 +2,20 @@ import { defer, Subject, Subscription } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
 import { createLossyEntities } from '../../entities/create-entities.js'
-import { type Entities, EntityError } from '../../entities/index.js'
+import { type CommandContext, type Entities, EntityError } from '../../entities/index.js'
 import type { Gossip, Namespace } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { Allowance } from './allowance.js'
-import { applyUpdate, type Bucket, emptyBucket, placeOf, rateLimitFormat, type Update } from './buckets.js'
+import {
+  applyUpdate,
+  type Bucket,
+  type Buckets,
+  emptyBucket,
+  placeOf,
+  rateLimitFormat,
+  type Update,
+} from './buckets.js'
 import { LocalCounter, reportsOf } from './local-counter.js'
 import type { Command, Counter, Reading, Rules } from './rules.js'
 import { isUnanswered, isUndelivered, SilentOwners } from './silent-owners.js'
@@ -39,7 +47,7 @@ const diagnosticIntervalMs = 10_000
  * and while the owner is one of the `SilentOwners`. The node sends those hits to the owner later.
  */
 export class Counters<S extends Counter, C extends Command> {
-  readonly #buckets: Entities<Bucket<S>, Update<C>, Reading<S>>
+  readonly #buckets: Buckets<S, C>
   readonly #node: Namespace
   readonly #allowance: Allowance
   readonly #silentOwners: SilentOwners
@@ -65,9 +73,11 @@ export class Counters<S extends Counter, C extends Command> {
     checkOptions(rules.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
     // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
     this.#timeoutMs = options.timeoutMs ?? 1000
+    const update = (bucket: Bucket<S>, input: Update<C>, { nowMs }: CommandContext) =>
+      applyUpdate(rules, bucket, input, nowMs)
     this.#buckets = createLossyEntities(gossip, `${rules.prefix}.${name}`, {
-      initial: emptyBucket,
-      reduce: (bucket: Bucket<S>, update: Update<C>, { nowMs }) => applyUpdate(rules, bucket, update, nowMs),
+      initial: emptyBucket as Bucket<S>,
+      commands: { update },
       timeoutMs: this.#timeoutMs,
       waitForBackup: false,
     })
@@ -169,7 +179,7 @@ export class Counters<S extends Counter, C extends Command> {
     const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, ...(command && { command }) }
     this.#due.delete(local)
     try {
-      const answer = await this.#buckets.dispatch(place.bucket, update)
+      const answer = await this.#buckets.dispatch(place.bucket, 'update', update)
       local.confirm(batch, answer, this.#clockMs())
       return answer
     } catch (error) {

@@ -1,7 +1,8 @@
 import { defer, EMPTY, finalize, mergeMap, type Observable, retry, type SchedulerLike, Subject, timer } from 'rxjs'
-import { type Entities, EntityError } from '../../entities/index.js'
+import { EntityError } from '../../entities/index.js'
 import type { PeerName } from '../../index.js'
-import { type Place, rateLimitFormat, type Update } from './buckets.js'
+import { type Buckets, type Place, rateLimitFormat } from './buckets.js'
+import type { Counter } from './rules.js'
 
 /** It is `undefined` while this node knows no process for a bucket. Requests should not wait for that again and again, either. */
 export type Owner = PeerName | undefined
@@ -21,7 +22,7 @@ export class SilentOwners {
   readonly #added = new Subject<Silence>()
 
   constructor(
-    private readonly buckets: Pick<Entities<unknown, Update<never>, unknown>, 'dispatch' | 'owner'>,
+    private readonly buckets: Pick<Buckets<Counter, never>, 'dispatch' | 'owner'>,
     private readonly scheduler: SchedulerLike,
   ) {}
 
@@ -44,9 +45,9 @@ export class SilentOwners {
   /** Also completes when the bucket has another owner. A probe carries no hits, so it does no harm if it arrives late. */
   #untilAnswered$({ owner, place: { bucket, hash } }: Silence): Observable<unknown> {
     const probe = { format: rateLimitFormat.version, hash, windowMs: 0, reports: [] }
-    return defer(() => (this.buckets.owner(bucket) === owner ? this.buckets.dispatch(bucket, probe) : EMPTY)).pipe(
-      retry({ delay: (error) => (isUnanswered(error) ? timer(probePauseMs, this.scheduler) : EMPTY) }),
-    )
+    return defer(() =>
+      this.buckets.owner(bucket) === owner ? this.buckets.dispatch(bucket, 'update', probe) : EMPTY,
+    ).pipe(retry({ delay: (error) => (isUnanswered(error) ? timer(probePauseMs, this.scheduler) : EMPTY) }))
   }
 }
 

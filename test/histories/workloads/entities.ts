@@ -1,12 +1,14 @@
 /**
  * Each entity is a list to which commands append unique tokens, and the reply is the new length. The final list therefore shows the one
  * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
+ * `Auctions` adds timers, events and deletions.
  */
-import { createEntities, EntityError } from 'grapevine-rx/entities'
+import { createEntities } from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import type { Workload } from '../workload.js'
+import { Auctions, isLate } from './auctions.js'
 
 type List = readonly number[]
 
@@ -21,9 +23,6 @@ interface Operation {
   /** Its error has said that nothing was applied. */
   isRefused?: boolean
 }
-
-/** The codes of a command that has found no owner in time. */
-const lateCodes: readonly string[] = ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'BACKLOG', 'CLOSED']
 
 const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 
@@ -43,12 +42,18 @@ export const entities: Workload = {
     const suspect: History['violate'] = (...violation) => suspicions.push(violation)
     /** Commands that timed out although they began after the fault. Only the wait for a lost process excuses them. */
     const lateTimeouts: string[] = []
+    const expectLate = (error: unknown): void => {
+      if (!isLate(error)) history.violate('a read is answered or times out', String(error))
+    }
+    const auctions = new Auctions(history, suspect)
     return {
       start: (process) => {
         const lists = createEntities(process.gossip, 'list', {
           initial: [] as List,
-          reduce: (list, token: number | null) =>
-            token === null ? { reply: list.length } : { state: [...list, token], reply: list.length + 1 },
+          commands: {
+            append: (list, token: number) => ({ state: [...list, token], reply: list.length + 1 }),
+            count: (list) => ({ reply: list.length }),
+          },
         })
         const states = new Map<string, List>()
         seen.set(process, states)
@@ -63,13 +68,31 @@ export const entities: Workload = {
           const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
           states$.subscribe((list) => see(id, list))
         }
+        const bidder = auctions.start(process)
+        const send = async ({ id, token }: Operation): Promise<number> =>
+          token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', token)
+        const readAndList = async (id: string): Promise<void> => {
+          const confirmed = operations.filter(({ length = 0 }) => length > 0)
+          const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
+          const list = (await lists.read(id)) ?? []
+          if (list.length < minLength) suspect('a read has each confirmed command', `${process.id}, ${id}`)
+          history.count('reads')
+          if (!history.dice.chance(0.05)) return
+          const listed: string[] = []
+          for await (const one of lists.ids()) listed.push(one)
+          if (new Set(listed).size < listed.length || confirmed.some((one) => !listed.includes(one.id)))
+            suspect('ids has each entity once', `${process.id}: ${listed.join()}`)
+          history.count('lists of ids')
+        }
         const act = (): void => {
+          if (history.dice.chance(0.3)) return bidder.act()
+          if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
           const id = history.dice.one(ids)
           const token = history.dice.chance(0.75) ? operations.length : null
           const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
           const calledMs = history.nowMs
           operations.push(operation)
-          lists.dispatch(id, token).then(
+          send(operation).then(
             (length) => {
               Object.assign(operation, { length, returnedAt: events++ })
               history.count('confirmed commands')
@@ -77,8 +100,7 @@ export const entities: Workload = {
             },
             (error: unknown) => {
               const detail = `${process.id}, ${id}: ${String(error)}`
-              if (!(error instanceof EntityError && lateCodes.includes(error.code)))
-                return history.violate('each command is confirmed', detail)
+              if (!isLate(error)) return history.violate('each command is confirmed', detail)
               operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
               history.count(
                 operation.isRefused ? 'commands that were not sent in time' : 'commands with an unknown outcome',
@@ -87,7 +109,7 @@ export const entities: Workload = {
             },
           )
         }
-        return { ready: lists.ready(), act }
+        return { ready: Promise.all([lists.ready(), bidder.ready]), act }
       },
       check: () => {
         for (const id of ids) {
@@ -103,6 +125,7 @@ export const entities: Workload = {
             operations.filter((operation) => operation.id === id),
           )
         }
+        auctions.check()
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
         if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
           return history.count('partitions of two processes that outlasted a leave, and reported a loss')

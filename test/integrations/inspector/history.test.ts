@@ -80,7 +80,8 @@ describe('the history of the inspector', () => {
   it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node [slow]', () => {
     const { cluster, ada, bob, history } = inspected()
     for (const node of [ada, bob]) {
-      for (const type of ['room', 'cart']) createEntities(node, type, { initial: 0, reduce: (state) => ({ state }) })
+      for (const type of ['room', 'cart'])
+        createEntities(node, type, { initial: 0, commands: { add: (state) => ({ state }) } })
     }
     const { metrics } = nodeMetrics(ada)
     const read = (count: string) => metrics.find(({ name }) => name === `grapevine.shards.${count}`)!.read()

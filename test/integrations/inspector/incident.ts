@@ -83,7 +83,7 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
   const flags = createSharedMap(gossip, 'flags')
   const secrets = createSharedMap(gossip, 'secrets')
-  createEntities(gossip, 'basket', { initial: 0, reduce: (items) => ({ state: items + 1 }) })
+  createEntities(gossip, 'basket', { initial: 0, commands: { add: (items) => ({ state: items + 1 }) } })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)
   return { jobs, flags, secrets, messages }

@@ -5,15 +5,17 @@ import { map } from 'rxjs'
 import { rooms } from '../contract.js'
 import { User } from './user.js'
 
+export const likeCommands = { like: (count: number) => ({ state: count + 1, reply: count + 1 }) }
+
 /** The likes of a room are an entity: one process counts them, another has a backup, and a deploy moves both. */
 @Controller('rooms/:room/likes')
 export class LikesController {
-  constructor(@InjectEntities('likes') private readonly likes: Entities<number, number, number>) {}
+  constructor(@InjectEntities('likes') private readonly likes: Entities<number, typeof likeCommands>) {}
 
   @Post()
   async like(@User() _user: string, @Param('room') room: string) {
     if (!rooms.includes(room)) throw new BadRequestException()
-    return { count: await this.likes.dispatch(room, 1) }
+    return { count: await this.likes.dispatch(room, 'like') }
   }
 
   /** Anybody may see the count. */

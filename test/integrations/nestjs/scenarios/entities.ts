@@ -25,26 +25,26 @@ export const entities = async () => {
 
   @Injectable()
   class Visits {
-    constructor(@InjectEntities('counter') readonly counters: Entities<number, number, number>) {}
+    constructor(@InjectEntities('counter') readonly counters: Entities<number, { add: typeof add }>) {}
   }
 
-  const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
+  const add = (count: number, by: number) => ({ state: count + by, reply: count + by })
   const seed = await startSeed()
   const start = (name: string) => {
     const counters = EntitiesModule.forRootAsync('counter', {
       imports: [moduleOf({ providers: [Settings], exports: [Settings] })],
       inject: [Settings],
-      useFactory: ({ firstCount }: Settings) => ({ initial: firstCount, reduce }),
+      useFactory: ({ firstCount }: Settings) => ({ initial: firstCount, commands: { add } }),
     })
-    const imports = [counters, EntitiesModule.forRoot('other', { initial: 0, reduce })]
+    const imports = [counters, EntitiesModule.forRoot('other', { initial: 0, commands: { add } })]
     return listen(seed, name, { imports, providers: [Visits] })
   }
   const a = await start('a')
-  const counts = [await a.get(Visits).counters.dispatch('visits', 1)]
+  const counts = [await a.get(Visits).counters.dispatch('visits', 'add', 1)]
   const b = await start('b')
-  counts.push(await b.get(Visits).counters.dispatch('visits', 1))
+  counts.push(await b.get(Visits).counters.dispatch('visits', 'add', 1))
   await a.close()
-  counts.push(await b.get(Visits).counters.dispatch('visits', 1))
+  counts.push(await b.get(Visits).counters.dispatch('visits', 'add', 1))
   await b.close()
   await seed.leave()
   return { counts }

@@ -1,0 +1,74 @@
+import { auditTime, merge, type Observable, switchMap } from 'rxjs'
+import { written$ } from '../api/own-values.js'
+import type { Gossip, Namespace } from '../index.js'
+import { Lane } from './caller/lane.js'
+import { ShardRoute } from './caller/shard-route.js'
+import type { EntitiesContext } from './context.js'
+import type { Form, IdList } from './form.js'
+import { Holder, type ShardCounts } from './holder/holder.js'
+import { shardCount, shardOf } from './protocol/teams.js'
+import { placeShards$ } from './takeover/place-shards.js'
+
+const countsIntervalMs = 1000
+
+/** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
+export class BackupForm implements Form {
+  readonly changed$: Observable<unknown>
+  readonly #holder: Holder
+  readonly #routes: readonly ShardRoute[]
+  readonly #lanes: readonly Lane[]
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly keys: Namespace,
+    private readonly type: string,
+    private readonly context: EntitiesContext,
+  ) {
+    this.#holder = new Holder(context)
+    this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
+    this.#lanes = this.#routes.map((route) => new Lane(route, context))
+    this.changed$ = merge(this.#holder.changed$, context.placement.changed$)
+  }
+
+  get hasHandedOver(): boolean {
+    return this.#holder.hasHandedOver
+  }
+
+  get idLists(): readonly IdList[] {
+    return this.#routes
+  }
+
+  laneOf(id: string): Lane {
+    return this.#lanes[shardOf(id)] as Lane
+  }
+
+  states$(id: string): Observable<string | null> {
+    return (this.#routes[shardOf(id)] as ShardRoute).states$(id)
+  }
+
+  work$(): Observable<unknown> {
+    const counts$ = this.#holder.changed$.pipe(
+      auditTime(countsIntervalMs, this.context.scheduler),
+      switchMap(() => written$(this.keys, () => this.#publishCounts(this.#holder.counts))),
+    )
+    // The counts come first, because a lone process takes its shards in the turn in which it begins.
+    return merge(counts$, placeShards$(this.#holder.shards, this.context))
+  }
+
+  retire(): void {
+    this.#holder.close()
+  }
+
+  end(): void {
+    if (this.#holder.hasEntities) {
+      const detail = 'this process ends, and no other process has taken all of them'
+      this.context.reports.warn('entities-not-handed-over', detail)
+    }
+    if (this.gossip.status.kind !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
+  }
+
+  /** One key holds the counts of all types. `undefined` removes those of this type. */
+  #publishCounts(counts: ShardCounts | undefined): void {
+    this.keys.set('shards', { ...(this.keys.get('shards') as object), [this.type]: counts })
+  }
+}

@@ -1,0 +1,15 @@
+/** The failures that commands, reads and lists of ids share. */
+import { show } from '../../lib/show.js'
+import type { EntitiesContext } from '../context.js'
+import type { Failure } from '../protocol/commands.js'
+
+export const closed: Failure = { code: 'CLOSED', cause: 'the entities of this node are closed' }
+
+/** Why no owner has taken a call in time. */
+export const unavailable = ({ placement, role, timeoutMs }: EntitiesContext): Failure & { readonly cause: string } => ({
+  code: 'UNAVAILABLE',
+  cause:
+    role !== undefined && placement.candidates.length === 0
+      ? `no process with the role ${show(role)} has these entities`
+      : `no owner has taken it within ${timeoutMs} ms`,
+})

@@ -1,0 +1,35 @@
+import type { Observable } from 'rxjs'
+import type { Lane } from './caller/lane.js'
+import type { IdsPage } from './protocol/steps.js'
+
+/**
+ * What differs between entities with a backup and entities with a store: where a call goes, and how a change is confirmed. Both forms
+ * share the caller's queue, the running of commands and timers, the delivery of events, and the subscribers of states.
+ */
+export interface Form {
+  /** The queue of this process for the commands of an entity. */
+  laneOf(id: string): Lane
+  /**
+   * The confirmed states of an entity as JSON, or `null` while it does not exist. The first has each command that was confirmed before
+   * the subscription. The stream follows the entity from owner to owner, never goes back, and never ends.
+   */
+  states$(id: string): Observable<string | null>
+  /** Together, these lists have each id once. */
+  readonly idLists: readonly IdList[]
+  /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
+  work$(): Observable<unknown>
+  /** Whether this process may end without harm to the entities that it has served. */
+  readonly hasHandedOver: boolean
+  /** Emits when `hasHandedOver` may have changed. */
+  readonly changed$: Observable<unknown>
+  /** The process serves no more. Its own calls go on. Idempotent. */
+  retire(): void
+  /** The entities of this node end, with or without a handover. */
+  end(): void
+}
+
+/** Some of the ids, such as those of a shard. */
+export interface IdList {
+  /** Emits the ids that follow one, or the first of them, and completes. It tries until it succeeds. The first page follows `''`. */
+  ids$(afterId: string): Observable<IdsPage>
+}

@@ -1,0 +1,78 @@
+import type { EntitiesContext } from '../context.js'
+import { Life } from '../life/life.js'
+import { absent } from '../life/record.js'
+import { decodeCall } from '../protocol/commands.js'
+import { type Change, fullLength, type Written } from '../protocol/steps.js'
+import type { Copy } from './copy.js'
+
+/** The owner leaves the rest of a batch to the next one when its commands have produced this much text. */
+const maxOutputLength = 1024 * 1024
+
+/** The commands and timers that an owner runs for one change. The copy stays as it is until the owner applies that change. */
+export class Turn {
+  /** The entities of this turn. Only the last state of each one travels to the backup. */
+  readonly lives = new Map<string, Life>()
+  readonly #nowMs: number
+  /** The characters of the states that these entities had. The new ones are about as long. */
+  #length = 0
+
+  constructor(
+    private readonly copy: Copy,
+    private readonly context: EntitiesContext,
+  ) {
+    this.#nowMs = context.clock().wallMs
+  }
+
+  /** Whether the change has no room for a further entity. */
+  get isFull(): boolean {
+    return this.#length >= fullLength
+  }
+
+  /** Returns the JSON of a `Result[]`. It stops early if the change is full, and the caller then sends the other calls again. */
+  run(calls: readonly string[]): string {
+    const results: string[] = []
+    let outputLength = 0
+    for (const text of calls) {
+      const call = decodeCall(text)
+      if (outputLength > maxOutputLength || (this.isFull && !this.lives.has(call.id))) break
+      const life = this.#lifeOf(call.id)
+      const before = lengthOf(life)
+      const result = life.run(call)
+      results.push(result)
+      this.#length += lengthOf(life) - before
+      outputLength += lengthOf(life) + result.length
+    }
+    return `[${results.join()}]`
+  }
+
+  fireTimers(id: string): void {
+    this.#lifeOf(id).fireTimers()
+  }
+
+  /** What the turn has changed, and the entities that it has only used. */
+  get change(): Pick<Change, 'written' | 'used'> {
+    const written: Written[] = []
+    const used: string[] = []
+    for (const [id, life] of this.lives) {
+      const before = this.copy.entities.get(id) ?? absent
+      const state = life.state === before.state ? undefined : life.state
+      const timers = life.timers === before.timers ? undefined : life.timers
+      const addedEvents = life.events === before.events ? undefined : life.events.slice(before.events.length)
+      const isChanged = state !== undefined || timers !== undefined || addedEvents !== undefined
+      if (isChanged) written.push({ id, state, timers, addedEvents })
+      else if (before.state !== null && this.context.idleMs < Infinity) used.push(id)
+    }
+    return { written, used: used.length > 0 ? used : undefined }
+  }
+
+  #lifeOf(id: string): Life {
+    const known = this.lives.get(id)
+    if (known !== undefined) return known
+    const life = new Life(this.copy.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
+    this.lives.set(id, life)
+    this.#length += id.length + lengthOf(life)
+    return life
+  }
+}
+
+const lengthOf = ({ state }: Life): number => state?.length ?? 0

@@ -1,0 +1,92 @@
+import { commands, forms, type Game, type GameOptions, Games, initial } from './games.js'
+
+/** A release from before `finish` and its timer, and without a handler. */
+const { finish: _, ...oldCommands } = commands
+const old: GameOptions = { commands: oldCommands as typeof commands, timers: {} }
+const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
+
+describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
+  test('an older release never confirms a command that it lacks', async () => {
+    const games = new Games({ ...optionsOf(), ...old })
+    games.start('new', { commands })
+    await games.cluster.advanceByAsync(1000)
+    const outcomes = new Set<string>()
+    for (const id of ids) {
+      const error = (await games.settle(games.latest.dispatch(id, 'finish'))) as { code: string } | undefined
+      outcomes.add(`${error?.code ?? 'confirmed'}: ${(await games.logOf(id))?.join()}`)
+    }
+    outcomes.delete('UNKNOWN_COMMAND: undefined')
+    expect(outcomes).toEqual(new Set(['confirmed: finished']))
+    expect(await games.settle(games.on('a').dispatch('x', 'finish'))).toMatchObject({ code: 'UNKNOWN_COMMAND' })
+  })
+
+  test('an older release keeps the timers and events that it does not know [slow]', async () => {
+    const games = new Games(optionsOf())
+    await games.settle(
+      Promise.all([games.latest.dispatch('x', 'start', 4000), games.latest.dispatch('x', 'announce', ['won'])]),
+    )
+    await games.deploy('old', old)
+    await games.cluster.advanceByAsync(4000)
+    await games.settle(games.latest.dispatch('x', 'note', 'old'))
+    expect(games.messagesOf('entities-bug')).toContainEqual(expect.stringContaining('this release has no such timer'))
+    const news = jest.fn()
+    const seen: string[] = []
+    await games.deploy('new', { onEvent: { news } })
+    games.latest.state$('x').subscribe(({ log }) => seen.push(log.join()))
+    await games.cluster.advanceByAsync(30_000)
+    expect([seen.at(-1), news.mock.calls[0]]).toMatchObject(['old,finished', [{ text: 'won' }, { id: 'x' }]])
+  })
+
+  test('a new timer reaches an idle entity when that is read [slow]', async () => {
+    const games = new Games({ ...optionsOf(), ...old })
+    await games.settle(games.latest.dispatch('x', 'start', 1))
+    await games.deploy('new', { commands, timers: { finish: ({ endsAtMs }) => endsAtMs } })
+    expect(await games.logOf('x')).toEqual(['finished'])
+  })
+
+  test('commands and readers get the migrated state, and a migration that throws changes nothing', async () => {
+    let isBroken = false
+    const migrate = (stored: Game): Game => {
+      if (isBroken) throw new Error('unknown shape')
+      return { ...stored, log: stored.log.map((line) => line.toUpperCase()) }
+    }
+    const games = new Games({ ...optionsOf(), migrate })
+    await games.settle(games.latest.dispatch('x', 'note', 'a'))
+    expect(await games.logOf('x')).toEqual(['A'])
+    isBroken = true
+    const failure = { code: 'MIGRATION_FAILED', cause: { message: 'unknown shape' } }
+    expect(await games.settle(games.latest.dispatch('x', 'note', 'b'))).toMatchObject(failure)
+    expect(await games.settle(games.latest.read('x'))).toMatchObject(failure)
+    isBroken = false
+    expect([await games.logOf('x'), games.messagesOf('entities-bug').length]).toEqual([['A'], 1])
+  })
+
+  test('no request fails if one release adds a feature, the next uses it, and that one is rolled back [slow]', async () => {
+    const news = new Set<string>()
+    const added: GameOptions = {
+      commands,
+      timers: { finish: ({ endsAtMs }) => endsAtMs },
+      onEvent: { news: ({ text }) => news.add(text) },
+      migrate: (stored) => ({ ...initial, ...stored }),
+    }
+    const games = new Games({ ...optionsOf(), ...old })
+    const announced: string[] = []
+    const useOld = () => Promise.all(ids.map((id) => games.latest.dispatch(id, 'note', 'old')))
+    const useNew = async () => {
+      const id = `new-${announced.length}`
+      announced.push(id)
+      await Promise.all([
+        games.latest.dispatch(id, 'start', 300),
+        games.latest.dispatch(id, 'announce', [id]),
+        useOld(),
+      ])
+    }
+    await games.deploy('adds', added, () => games.cluster.settle(useOld()))
+    await games.deploy('uses', added, () => games.cluster.settle(useNew()))
+    await games.deploy('back', added, () => games.cluster.settle(useOld()))
+    await games.cluster.advanceByAsync(10_000)
+    for (const id of announced) expect(await games.logOf(id)).toEqual(['finished'])
+    for (const id of ids) expect(await games.logOf(id)).toHaveLength(9)
+    expect([[...news], games.diagnostics.filter(({ severity }) => severity !== 'info')]).toEqual([announced, []])
+  })
+})
