@@ -17,8 +17,7 @@ export default {
   ...base,
   rootDir: '../..',
   testMatch: files.map((file) => `<rootDir>/test/${file}`),
-  testEnvironment: '<rootDir>/test/suites/environment.js',
-  testEnvironmentOptions: { suite: 'slow' },
+  testEnvironment: '<rootDir>/test/suites/slow-environment.js',
   testSequencer: '<rootDir>/test/suites/long-files-first.js',
   testTimeout: 180_000,
 }
