@@ -59,6 +59,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/reference/benchmarks.md',
     load: () => import('./entities/main.js'),
   },
+  rooms: {
+    description: 'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server)',
+    page: 'docs/guides/entities.md',
+    load: () => import('./rooms/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/guides/security.md',
