@@ -98,6 +98,10 @@ const move = async (nodes: ChildProcess[], start: () => Promise<ChildProcess>, e
   await call(caller, 'addToAll', 'backup', entities, 1)
   const heap = sum(await onAll('liveHeapBytes')) - heapBefore
   await Promise.all(nodes.map((node) => call(node, 'watchTurns')))
+  const listedFromMs = performance.now()
+  const listed = await call(caller, 'countIds')
+  if (listed !== entities) throw new Error(`ids() gives ${listed} of ${entities} counters`)
+  const listingMs = [performance.now() - listedFromMs, Math.max(...(await onAll('takeLongestTurnMs')))]
   const steps = {
     join: async () => nodes.push(await start()),
     leave: () => call(leaving, 'leave'),
@@ -113,6 +117,10 @@ const move = async (nodes: ChildProcess[], start: () => Promise<ChildProcess>, e
   }
   return [
     [`heap for each of ${count(entities)} counters, both copies`, `${whole(heap / entities)} B`],
+    [
+      '`ids()` of all of them: time, and CPU of the longest turn of an event loop',
+      listingMs.map(milliseconds).join(', '),
+    ],
     [
       'CPU of the longest turn of an event loop while they move: join, leave, kill',
       turnsMs.map(milliseconds).join(', '),

@@ -18,6 +18,7 @@ const counter = {
 }
 const systems = {} as Record<System, Add>
 let gossip: Gossip
+let ids: () => AsyncIterable<string>
 let longestTurnMs = 0
 
 const inParallel = (width: number, work: () => Promise<void>) => Promise.all(Array.from({ length: width }, work))
@@ -35,6 +36,7 @@ const commands = {
     const redis = new (loadClient('ioredis') as Redis)(redisPort, host)
     systems.backup = (id, by) => safe!.dispatch(id, 'add', by)
     systems['no-wait'] = (id, by) => fast!.dispatch(id, 'add', by)
+    ids = () => safe!.ids()
     systems.redis = (id) => redis.incr(id)
     await gossip.start()
     return `${host}:${gossip.address.port}`
@@ -65,6 +67,11 @@ const commands = {
       }
     })
     return total
+  },
+  async countIds(): Promise<number> {
+    let count = 0
+    for await (const id of ids()) if (id.startsWith('many-')) count += 1
+    return count
   },
   watchTurns(): void {
     let lastMs = threadMs()

@@ -1,6 +1,7 @@
 import type { Gossip } from '../index.js'
 import { checkNode, checkValue, textLike } from '../lib/arguments.js'
 import { EntityNode } from './entity-node.js'
+import { checkId } from './protocol/commands.js'
 import { nameOf, ownerIn, shardOf } from './protocol/teams.js'
 import { type AnyOptions, type Settings, settingsOf } from './settings.js'
 import type { Commands, Entities, EntitiesOptions } from './types.js'
@@ -48,6 +49,7 @@ const open = <S, C>(gossip: Gossip, type: string, settings: Settings): Entities<
     state$: (id) => reader.state$(id),
     ids: () => reader.ids(),
     owner: (id) => {
+      checkId(id, 'the look-up of the owner')
       const owner = ownerIn(context.placement.teamOf(shardOf(id)))
       return owner === undefined ? undefined : nameOf(owner)
     },

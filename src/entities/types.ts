@@ -143,7 +143,7 @@ export interface Entities<S, C> extends AsyncDisposable {
   read(id: string): Promise<S | undefined>
   /**
    * What `read` gives, and then its changes, with `initial` while the entity does not exist. It continues when the entity moves. It may
-   * skip states, and never goes back unless a loss was reported. Completes on `close`, and errors for an invalid id or if `migrate` throws.
+   * skip states, and never goes back unless a loss was reported. It waits without a timeout, completes on `close`, and errors for an invalid id or if `migrate` throws.
    */
   state$(id: string): Observable<S>
   /**
@@ -152,7 +152,7 @@ export interface Entities<S, C> extends AsyncDisposable {
    * @example for await (const id of games.ids()) console.log(await games.read(id))
    */
   ids(): AsyncIterable<string>
-  /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. */
+  /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. Throws for an invalid id. */
   owner(id: string): PeerName | undefined
   /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>

@@ -72,6 +72,8 @@ describe('a command that is refused changes nothing, and the commands around it 
       list.push('half done')
       throw new Refusal('FULL', 'the room is full', { seats: 2 })
     },
+    number: () => ({ delete: 1 }),
+    laterReply: () => ({ reply: Promise.reject(new Error('too late')) }),
     both: () => ({ state: [], delete: true }),
     event: (list) => ({ state: [...list, 1], events: [{ name: 'no kind' }] }),
     rejection: () => Promise.reject(new Error('too late')),
@@ -87,6 +89,8 @@ describe('a command that is refused changes nothing, and the commands around it 
       { code: 'COMMAND_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
     ],
     ['refuse', { name: 'Refusal', code: 'FULL', message: 'the room is full', data: { seats: 2 } }],
+    ['number', { code: 'COMMAND_FAILED' }],
+    ['laterReply', { code: 'COMMAND_FAILED' }],
     ['both', { code: 'COMMAND_FAILED' }],
     ['event', { code: 'COMMAND_FAILED' }],
     ['rejection', { code: 'COMMAND_FAILED' }],

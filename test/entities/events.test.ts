@@ -1,6 +1,6 @@
 import type { EventContext } from 'grapevine-rx/entities'
-import { NEVER, of, Subject } from 'rxjs'
-import { forms, Games } from './games.js'
+import { NEVER, Observable, of, Subject } from 'rxjs'
+import { commands, forms, type Game, Games } from './games.js'
 
 type News = { readonly text: string }
 
@@ -78,19 +78,55 @@ describe.each(forms)('the events of entities $form', ({ optionsOf }) => {
     expect(texts()).toEqual(outcome instanceof Error ? [] : ['won'])
   })
 
-  test('a full entity refuses further events, but not those of its own handler, so it drains', async () => {
+  test('a handler whose teardown throws is reported, and stops neither its process nor the handover', async () => {
+    const hostile$ = new Observable(() => () => {
+      throw new Error('cannot stop')
+    })
+    const results = [hostile$]
+    const { games, texts } = gamesWith(() => results.shift(), { timeoutMs: 1000 })
+    await games.settle(games.latest.dispatch('x', 'announce', ['won']))
+    await games.cluster.advanceByAsync(10)
+    games.cluster.leave(games.hostOfOwner('x'))
+    await games.cluster.advanceByAsync(7000)
+    expect([texts(), games.messagesOf('entities-event-failed').length, games.cluster.names.length]).toEqual([
+      ['won', 'won'],
+      1,
+      2,
+    ])
+  })
+
+  describe('an entity that is full of events', () => {
     const large = 'x'.repeat(150_000)
-    const gate = new Subject<void>()
-    const handle = async (text: string) => {
-      if (text === 'first') await gate.forEach(() => undefined)
-      if (text !== 'echo') await games.on(games.hostOfOwner('x')).dispatch('x', 'announce', ['echo'])
-    }
-    const { games, texts } = gamesWith(handle)
-    await games.settle(games.latest.dispatch('x', 'announce', ['first', large, large]))
-    expect(await games.settle(games.latest.dispatch('x', 'announce', ['more']))).toMatchObject({ code: 'BACKLOG' })
-    expect(await games.settle(games.latest.dispatch('x', 'note', 'without an event'))).toBe(1)
-    gate.complete()
-    await games.cluster.advanceByAsync(500)
-    expect(texts().map((text) => text.slice(0, 5))).toEqual(['first', 'xxxxx', 'xxxxx', 'echo', 'echo', 'echo'])
+
+    test('refuses further ones, but not those of handlers, so two such entities that serve each other drain', async () => {
+      const gate = new Subject<void>()
+      const handle = async (text: string, { id }: EventContext) => {
+        if (text === 'first') await gate.forEach(() => undefined)
+        if (text === 'echo') return
+        for (const to of ['x', 'y']) await games.on(games.hostOfOwner(id)).dispatch(to, 'announce', ['echo'])
+      }
+      const { games, texts } = gamesWith(handle)
+      for (const id of ['x', 'y']) await games.settle(games.latest.dispatch(id, 'announce', ['first', large, large]))
+      expect(await games.settle(games.latest.dispatch('x', 'announce', ['more']))).toMatchObject({ code: 'BACKLOG' })
+      expect(await games.settle(games.latest.dispatch('x', 'note', 'without an event'))).toBe(1)
+      gate.complete()
+      await games.cluster.advanceByAsync(500)
+      expect([texts().filter((text) => text === 'echo').length, games.messagesOf('entities-event-failed')]).toEqual([
+        12,
+        [],
+      ])
+    })
+
+    test('lets no command pass a due timer that waits for room for its event', async () => {
+      const gate = new Subject<void>()
+      const finish = (game: Game) => ({ ...commands.finish(game), events: [{ kind: 'news', text: 'end' }] })
+      const { games } = gamesWith(() => gate, { commands: { ...commands, finish } })
+      await games.settle(games.latest.dispatch('x', 'announce', [large, large]))
+      await games.settle(games.latest.dispatch('x', 'start', 0))
+      expect(await games.settle(games.latest.dispatch('x', 'note', 'late'))).toMatchObject({ code: 'BACKLOG' })
+      gate.complete()
+      await games.cluster.advanceByAsync(2000)
+      expect([await games.logOf('x'), games.messagesOf('entities-bug')]).toEqual([['finished'], []])
+    })
   })
 })

@@ -1,3 +1,4 @@
+import type { Commands, EntityEvent } from 'grapevine-rx/entities'
 import { commands, forms, type Game, type GameOptions, Games, initial } from './games.js'
 
 /** A release from before `finish` and its timer, and without a handler. */
@@ -61,6 +62,16 @@ describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
     expect([await games.logOf('x'), games.messagesOf('entities-bug').length]).toEqual([['A'], 1])
   })
 
+  test('a command cannot confirm a state that migrate rejects, which nothing could repair', async () => {
+    const migrate = (stored: Game): Game => {
+      if (stored.log.includes('odd')) throw new Error('unknown shape')
+      return stored
+    }
+    const games = new Games({ ...optionsOf(), migrate })
+    expect(await games.settle(games.latest.dispatch('x', 'note', 'odd'))).toMatchObject({ code: 'MIGRATION_FAILED' })
+    expect(await games.settle(games.latest.dispatch('x', 'note', 'even'))).toBe(1)
+  })
+
   test('no request fails if one release adds a feature, the next uses it, and that one is rolled back [slow]', async () => {
     const news = new Set<string>()
     const added: GameOptions = {
@@ -69,6 +80,15 @@ describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
       onEvent: { news: ({ text }) => news.add(text) },
       migrate: (stored) => ({ ...initial, ...stored }),
     }
+    // Here an old command sets the timer and emits the event, too, on whichever process runs it.
+    const note: Commands<Game>[string] = (game, line, { nowMs }) => ({
+      state: {
+        log: [...game.log, line as string],
+        endsAtMs: game.endsAtMs ?? (game.log.includes('finished') ? null : nowMs + 2000),
+      },
+      events: [{ kind: 'news', text: 'noted' } as EntityEvent],
+    })
+    const uses = { ...added, commands: { ...commands, note: note as typeof commands.note } }
     const games = new Games({ ...optionsOf(), ...old })
     const announced: string[] = []
     const useOld = () => Promise.all(ids.map((id) => games.latest.dispatch(id, 'note', 'old')))
@@ -82,11 +102,16 @@ describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
       ])
     }
     await games.deploy('adds', added, () => games.cluster.settle(useOld()))
-    await games.deploy('uses', added, () => games.cluster.settle(useNew()))
+    await games.deploy('uses', uses, () => games.cluster.settle(useNew()))
     await games.deploy('back', added, () => games.cluster.settle(useOld()))
     await games.cluster.advanceByAsync(10_000)
     for (const id of announced) expect(await games.logOf(id)).toEqual(['finished'])
-    for (const id of ids) expect(await games.logOf(id)).toHaveLength(9)
-    expect([[...news], games.diagnostics.filter(({ severity }) => severity !== 'info')]).toEqual([announced, []])
+    const states = await games.cluster.settle(Promise.all(ids.map((id) => games.latest.read(id))))
+    const summaries = states.map((game) => [game!.log.filter((line) => line === 'old').length, game!.endsAtMs])
+    expect([summaries, states.some((game) => game!.log.includes('finished'))]).toEqual([ids.map(() => [9, null]), true])
+    expect([news, games.diagnostics.filter(({ severity }) => severity !== 'info')]).toEqual([
+      new Set([...announced, 'noted']),
+      [],
+    ])
   })
 })

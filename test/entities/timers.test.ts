@@ -64,20 +64,31 @@ describe.each(forms)('the timers of entities $form', ({ optionsOf }) => {
     expect(games.messagesOf('entities-bug')).toEqual([expect.stringMatching(report)])
   })
 
-  test('commands get BACKLOG while a repeating timer catches up, and it misses no run', async () => {
-    const finish = ({ log, endsAtMs }: Game) => {
-      const runs = Number(log[0] ?? 0) + 1
-      return { state: { log: [String(runs)], endsAtMs: runs === 2500 ? null : endsAtMs! + 1 } }
-    }
-    const games = new Games({ ...optionsOf(), commands: { ...commands, finish: finish as typeof commands.finish } })
-    const { latest } = games
-    // While the first command is in flight, the other two form one batch.
-    void latest.dispatch('x', 'remove')
-    void latest.dispatch('x', 'start', -10_000)
-    expect(await games.settle(latest.dispatch('x', 'note', 'early'))).toMatchObject({ code: 'BACKLOG' })
-    await games.cluster.advanceByAsync(3000)
-    expect(await games.logOf('x')).toEqual(['2500'])
-  })
+  test.each([
+    { runs: 2500, length: 0 },
+    { runs: 25, length: 400_000 },
+  ])(
+    'commands get BACKLOG while a timer catches up with $runs runs on $length characters, and it misses none',
+    async (backlog) => {
+      const finish = ({ log, endsAtMs }: Game) => {
+        const runs = Number(log[0] ?? 0) + 1
+        return {
+          state: {
+            log: [String(runs), 'x'.repeat(backlog.length)],
+            endsAtMs: runs === backlog.runs ? null : endsAtMs! + 1,
+          },
+        }
+      }
+      const games = new Games({ ...optionsOf(), commands: { ...commands, finish: finish as typeof commands.finish } })
+      const { latest } = games
+      // While the first command is in flight, the other two form one batch.
+      void latest.dispatch('x', 'remove')
+      void latest.dispatch('x', 'start', -10_000)
+      expect(await games.settle(latest.dispatch('x', 'note', 'early'))).toMatchObject({ code: 'BACKLOG' })
+      await games.cluster.advanceByAsync(3000)
+      expect((await games.logOf('x'))?.[0]).toBe(String(backlog.runs))
+    },
+  )
 
   test('a waiting timer costs no work, and idleMs does not remove its entity', async () => {
     const finish = jest.fn(({ endsAtMs }: Game) => endsAtMs)

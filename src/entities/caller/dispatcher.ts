@@ -80,8 +80,7 @@ export class Dispatcher {
       throw commandError({ code: 'UNKNOWN_COMMAND', cause }, id, name)
     }
     try {
-      const isFromHandler = isInCrowdedHandler(context, id)
-      return encodeCall({ id, name, isFromHandler, input: command.codec.encode(input) })
+      return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), input: command.codec.encode(input) })
     } catch (cause) {
       throw commandError({ code: 'INVALID_INPUT', cause: reasonOf(cause) }, id, name)
     }

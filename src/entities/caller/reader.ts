@@ -8,6 +8,7 @@ import {
   throwError,
   throwIfEmpty,
   timeout,
+  timer,
 } from 'rxjs'
 import { deepFreeze, type Json } from '../../core/lib/json.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
@@ -20,6 +21,7 @@ import { type Seen, Watch } from './watch.js'
 const aRead = 'a read'
 /** How many pages of ids a call asks for at a time. */
 const parallelPages = 16
+const idsPerTurn = 2000
 
 /** The calls that change nothing: `state$`, `read` and `ids`. */
 export class Reader {
@@ -58,7 +60,15 @@ export class Reader {
         if (hasMore) cursors.push({ list, afterId: ids.at(-1) as string })
         return ids
       })
-      for (const ids of await Promise.all(asked)) yield* ids
+      for (const ids of await Promise.all(asked)) yield* this.#inTurns(ids)
+    }
+  }
+
+  /** The caller's loop runs in microtasks. Without these pauses, it would keep the node from its peers. */
+  async *#inTurns(ids: readonly string[]): AsyncGenerator<string> {
+    for (let from = 0; from < ids.length; from += idsPerTurn) {
+      await firstValueFrom(timer(0, this.context.scheduler).pipe(takeUntil(this.closed$)), { defaultValue: 0 })
+      yield* ids.slice(from, from + idsPerTurn)
     }
   }
 

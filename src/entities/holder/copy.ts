@@ -57,7 +57,7 @@ export class Copy {
   apply({ written = [], used = [], delivered, evicted = [], receipt, forgotten = [] }: Change, nowMs: number): void {
     this.version += 1
     for (const one of written) this.#putLast(one.id, this.#after(one, nowMs))
-    if (delivered !== undefined) this.#removeEvent(delivered.id, delivered.key, nowMs)
+    if (delivered !== undefined) this.#removeEventsUpTo(delivered.id, delivered.key, nowMs)
     for (const id of used) {
       const entity = this.entities.get(id)
       if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
@@ -175,7 +175,7 @@ export class Copy {
     }
   }
 
-  #removeEvent(id: string, key: string, nowMs: number): void {
+  #removeEventsUpTo(id: string, key: string, nowMs: number): void {
     const entity = this.entities.get(id)
     if (entity !== undefined) this.#putLast(id, { ...entity, events: eventsAfter(entity.events, key), usedMs: nowMs })
   }

@@ -99,7 +99,8 @@ export class Owner {
     const turn = new Turn(copy, context)
     const { caller, number, calls } = batch
     const receipt = number === last?.number ? last : { caller, number, results: turn.run(calls) }
-    const { written, used } = this.#end(turn)
+    this.#setAlarms(turn)
+    const { written, used } = turn.change
     const change = { written, used, receipt }
     const results = { kind: 'done', response: { branch: copy.branch, results: receipt.results } } as const
     this.#warnOfWeakBackup()
@@ -120,8 +121,9 @@ export class Owner {
       const turn = new Turn(copy, context)
       turn.fireTimers(id)
       const state = turn.lives.get(id)?.state ?? null
+      this.#setAlarms(turn)
       // A read does not count as a use, or a list of all entities would keep the idle ones.
-      const { written } = this.#end(turn)
+      const { written } = turn.change
       return this.#whenConfirmed$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
     })
     // The first subscription keeps the entity from being evicted while the backup confirms the read.
@@ -143,15 +145,14 @@ export class Owner {
       if (id === undefined) break
       turn.fireTimers(id)
     }
-    const { written = [] } = this.#end(turn)
+    this.#setAlarms(turn)
+    const { written = [] } = turn.change
     // The next timers wait for the backup, which bounds the changes in flight.
     return written.length === 0 ? EMPTY : this.#commit$({ written })
   }
 
-  /** Sets the alarms of a turn's entities, and returns its change. */
-  #end(turn: Turn): Change {
-    for (const [id, { dueMs }] of turn.lives) this.#alarms.set(id, dueMs)
-    return turn.change
+  #setAlarms({ lives }: Turn): void {
+    for (const [id, { dueMs }] of lives) this.#alarms.set(id, dueMs)
   }
 
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */

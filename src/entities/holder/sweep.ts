@@ -18,9 +18,11 @@ export const sweepOf = (
 ): Change | undefined => {
   const nowMs = scheduler.now()
   const idle = unusedSince(nowMs - idleMs, copy.entities.keys(), copy)
-  const isNeeded = (id: string): boolean => copy.scheduled.has(id) || isWatched(id)
   // The other side of a partition would bring a deleted entity back, so its tombstone stays while any holder is missing.
-  const tombstones = placement.missing.length > 0 ? [] : unusedSince(nowMs - tombstoneLifeMs, copy.tombstones, copy)
+  const keepsTombstones = placement.missing.length > 0
+  const isNeeded = (id: string): boolean =>
+    copy.scheduled.has(id) || isWatched(id) || (keepsTombstones && copy.tombstones.has(id))
+  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneLifeMs, copy.tombstones, copy)
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
   // These go to the end of the order of use, so the next sweeps do not pass them again.
   const used = idle.filter(isNeeded)

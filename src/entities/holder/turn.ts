@@ -1,5 +1,5 @@
 import type { EntitiesContext } from '../context.js'
-import { Life } from '../life/life.js'
+import { Life, maxTimerWork } from '../life/life.js'
 import { absent } from '../life/record.js'
 import { decodeCall } from '../protocol/commands.js'
 import { type Change, fullLength, type Written } from '../protocol/steps.js'
@@ -13,8 +13,9 @@ export class Turn {
   /** The entities of this turn. Only the last state of each one travels to the backup. */
   readonly lives = new Map<string, Life>()
   readonly #nowMs: number
-  /** The characters of the states that these entities had. The new ones are about as long. */
+  /** The sums over these entities. */
   #length = 0
+  #timerWork = 0
 
   constructor(
     private readonly copy: Copy,
@@ -25,7 +26,7 @@ export class Turn {
 
   /** Whether the change has no room for a further entity. */
   get isFull(): boolean {
-    return this.#length >= fullLength
+    return this.#length >= fullLength || this.#timerWork >= maxTimerWork
   }
 
   /** Returns the JSON of a `Result[]`. It stops early if the change is full, and the caller then sends the other calls again. */
@@ -36,17 +37,16 @@ export class Turn {
       const call = decodeCall(text)
       if (outputLength > maxOutputLength || (this.isFull && !this.lives.has(call.id))) break
       const life = this.#lifeOf(call.id)
-      const before = lengthOf(life)
-      const result = life.run(call)
+      const result = this.#measured(life, () => life.run(call))
       results.push(result)
-      this.#length += lengthOf(life) - before
-      outputLength += lengthOf(life) + result.length
+      outputLength += (life.state?.length ?? 0) + result.length
     }
     return `[${results.join()}]`
   }
 
   fireTimers(id: string): void {
-    this.#lifeOf(id).fireTimers()
+    const life = this.#lifeOf(id)
+    this.#measured(life, () => life.fireTimers())
   }
 
   /** What the turn has changed, and the entities that it has only used. */
@@ -70,9 +70,16 @@ export class Turn {
     if (known !== undefined) return known
     const life = new Life(this.copy.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
     this.lives.set(id, life)
-    this.#length += id.length + lengthOf(life)
+    this.#length += id.length + life.length
     return life
   }
-}
 
-const lengthOf = ({ state }: Life): number => state?.length ?? 0
+  /** Does some work on an entity, and adds its growth and its cost to the sums. */
+  #measured<T>(life: Life, work: () => T): T {
+    const { length, timerWork } = life
+    const result = work()
+    this.#length += life.length - length
+    this.#timerWork += life.timerWork - timerWork
+    return result
+  }
+}

@@ -4,11 +4,22 @@ import { Refusal } from '../errors.js'
 import type { Call } from '../protocol/commands.js'
 import { textOf } from '../protocol/json-text.js'
 import type { CommandContext } from '../types.js'
-import { absent, type EntityRecord, lengthOfEvents, maxEventsLength, type WaitingEvent } from './record.js'
+import {
+  absent,
+  type EntityRecord,
+  lengthOfEvents,
+  maxEventsLength,
+  maxEventsLengthForHandlers,
+  type WaitingEvent,
+} from './record.js'
 import { dueMsOf, type Effect, effectOf, migrated, Stop } from './release.js'
 
-/** A timer that repeats may be overdue many times after an outage. It catches up in parts, so the process stays responsive. */
-const maxTimerRuns = 1000
+/**
+ * A timer that repeats may be overdue many times after an outage. It catches up in parts, so the process stays responsive. The work of
+ * one run is the length of the state, but at least `minRunWork`, so a part has up to 1,000 runs.
+ */
+export const maxTimerWork = 4_000_000
+const minRunWork = 4000
 const minTimerRetryMs = 1000
 const maxRetryMs = 60_000
 
@@ -24,9 +35,12 @@ export class Life implements EntityRecord {
   state: EntityRecord['state']
   timers: EntityRecord['timers']
   events: EntityRecord['events']
+  /** What the timers have cost in this turn: see `maxTimerWork`. */
+  timerWork = 0
   /** The timers that have failed in this turn. Commands pass them. */
   #failedTimers: readonly string[] = []
-  #timerRuns = 0
+  /** Whether a due timer waits for room for its events. Commands do not pass it. */
+  #isStalled = false
   /** The characters of `events`. It is counted when a command first adds one. */
   #eventsLength: number | undefined
 
@@ -42,12 +56,19 @@ export class Life implements EntityRecord {
     this.timers = this.#timersFor(record.state)
   }
 
+  /** The characters of the state, and of the events if this turn has added any. */
+  get length(): number {
+    return (this.state?.length ?? 0) + (this.#eventsLength ?? 0)
+  }
+
   /** When the timers next need a turn, in Unix ms, or `Infinity`. */
   get dueMs(): number {
+    if (this.timers === absent.timers) return Infinity
+    const { nowMs } = this.about
     let first = Infinity
     for (const [name, dueMs] of Object.entries(this.timers)) {
-      const hasFailed = this.#failedTimers.includes(name)
-      first = Math.min(first, hasFailed ? retryMsOf(dueMs, this.about.nowMs, minTimerRetryMs) : dueMs)
+      const mustPause = dueMs <= nowMs && (this.#isStalled || this.#failedTimers.includes(name))
+      first = Math.min(first, mustPause ? retryMsOf(dueMs, nowMs, minTimerRetryMs) : dueMs)
     }
     return first
   }
@@ -56,9 +77,13 @@ export class Life implements EntityRecord {
   run(call: Call): string {
     try {
       this.fireTimers()
-      if (this.#dueTimer() !== undefined) throw new Stop('BACKLOG', 'its timers are catching up; it was not applied')
+      // A stalled timer waits for the handlers, so their commands must not wait for it.
+      const passesTimers = this.#isStalled && call.mayExceedEventLimit
+      if (this.#dueTimer() !== undefined && !passesTimers)
+        throw new Stop('BACKLOG', 'its timers are catching up; it was not applied')
       const effect = effectOf(call, this.state, this.about, this.context)
-      if (!call.isFromHandler) this.#checkRoomFor(effect)
+      if (!this.#hasRoomFor(effect, call.mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength))
+        throw new Stop('BACKLOG', 'too many of its events wait for their handler; it was not applied')
       this.#apply(effect, this.#timersAfter(effect))
       return effect.result
     } catch (thrown) {
@@ -68,10 +93,10 @@ export class Life implements EntityRecord {
 
   /** Runs the due timers, the earliest first. */
   fireTimers(): void {
-    while (this.#timerRuns < maxTimerRuns) {
+    while (this.timerWork < maxTimerWork && !this.#isStalled) {
       const name = this.#dueTimer()
       if (name === undefined) return
-      this.#timerRuns += 1
+      this.timerWork += Math.max(minRunWork, this.state?.length ?? 0)
       try {
         this.#fire(name)
       } catch (thrown) {
@@ -95,17 +120,17 @@ export class Life implements EntityRecord {
     const firedMs = dueMsOf(name, JSON.parse(migrated(state as string, context)), context)
     const effect = effectOf({ name, input: undefined }, state, about, context)
     const timers = this.#timersAfter(effect)
-    if ((timers[name] ?? Infinity) <= firedMs) throw new Error('its command must end it, or move it to a later time')
-    this.#checkRoomFor(effect)
-    this.#apply(effect, timers)
+    if ((timers[name] ?? Infinity) <= firedMs)
+      throw new Error('its command must end it, or move it to a later time, and so handle all that is due at this time')
+    if (this.#hasRoomFor(effect, maxEventsLength)) this.#apply(effect, timers)
+    else this.#isStalled = true
   }
 
-  /** An entity without waiting events takes those of any command. */
-  #checkRoomFor({ events }: Effect): void {
-    if (events.length === 0 || this.events.length === 0) return
+  /** The last command that fits may exceed the limit. */
+  #hasRoomFor({ events }: Effect, maxLength: number): boolean {
+    if (events.length === 0) return true
     this.#eventsLength ??= lengthOfEvents(this.events)
-    if (this.#eventsLength >= maxEventsLength)
-      throw new Stop('BACKLOG', 'too many of its events wait for their handler; it was not applied')
+    return this.#eventsLength < maxLength
   }
 
   #apply({ state, events }: Effect, timers: EntityRecord['timers']): void {
@@ -114,7 +139,7 @@ export class Life implements EntityRecord {
     if (events.length === 0) return
     const added = events.map((text): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, text }))
     this.events = [...this.events, ...added]
-    if (this.#eventsLength !== undefined) this.#eventsLength += lengthOfEvents(added)
+    this.#eventsLength = (this.#eventsLength ?? 0) + lengthOfEvents(added)
   }
 
   #timersAfter({ state }: Effect): EntityRecord['timers'] {

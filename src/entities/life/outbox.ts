@@ -1,17 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import {
-  endWith,
-  ignoreElements,
-  Observable,
-  repeat,
-  retry,
-  Subscription,
-  switchMap,
-  tap,
-  throwError,
-  timeout,
-  timer,
-} from 'rxjs'
+import { Observable, repeat, retry, Subscription, switchMap, tap, throwError, timeout, timer } from 'rxjs'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { awaited$ } from '../../lib/awaited.js'
 import { show } from '../../lib/show.js'
@@ -23,17 +11,14 @@ const firstRetryMs = 1000
 const maxRetryMs = 60_000
 
 /**
- * A handler may wait for a command of its own entity that adds an event. If a full entity refused that command, its events would never
- * drain. So such a command is marked, and passes. Only the handlers of a crowded entity run in this storage, because its first use slows
- * down all promises of the process before Node 24.
+ * A handler may wait for a command that adds an event, to its own entity or to one whose handler does the same. If full entities refused
+ * these commands, their events would never drain. So such a command is marked, and passes. Only the handlers of a crowded entity run in
+ * this storage, because its first use slows down all promises of the process before Node 24.
  */
-const handling = new AsyncLocalStorage<{ readonly context: EntitiesContext; readonly id: string }>()
+const crowded = new AsyncLocalStorage<true>()
 
-/** Whether the caller is the handler of an event of this entity, and the entity is nearly full of events. */
-export const isInCrowdedHandler = (context: EntitiesContext, id: string): boolean => {
-  const handled = handling.getStore()
-  return handled?.context === context && handled.id === id
-}
+/** Whether the caller is the handler of an event whose entity was at least half full of events when the handler began. */
+export const isInCrowdedHandler = (): boolean => crowded.getStore() === true
 
 /** The events of one entity that this process is to deliver. */
 interface Queue {
@@ -43,7 +28,7 @@ interface Queue {
   delivery: Subscription
 }
 
-/** Passes confirmed events to their handlers. Each entity has one handler at work at a time, and a failed one is called again. */
+/** Passes confirmed events to their handlers. It waits for one handler of an entity at a time, and calls a failed one again. */
 export class Outbox {
   readonly #queues = new Map<string, Queue>()
 
@@ -97,8 +82,7 @@ export class Outbox {
 
   /** Emits once, when the handler has succeeded. */
   #handleFirst$(id: string, { events, length }: Queue): Observable<unknown> {
-    const { context } = this
-    const { handlers, timeoutMs, scheduler, reports } = context
+    const { handlers, timeoutMs, scheduler, reports } = this.context
     const { key, text } = events[0] as WaitingEvent
     const event = JSON.parse(text) as EntityEvent
     const culprit = `the handler of the event ${show(event.kind)}`
@@ -107,16 +91,24 @@ export class Outbox {
       if (handler === undefined) throw new Error('this release has no such handler')
       return handler(event, { id, key })
     })
-    const inHandlerContext$ = new Observable((subscriber) => {
-      const start = () => result$.subscribe(subscriber)
-      return inEmptyContext(() => (length < maxEventsLength / 2 ? start() : handling.run({ context, id }, start)))
+    const report = (thrown: unknown): void => reports.noteFailure('entities-event-failed', culprit, id, thrown)
+    // The subscription stays apart from ours, because the teardown of the application's Observable may throw.
+    const handled$ = new Observable<void>((subscriber) => {
+      const succeed = (): void => {
+        subscriber.next()
+        subscriber.complete()
+      }
+      const start = () => result$.subscribe({ error: (thrown: unknown) => subscriber.error(thrown), complete: succeed })
+      const handling = inEmptyContext(() => (length < maxEventsLength / 2 ? start() : crowded.run(true, start)))
+      return () => {
+        try {
+          handling.unsubscribe()
+        } catch (thrown) {
+          report(thrown)
+        }
+      }
     })
     const tooLate$ = throwError(() => new Error(`it has not ended within ${timeoutMs} ms`))
-    return inHandlerContext$.pipe(
-      ignoreElements(),
-      endWith(undefined),
-      timeout({ first: timeoutMs, with: () => tooLate$, scheduler }),
-      tap({ error: (thrown: unknown) => reports.noteFailure('entities-event-failed', culprit, id, thrown) }),
-    )
+    return handled$.pipe(timeout({ first: timeoutMs, with: () => tooLate$, scheduler }), tap({ error: report }))
   }
 }

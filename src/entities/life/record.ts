@@ -20,6 +20,8 @@ export const absent: EntityRecord = { state: null, timers: {}, events: [] }
 
 /** An entity takes no further event beyond this length, in characters. With a store, each write carries all waiting events. */
 export const maxEventsLength = 256 * 1024
+/** The same for the commands of a handler. Only a handler that adds more events than it takes can reach this. */
+export const maxEventsLengthForHandlers = 8 * maxEventsLength
 
 export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
   events.reduce((sum, { key, text }) => sum + key.length + text.length, 0)

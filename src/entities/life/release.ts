@@ -1,5 +1,9 @@
-/** Calls the synchronous functions of the application, and checks what they return. All states are JSON texts here, so a function that changes its argument and then throws has changed nothing. */
+/**
+ * Calls the synchronous functions of the application, and checks what they return. All states are JSON texts here, so a function that
+ * changes its argument and then throws has changed nothing.
+ */
 import type { Json } from '../../index.js'
+import { isThenable } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { remoteErrorOf } from '../../messages/calls/request-error.js'
 import { Refusal } from '../errors.js'
@@ -48,7 +52,7 @@ export const migrated = (state: string, { migrate }: Pick<Settings, 'migrate'>):
   if (migrate === undefined) return state
   try {
     // As a text, the result shares nothing with the defaults that `migrate` may have put into it.
-    return textOf(migrate(JSON.parse(state)))
+    return textOf(atOnce(migrate(JSON.parse(state))))
   } catch (thrown) {
     throw Stop.because('MIGRATION_FAILED', thrown)
   }
@@ -72,28 +76,36 @@ export const effectOf = (
   const givenText = state === null ? settings.initialText : migrated(state, settings)
   const given: unknown = JSON.parse(givenText)
   try {
-    const outcome = checkOutcome(command.run(given, decoded, about))
-    const result = outcome.reply === undefined ? '{}' : `{"reply":${textOf(outcome.reply)}}`
+    const outcome = checkOutcome(atOnce(command.run(given, decoded, about)))
+    const result = outcome.reply === undefined ? '{}' : `{"reply":${textOf(atOnce(outcome.reply))}}`
     const events = eventTextsOf(outcome)
     if (outcome.delete === true) return { state: null, events, result }
     const text = textOf(outcome.state === undefined ? given : outcome.state)
     const isCreated = state === null && outcome.state !== undefined
-    return { state: isCreated || text !== givenText ? text : state, events, result }
+    if (!isCreated && text === givenText) return { state, events, result }
+    // No later command could repair or delete a state that `migrate` rejects.
+    migrated(text, settings)
+    return { state: text, events, result }
   } catch (thrown) {
-    throw thrown instanceof Refusal ? thrown : Stop.because('COMMAND_FAILED', thrown)
+    throw thrown instanceof Refusal || thrown instanceof Stop ? thrown : Stop.because('COMMAND_FAILED', thrown)
   }
+}
+
+/** Throws for a promise. Its rejection would otherwise end the process. */
+const atOnce = <T>(result: T): T => {
+  if (!isThenable(result)) return result
+  result.then(undefined, () => undefined)
+  throw new Error('it must be synchronous, but has given a promise')
 }
 
 const outcomeKeys = new Set(['state', 'delete', 'reply', 'events'])
 
-/** A command that returns the bare state, or a promise, would otherwise change nothing in silence. */
+/** A command that returns the bare state would otherwise change nothing in silence. */
 const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
   const isObject = Object.prototype.toString.call(outcome) === '[object Object]'
-  if (!isObject || !Object.keys(outcome).every((key) => outcomeKeys.has(key))) {
-    // The rejection of an asynchronous command would otherwise end the process.
-    if (outcome instanceof Promise) outcome.catch(() => undefined)
-    throw new Error(`a command must return { state, reply, events } or { delete: true } at once, not ${show(outcome)}`)
-  }
+  const hasKnownKeys = isObject && Object.keys(outcome).every((key) => outcomeKeys.has(key))
+  if (!hasKnownKeys || typeof (outcome.delete ?? false) !== 'boolean')
+    throw new Error(`a command must return { state, reply, events } or { delete: true }, not ${show(outcome)}`)
   if (outcome.delete === true && outcome.state !== undefined)
     throw new Error('a command must return either "state" or "delete", not both')
   return outcome
@@ -113,7 +125,7 @@ const eventTextsOf = ({ events }: Outcome<unknown>): readonly string[] => {
 export const dueMsOf = (name: string, state: unknown, { timers }: Settings): number => {
   const timer = timers.get(name)
   if (timer === undefined) throw new Error('this release has no such timer')
-  const dueMs: unknown = timer(state) ?? Infinity
+  const dueMs: unknown = atOnce(timer(state)) ?? Infinity
   if (typeof dueMs !== 'number' || Number.isNaN(dueMs))
     throw new Error(`a timer must return a time in Unix ms or null, not ${show(dueMs)}`)
   return dueMs > Number.MAX_SAFE_INTEGER ? Infinity : Math.max(0, Math.ceil(dueMs))

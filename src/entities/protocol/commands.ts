@@ -9,23 +9,23 @@ import { textOf } from './json-text.js'
 export interface Call {
   readonly id: string
   readonly name: string
-  /** Whether the handler of one of this entity's events waits for the command: see `Outbox`. */
-  readonly isFromHandler: boolean
+  /** Whether the handler of an entity with many waiting events has sent the command: see `Outbox`. */
+  readonly mayExceedEventLimit: boolean
   readonly input: unknown
 }
 
 /** The compact form of a `Call`. It lacks the last item if the command has no input. */
-type CallOnWire = [id: string, name: string, isFromHandler: 0 | 1, input?: Json]
+type CallOnWire = [id: string, name: string, mayExceedEventLimit: 0 | 1, input?: Json]
 
 /** Throws if the input is not JSON, or is too large. */
-export const encodeCall = ({ id, name, isFromHandler, input }: Call): string => {
-  const head = `${JSON.stringify(id)},${JSON.stringify(name)},${isFromHandler ? 1 : 0}`
+export const encodeCall = ({ id, name, mayExceedEventLimit, input }: Call): string => {
+  const head = `${JSON.stringify(id)},${JSON.stringify(name)},${mayExceedEventLimit ? 1 : 0}`
   return input === undefined ? `[${head}]` : `[${head},${textOf(input)}]`
 }
 
 export const decodeCall = (text: string): Call => {
-  const [id, name, isFromHandler, input] = JSON.parse(text) as CallOnWire
-  return { id, name, isFromHandler: isFromHandler === 1, input }
+  const [id, name, mayExceedEventLimit, input] = JSON.parse(text) as CallOnWire
+  return { id, name, mayExceedEventLimit: mayExceedEventLimit === 1, input }
 }
 
 export type Result =

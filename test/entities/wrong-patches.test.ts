@@ -1,0 +1,32 @@
+import type * as Patches from '../../src/entities/protocol/patches.js'
+import { forms, Games } from './games.js'
+
+/** For each of the next patches that arrive, whether the receiver has another state than the sender thinks. */
+const mockMisfits: boolean[] = []
+
+jest.mock('../../src/entities/protocol/patches.js', () => {
+  const actual = jest.requireActual<typeof Patches>('../../src/entities/protocol/patches.js')
+  const applyUpdate: typeof actual.applyUpdate = (before, update) => {
+    const isMisfit = typeof update === 'object' && update !== null && mockMisfits.shift() === true
+    return actual.applyUpdate(isMisfit ? `"${before}` : before, update)
+  }
+  return { ...actual, applyUpdate }
+})
+
+test.each(forms)('entities $form recover from a patch that does not fit its receiver [slow]', async ({ optionsOf }) => {
+  const games = new Games(optionsOf())
+  const seen: string[] = []
+  await games.settle(games.latest.dispatch('x', 'note', 'x'.repeat(2000)))
+  games.latest.state$('x').subscribe(({ log }) => seen.push(log.slice(1).join()))
+  // A backup gets a patch first, and the subscriber second.
+  for (const [line, misfits] of Object.entries({ a: [true], b: [false, true], c: [false] })) {
+    await games.cluster.advanceByAsync(1500)
+    mockMisfits.splice(0, Infinity, ...misfits)
+    await games.settle(games.latest.dispatch('x', 'note', line))
+  }
+  games.cluster.crash(games.hostOfOwner('x'))
+  expect([(await games.logOf('x'))?.slice(1), seen]).toEqual([
+    ['a', 'b', 'c'],
+    ['', 'a', 'a,b', 'a,b,c'],
+  ])
+})
