@@ -15,11 +15,12 @@ import {
   type Peer,
   type Transport,
 } from '../index.js'
+import { versionOf } from '../lib/format.js'
 import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
 import { spaceOf } from '../shared-map/context.js'
 import { entriesOf, valueAt } from '../shared-map/entries.js'
-import { announcementKey } from '../shared-map/format.js'
+import { announcementKey, isAnnouncement, mapFormat } from '../shared-map/format.js'
 import { readerService } from '../shared-map/readers.js'
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
@@ -89,12 +90,23 @@ export class Observer {
     return this.#answers$(figuresService, member).pipe(take(1), filter(NodeFigures.is))
   }
 
-  /** The source comes first, because a tunnel may lead to no other. */
+  /** The live holders whose format this release reads. The source comes first, because a tunnel may lead to no other. */
   holdersOf(mapName: string): Peer[] {
-    const space = spaceOf(this.gossip, mapName)
-    return [...this.gossip.peers.values()]
-      .filter(({ name, status }) => status === 'alive' && space.value(name, announcementKey) !== undefined)
+    return this.#announcementsOf(mapName)
+      .flatMap(({ holder, announcement }) => (isAnnouncement(announcement) ? holder : []))
       .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
+  }
+
+  /** Names both versions if a live holder has another format. The copies of the other holders then lack its writes. */
+  explainOtherFormat(mapName: string): string | undefined {
+    const other = this.#announcementsOf(mapName).find(({ announcement }) => !isAnnouncement(announcement))
+    if (other === undefined) return undefined
+    const subject = `the shared map "${mapName}" of ${other.holder.name}`
+    return mapFormat.explain({
+      subject,
+      version: versionOf(other.announcement),
+      consequence: 'this command cannot show it',
+    })
   }
 
   /** Emits the values of a shared map, or completes without them if no holder sends them all. */
@@ -102,7 +114,7 @@ export class Observer {
     const readFrom$ = (holder: Peer): Observable<ReadonlyMap<string, Json>> => {
       const values = new Map<string, Json>()
       return this.#answers$(readerService(name), holder).pipe(
-        map(entriesOf),
+        map((json) => entriesOf(json, Date.now())),
         takeWhile((slice) => slice !== undefined),
         tap((slice) => {
           for (const entry of slice) {
@@ -115,6 +127,14 @@ export class Observer {
       )
     }
     return from(this.holdersOf(name).slice(0, maxHolders)).pipe(concatMap(readFrom$), take(1))
+  }
+
+  #announcementsOf(mapName: string): { readonly holder: Peer; readonly announcement: Json }[] {
+    const space = spaceOf(this.gossip, mapName)
+    return [...this.gossip.peers.values()].flatMap((holder) => {
+      const announcement = holder.status === 'alive' ? space.value(holder.name, announcementKey) : undefined
+      return announcement === undefined ? [] : { holder, announcement }
+    })
   }
 
   /** Asks a member again after each answer. Completes when the member ends the channel, or is silent. */

@@ -6,7 +6,7 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { Format, type Unreadable, versionOf } from '../lib/format.js'
 import { slices$ } from '../lib/slices.js'
 import type { Replica } from '../shared-map/replica.js'
-import { type Entry, maxDepth, valueAt } from '../shared-map/entries.js'
+import { type Entry, maxDepth } from '../shared-map/entries.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
 
@@ -161,10 +161,10 @@ export class Records {
   /** Describes a record that this release cannot read, until it expires. Ask this before you take `undefined` from `get` for no record. */
   unreadable(key: string): Unreadable | undefined {
     const entry = this.replica.store.get(key)
-    if (recordOf(entry) !== undefined || valueAt(entry, this.clock.nowMs()) === undefined) return undefined
+    if (entry?.value === undefined || recordOf(entry) !== undefined || this.#hasExpired(entry)) return undefined
     const name = nameOf(key)
     const consequence = 'this node keeps the record, and does not run the job'
-    return { subject: `the record of the job "${name}"`, version: versionOf(entry?.value), consequence, key: name }
+    return { subject: `the record of the job "${name}"`, version: versionOf(entry.value), consequence, key: name }
   }
 
   /** Whether the latest claim is of this process. */
@@ -177,7 +177,7 @@ export class Records {
     const nowMs = this.clock.nowMs()
     const abandonedAt = Math.max(nowMs, value.nextMs ?? 0) + abandonedAfterMs
     const expiresAt = keepMs !== undefined && hasEnded(value) ? nowMs + keepMs : abandonedAt
-    this.replica.write(key, copyJson(value, maxDepth), expiresAt)
+    this.replica.write(key, copyJson(value, maxDepth), expiresAt, nowMs)
   }
 
   /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
@@ -197,8 +197,13 @@ export class Records {
     this.replica.space.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 
+  /** A record expires at a date, like the runs of a schedule, because all nodes with jobs follow the clock of the cluster. */
+  #hasExpired(entry: Entry | undefined): boolean {
+    return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs()
+  }
+
   #unlessExpired(entry: Entry | undefined): RunRecord | undefined {
-    return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs() ? undefined : recordOf(entry)
+    return this.#hasExpired(entry) ? undefined : recordOf(entry)
   }
 
   readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined =>

@@ -12,67 +12,105 @@ export interface Entry {
   readonly writerId: number
   /** A deletion has none. `null` is a value like any other. */
   readonly value?: Json
-  /** From this Unix ms on, the entry is dead. A deletion is dead from its stamp on, and a value that stays has none. */
+  /**
+   * The Unix ms at which the entry dies, by the clock of its writer. It is the same on all holders, so their hashes drop the entry
+   * together. A deletion is dead from its stamp on, and a value that stays has none.
+   */
   readonly expiresAt?: number
+  /** The Unix ms at which an expiring value disappears, by the clock of this node. It travels as a duration. */
+  readonly visibleUntil?: number
 }
 
 /** What a write consists of. Without a value it is a deletion. A value stays unless `expiresAt` is finite. */
 interface Write extends Pick<Entry, 'key' | 'stamp' | 'writerId'> {
   readonly value?: Json | undefined
   readonly expiresAt?: number | undefined
+  readonly visibleUntil?: number
 }
 
-export const entryOf = ({ key, stamp, writerId, value, expiresAt = Infinity }: Write): Entry => {
+export const entryOf = ({
+  key,
+  stamp,
+  writerId,
+  value,
+  expiresAt = Infinity,
+  visibleUntil = expiresAt,
+}: Write): Entry => {
   if (value === undefined) return { key, stamp, writerId, expiresAt: Math.floor(stamp / 1000) }
-  return expiresAt === Infinity ? { key, stamp, writerId, value } : { key, stamp, writerId, value, expiresAt }
+  if (expiresAt === Infinity) return { key, stamp, writerId, value }
+  return { key, stamp, writerId, value, expiresAt, visibleUntil }
 }
 
 /** `undefined` if there is no entry, or it is a deletion or has expired. */
 export const valueAt = (entry: Entry | undefined, wallMs: number): Json | undefined =>
-  (entry?.expiresAt ?? Infinity) > wallMs ? entry?.value : undefined
+  (entry?.visibleUntil ?? Infinity) > wallMs ? entry?.value : undefined
 
 export const { maxDepth } = defaults.limits
 
-/** An entry as it travels and as a file holds it. Names would be a third of a small entry. No other file uses this form. */
-type Row = readonly [key: string, stamp: number, writerId: number, value?: Json, expiresAt?: number]
+/**
+ * An entry as it travels and as a file holds it. Names would be a third of a small entry. No other file uses this form.
+ *
+ * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and `fileTimeMs`
+ * for a file.
+ */
+type Row = readonly [
+  key: string,
+  stamp: number,
+  writerId: number,
+  value?: Json,
+  expiresAt?: number,
+  visibleForMs?: number,
+]
+
+/** A file stays on its machine, and its values must also expire while no process runs. So its durations count from 1970. */
+export const fileTimeMs = 0
 
 const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json as number) >= 0
 
 const isRow = (json: unknown): json is Row => {
   if (!Array.isArray(json)) return false
-  const [key, stamp, writerId, value, expiresAt = 0] = json as unknown[]
-  return typeof key === 'string' && [stamp, writerId, expiresAt].every(isCount) && isWithinDepth(value, maxDepth)
+  const [key, stamp, writerId, value, expiresAt, visibleForMs] = json as unknown[]
+  const counts = expiresAt === undefined ? [stamp, writerId] : [stamp, writerId, expiresAt, visibleForMs]
+  return typeof key === 'string' && counts.every(isCount) && isWithinDepth(value, maxDepth)
 }
 
-const fromRow = ([key, stamp, writerId, value, expiresAt]: Row): Entry =>
-  entryOf({ key, stamp, writerId, value, expiresAt })
+const fromRow = ([key, stamp, writerId, value, expiresAt, visibleForMs = 0]: Row, fromMs: number): Entry => {
+  const visibleUntil = Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
+  return entryOf({ key, stamp, writerId, value, expiresAt, visibleUntil })
+}
 
-const toRow = ({ key, stamp, writerId, value, expiresAt }: Entry): Row => {
+const toRow = ({ key, stamp, writerId, value, expiresAt, visibleUntil = 0 }: Entry, fromMs: number): Row => {
   if (value === undefined) return [key, stamp, writerId]
-  return expiresAt === undefined ? [key, stamp, writerId, value] : [key, stamp, writerId, value, expiresAt]
+  if (expiresAt === undefined) return [key, stamp, writerId, value]
+  return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
 }
 
 /** The JSON text of a list of entries. */
-export const textOf = (entries: readonly Entry[]): string => JSON.stringify(entries.map(toRow))
+export const textOf = (entries: readonly Entry[], fromMs: number): string =>
+  JSON.stringify(entries.map((entry) => toRow(entry, fromMs)))
 
 /** Reads a parsed `textOf`. `undefined` if the JSON is anything else. */
-export const entriesOf = (json: unknown): Entry[] | undefined =>
-  Array.isArray(json) && json.every(isRow) ? json.map(fromRow) : undefined
+export const entriesOf = (json: unknown, fromMs: number): Entry[] | undefined =>
+  Array.isArray(json) && json.every(isRow) ? json.map((row) => fromRow(row, fromMs)) : undefined
 
 /** A list of entries inside a message. */
-export const entriesCodec = new t.Type<readonly Entry[], readonly Row[]>(
-  'a list of entries',
-  (entries): entries is Entry[] => Array.isArray(entries),
-  (json, context) => {
-    const entries = entriesOf(json)
-    return entries === undefined ? t.failure(json, context) : t.success(entries)
-  },
-  (entries) => entries.map(toRow),
-)
+export const entriesCodecOf = (wallMs: () => number) =>
+  new t.Type<readonly Entry[], readonly Row[]>(
+    'a list of entries',
+    (entries): entries is Entry[] => Array.isArray(entries),
+    (json, context) => {
+      const entries = entriesOf(json, wallMs())
+      return entries === undefined ? t.failure(json, context) : t.success(entries)
+    },
+    (entries) => {
+      const fromMs = wallMs()
+      return entries.map((entry) => toRow(entry, fromMs))
+    },
+  )
 
 /** The size of an entry as JSON, or 0 if there is none. */
 export const bytesOf = (entry: Entry | undefined): number =>
-  entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(toRow(entry)))
+  entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(toRow(entry, fileTimeMs)))
 
 /** The work of one turn of the event loop, and the size of one message. The last entry of a slice may exceed it. */
 export const sliceBytes = 128 * 1024

@@ -24,7 +24,7 @@ import type { MapContext } from './context.js'
 import { type Entry, takeSlice, valueAt } from './entries.js'
 import type { Holder, Holders, NewcomerSource } from './holders.js'
 import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
-import { type Requests, requestSchema, type Responder } from './requests.js'
+import { type Requests, requestSchemaOf, type Responder } from './requests.js'
 import { buckets } from './store.js'
 
 /** So a full copy has 8 pulls in flight. */
@@ -70,7 +70,8 @@ export class Exchange {
     private readonly holders: Holders,
   ) {
     const { gossip, name, space, id: ownId, store } = context
-    this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema: requestSchema })
+    const schema = requestSchemaOf(() => space.clock().wallMs)
+    this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema })
     this.#nextTurn$ = nextTurn$(1, space.scheduler)
     this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(store, request)))))
     this.#messages.answer('confirm', (entries, { peer }) => {

@@ -8,9 +8,9 @@ import type { Entry } from './entries.js'
 const maxDelayMs = 10_000
 
 /** A text that sorts entries by their expiry. */
-const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
+const slotOf = ({ visibleUntil, key }: Entry): string => String(visibleUntil).padStart(16, '0') + key
 
-/** The entries whose expiry is still to be announced, with one timer for all of them. Each of them has an `expiresAt`. */
+/** The entries whose expiry is still to be announced, with one timer for all of them. Each of them has a `visibleUntil`. */
 export class Expiries {
   /** Emits when it is time to call `announce`. */
   readonly due$: Observable<unknown>
@@ -36,8 +36,8 @@ export class Expiries {
   }
 
   /** Whether the wall clock has passed the expiry of any entry, announced or not. */
-  hasExpired({ expiresAt }: Entry): boolean {
-    return expiresAt !== undefined && expiresAt <= this.space.clock().wallMs
+  hasExpired({ visibleUntil }: Entry): boolean {
+    return visibleUntil !== undefined && visibleUntil <= this.space.clock().wallMs
   }
 
   /** Removes the expired entries one by one, as many as fit into one turn. `expired` may add and delete entries. */
@@ -57,8 +57,8 @@ export class Expiries {
   }
 
   #timer$(): Observable<unknown> {
-    const expiresAt = this.#first?.expiresAt
-    if (expiresAt === undefined) return EMPTY
-    return timer(Math.min(expiresAt - this.space.clock().wallMs, maxDelayMs), this.space.scheduler)
+    const visibleUntil = this.#first?.visibleUntil
+    if (visibleUntil === undefined) return EMPTY
+    return timer(Math.min(visibleUntil - this.space.clock().wallMs, maxDelayMs), this.space.scheduler)
   }
 }

@@ -7,7 +7,7 @@ import { ConfigError } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { messageOf } from '../lib/show.js'
 import type { MapContext } from './context.js'
-import { entriesOf, type Entry, sliceBytes, takeSlice, textOf } from './entries.js'
+import { entriesOf, type Entry, fileTimeMs, sliceBytes, takeSlice, textOf } from './entries.js'
 import { fileFormat } from './format.js'
 import { type Line, readLines } from './json-lines.js'
 
@@ -101,7 +101,7 @@ export class MapFile {
       if (!headerCodec.is(json)) throw invalid()
       store.forgottenMs = json.forgottenMs
     } else {
-      const entries = entriesOf(json)
+      const entries = entriesOf(json, fileTimeMs)
       if (entries === undefined) throw invalid()
       for (const entry of entries) store.put(entry, { isFromFile: true })
     }
@@ -189,5 +189,6 @@ const inspect = (path: string, name: string): 'present' | 'missing' => {
 }
 
 function* linesOf(entries: Iterator<Entry, unknown>): Generator<string> {
-  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries)) yield `${textOf(slice)}\n`
+  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
+    yield `${textOf(slice, fileTimeMs)}\n`
 }

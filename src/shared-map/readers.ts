@@ -13,7 +13,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  *
  * Throws a `ConfigError` if this node is an observer itself.
  */
-export const serveReaders$ = ({ gossip, name, store }: MapContext): Observable<never> => {
+export const serveReaders$ = ({ gossip, name, space, store }: MapContext): Observable<never> => {
   const node = gossip as unknown as GossipInstance<AnyValues>
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
@@ -24,7 +24,7 @@ export const serveReaders$ = ({ gossip, name, store }: MapContext): Observable<n
       accept: (channel) => {
         const unsent = store.entries()
         const sendSlice = (): void => {
-          channel.write(Buffer.from(textOf(takeSlice(unsent))))
+          channel.write(Buffer.from(textOf(takeSlice(unsent), space.clock().wallMs)))
         }
         return { received: sendSlice, drained: () => undefined, closed: () => undefined }
       },

@@ -99,11 +99,12 @@ export class Replica implements MapContext {
    * Writes a value and freezes it. Does nothing if the `order` prefers the present entry. Throws a `ValueError` at a limit.
    *
    * @param expiresAt In Unix ms, or `Infinity`.
+   * @param nowMs The time on the clock by which `expiresAt` counts, if that is not the wall clock of this node.
    */
-  write(key: string, value: Json, expiresAt: number): void {
-    this.#commit(
-      entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, expiresAt: Math.ceil(expiresAt) }),
-    )
+  write(key: string, value: Json, expiresAt: number, nowMs?: number): void {
+    const aheadMs = nowMs === undefined ? 0 : this.space.clock().wallMs - nowMs
+    const expiry = { expiresAt: Math.ceil(expiresAt), visibleUntil: Math.ceil(expiresAt + aheadMs) }
+    this.#commit(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry }))
   }
 
   delete(key: string): void {

@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import type { TopicsOf } from '../messages/index.js'
-import { entriesCodec } from './entries.js'
+import { entriesCodecOf } from './entries.js'
 import { buckets } from './store.js'
 
 const hashes = t.refinement(
@@ -13,7 +13,7 @@ const responder = t.type({ id: t.number, wallMs: t.number })
 const response = <P extends t.Props>(props: P) => t.intersection([responder, t.partial(props)])
 
 /** The requests between the holders of a map. Each may safely arrive twice. */
-export const requestSchema = {
+const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
   compare: {
     /** A node that catches up introduces itself with its `id`. */
     request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number })]),
@@ -42,7 +42,10 @@ export const requestSchema = {
   push: { request: entriesCodec, response: t.number },
   /** The request is the id of the asker. The holder compares with the asker, and then responds with its own id. */
   fetch: { request: t.number, response: t.number },
-}
+})
 
-export type Requests = TopicsOf<typeof requestSchema>
+/** @param wallMs The clock that turns the expiry of an entry into a duration, and back. */
+export const requestSchemaOf = (wallMs: () => number) => schemaWith(entriesCodecOf(wallMs))
+
+export type Requests = TopicsOf<ReturnType<typeof requestSchemaOf>>
 export type Responder = t.TypeOf<typeof responder>

@@ -132,7 +132,8 @@ export class Store {
     this.#horizonsMs[bucket] = horizonMs
     const dead = this.entriesIn(bucket).filter((entry) => diedBefore(entry, Math.max(beforeMs, horizonMs)))
     for (const entry of dead) this.#addHash(bucket, hashOf(entry, horizonMs) - hashOf(entry, beforeMs))
-    const behindHorizon = dead.filter((entry) => diedBefore(entry, horizonMs))
+    // If the clock of its writer is hours behind, a value is dead by its date while it is still visible.
+    const behindHorizon = dead.filter((entry) => diedBefore(entry, horizonMs) && (entry.visibleUntil ?? 0) <= horizonMs)
     this.#forgetSurplus(bucket, behindHorizon)
   }
 

@@ -75,7 +75,7 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
    *
    * After the map has closed, writes are ignored, and the first one is reported on `diagnostics$`.
    *
-   * @param expiry When the value disappears, by the wall clock of each node. By default it stays.
+   * @param expiry When the value disappears. The remaining time travels with it, so the clocks may differ. By default it stays.
    * @throws `UnknownKeyError` or `ValueError`, like `set` of the node. `limit` is set for a value above 1 MiB and for a
    *   full map. Nothing is written then.
    * @example flags.set('maintenance', true, { ttlMs: 3_600_000 })

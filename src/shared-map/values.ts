@@ -106,11 +106,11 @@ export class Values {
     const isEqual = previous !== undefined && haveEqualJson(entry, replaced)
     const value = isEqual ? previous : this.#decode(entry)
     if (value !== entry.value) this.#decoded.set(entry, value)
-    if (replaced?.expiresAt !== undefined) this.#expiries.delete(replaced)
+    if (replaced?.visibleUntil !== undefined) this.#expiries.delete(replaced)
 
     const arrivesExpired = entry.value !== undefined && this.#expiries.hasExpired(entry)
     if (value !== undefined && !arrivesExpired) {
-      if (entry.expiresAt !== undefined) this.#expiries.add(entry)
+      if (entry.visibleUntil !== undefined) this.#expiries.add(entry)
       if (!isEqual) this.#emit({ kind: 'set', key, value, previous })
     } else if (previous !== undefined) {
       this.#emit({ kind: arrivesExpired ? 'expired' : 'deleted', key, value: undefined, previous })
@@ -152,7 +152,7 @@ export class Values {
 
   /** The value for the subscribers, which ends a little later: when its expiry is announced. */
   #announcedValueOf(entry: Entry): Json | undefined {
-    return entry.expiresAt === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
+    return entry.visibleUntil === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
   }
 
   /** Builds the first map in slices, and applies the changes of that time to it, too. */

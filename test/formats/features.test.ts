@@ -36,7 +36,7 @@ describe('the format of shared maps', () => {
 
   it('has the golden buckets and hashes', () => {
     const store = new Store(0)
-    const entries = entriesOf(golden['entries']) ?? []
+    const entries = entriesOf(golden['entries'], 0) ?? []
     for (const entry of entries) store.put(entry)
     expect({ buckets: entries.map(({ key }) => bucketOf(key)), root: store.root }).toEqual(golden['hashes'])
   })

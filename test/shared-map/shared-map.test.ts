@@ -31,7 +31,7 @@ describe('a shared map', () => {
       cluster.advanceBy(500)
     }
     expect(contentOf(b)).toEqual({ y: 3 })
-    cluster.advanceBy(200)
+    cluster.advanceBy(205) // the write has travelled for 5 ms
     expect(changes).toEqual([
       { kind: 'set', key: 'x', value: { n: 1 } },
       { kind: 'set', key: 'x', value: null, previous: { n: 1 } },
@@ -71,6 +71,22 @@ describe('a shared map', () => {
     cluster.until(() => b.get('x') === 'present')
     expect(cluster.reported('clock-ahead')).toMatchObject([{ node: 'a', peer: 'b:7000', key: 'x' }])
   })
+
+  it.each([-86_400_000, 90_000])(
+    'keeps a value for its time to live on all nodes, if the clock of its writer is off by %i ms',
+    (clockOffsetMs) => {
+      const reader = cluster.join('reader')
+      const writer = cluster.join('writer', {}, { clockOffsetMs })
+      const value = 'x'.repeat(5000) // a node would forget a dead entry of this size
+      writer.set('x', value, { ttlMs: 70_000 })
+      cluster.advanceBy(60_000)
+      const late = cluster.open('late', {}, { clockOffsetMs: 30_000 })
+      cluster.advanceBy(9900)
+      expect([writer, reader, late].map((map) => map.get('x') === value)).toEqual([true, true, true])
+      cluster.advanceBy(200)
+      expect([writer, reader, late].map(contentOf)).toEqual([{}, {}, {}])
+    },
+  )
 
   it('refuses invalid writes with typed errors, and keeps its content', () => {
     const a = cluster.join('a', { schema: { n: t.number, any: t.unknown } })

@@ -65,6 +65,8 @@ export const sharedMap: AddCommand = (program, environment) =>
     .addHelpText('after', '\nExample:\n  grapevine-rx map flags beta -c orders -s 10.0.0.1:9000')
     .action((name: string, key: string | undefined, flags: Flags) =>
       observe(flags, environment, (observer) => {
+        const otherFormat = observer.explainOtherFormat(name)
+        if (otherFormat !== undefined) throw new Error(otherFormat)
         if (observer.holdersOf(name).length === 0)
           throw new Error(`no live member has a shared map "${name}"; use the name that createSharedMap gets`)
         const unsent = `no member has sent the shared map "${name}"; try again, or name a --seed whose map is ready`

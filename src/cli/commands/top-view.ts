@@ -1,11 +1,12 @@
 import { defaultIfEmpty, exhaustMap, filter, merge, mergeMap, type Observable, tap, timer } from 'rxjs'
 import type { NodeFigures } from '../../api/traffic.js'
-import type { MembershipEvent, Peer } from '../../index.js'
+import type { Json, MembershipEvent, Peer } from '../../index.js'
 import type { Shards } from '../../integrations/metrics/shards.js'
 import type { JobStatus } from '../../jobs/index.js'
-import { recordsName, statusOf } from '../../jobs/records.js'
+import { jobsFormat, recordsName, statusOf } from '../../jobs/records.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import { exhaustMapBy } from '../../core/lib/operators.js'
+import { versionOf } from '../../lib/format.js'
 import { formatAge, formatCount, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
 import { replyTimeoutMs } from '../cluster.js'
 import type { Observer } from '../observer.js'
@@ -64,6 +65,8 @@ const jobColumns = (nowMs: number): Table<JobStatus> => ({
 /** What `top` knows of the cluster, and the lines of the screen that show it. */
 export class TopView {
   jobs: readonly JobStatus[] = []
+  /** Says why `jobs` may lack some, if a holder or a record has the format of another release. */
+  jobsProblem: string | undefined
   /** The members on the screen that `lines` has drawn last. */
   visibleNames: readonly string[] = []
   readonly #figures = new Map<string, Pick<Row, 'latest' | 'earlier'>>()
@@ -143,8 +146,10 @@ export class TopView {
       lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
     const jobs = this.jobs.toSorted((one, other) => rankOf(one) - rankOf(other))
     const [heading = '', ...texts] = tableOf(jobs, jobColumns(nowMs))
+    const problem: Line[] = this.jobsProblem === undefined ? [] : [{ style: 'bad', text: this.jobsProblem }]
     return [
-      { style: 'heading', text: heading },
+      { style: 'heading', text: jobs.length > 0 ? heading : 'JOB' },
+      ...problem,
       ...texts.map((text, i): Line => ({ style: styleOf(jobs[i]?.lastRun?.state), text })),
     ]
   }
@@ -157,6 +162,14 @@ export class TopView {
 
 /** Each of these questions costs a member one short connection. */
 const askIntervalMs = 2000
+
+const explainUnreadableRecord = (records: ReadonlyMap<string, Json>): string | undefined => {
+  for (const [key, record] of records) {
+    if (statusOf(key, record) !== undefined) continue
+    return jobsFormat.explain({ subject: keyText(key), version: versionOf(record), consequence: 'this list lacks it' })
+  }
+  return undefined
+}
 
 /** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
 export const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
@@ -171,9 +184,10 @@ export const askMembers$ = (observer: Observer, view: TopView): Observable<unkno
     exhaustMapBy(({ name }) => name, ask$),
   )
   const jobs$ = timer(0, askIntervalMs).pipe(
-    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty([]))),
+    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty(new Map<string, Json>()))),
     tap((records) => {
       view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? [])
+      view.jobsProblem = observer.explainOtherFormat(recordsName) ?? explainUnreadableRecord(records)
     }),
   )
   return merge(figures$, jobs$)

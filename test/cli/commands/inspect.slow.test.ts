@@ -11,6 +11,7 @@ import { runProgram } from '../../../src/cli/program.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
+import { recordsName } from '../../../src/jobs/records.js'
 import { spaceOf } from '../../../src/shared-map/context.js'
 import { announcementKey, announcementOf } from '../../../src/shared-map/format.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
@@ -231,6 +232,28 @@ test('map reads through the address of its seed, although the node advertises an
   shared.set('beta', true)
   const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
   expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
+})
+
+describe('with the format of a later release', () => {
+  const bothVersions = /has version 2 of the format .* reads only version 1/
+
+  test('map and top name both versions of a holder', async () => {
+    const ada = await startNode('ada')
+    for (const name of ['flags', recordsName]) spaceOf(ada, name).set(announcementKey, { format: 2 })
+    const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
+    await expectSentence(['map', 'flags', ...flags], 'has version 2 of the format "shared-map"')
+    expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
+  })
+
+  test('top names both versions of the record of a job', async () => {
+    const ada = await startNode('ada')
+    const records = createSharedMap(ada, recordsName)
+    await records.ready()
+    records.set('once:import', { format: 2 })
+    const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
+    const { out } = await run(['top', ...flags], { columns: 200, until: bothVersions })
+    expect(out).toContain('once:import has version 2 of the format "jobs"')
+  })
 })
 
 test('top fits the terminal and restores it', async () => {
