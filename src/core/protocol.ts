@@ -14,7 +14,7 @@ import {
 import { catchUps, viewRefreshes } from './detection/catch-ups.js'
 import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { failures } from './detection/failures.js'
-import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
+import { callBacks, help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
 import { type Delay, ownPauses } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
 import { addressFaults, stuckConnections } from './detection/reachability.js'
@@ -170,6 +170,7 @@ const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeS
     suspectNotices(suspects$, merged$, state),
     indirect$.pipe(ofKind('send', 'reply')),
     help(probeMessages$, outcomes$, ask, state, scheduler),
+    callBacks(probeMessages$, control$, state),
     catchUps(toCatchUp$, { merged$, probeMessages$ }, ask, state, scheduler),
     refutations(heard$, state),
     suspicionRumors(suspects$, evaluations$, state),

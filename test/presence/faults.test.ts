@@ -122,13 +122,35 @@ test('a peer whose entries do not fit holds back the lists only until its lag is
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
-test('a peer that accepts no connection holds back the lists only until it is reported [slow]', () => {
+describe('a new node lists the entries of a peer whose port is blocked', () => {
+  const listsOfNewNode = (size: number, mode: 'reject' | 'drop') => {
+    const cluster = new SimulatedCluster()
+    const nodes = cluster.startMany(Array.from({ length: size }, (_, i) => `n${i}`))
+    createPresence(nodes[2]!).track('room', 'bob', {})
+    cluster.advanceBy(3000)
+    cluster.network.blockInbound('n2', mode)
+    const lists = record(createPresence(cluster.start('new', { seeds: ['n0'] })).list$('room'))
+    cluster.runUntil(() => lists.length > 0, 15_000, 100)
+    return lists.map(idsOf)
+  }
+
+  test('in a small cluster', () => {
+    expect(listsOfNewNode(3, 'reject')).toEqual([['bob']])
+  })
+
+  test('in a cluster in which that peer gossips only with a few partners [slow]', () => {
+    expect(listsOfNewNode(30, 'drop')).toEqual([['bob']])
+  })
+})
+
+test('a peer that neither accepts a connection nor can call back holds back the lists only until it is reported [slow]', () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   c.track('room', 'bob', {})
   cluster.advanceBy(1000)
   cluster.network.blockInbound('c', 'reject')
   const d = cluster.start('d')
+  cluster.network.blockInbound('d', 'reject')
   const lists = record(createPresence(d).list$('room'))
   const diagnostics = record(d.diagnostics$)
   cluster.advanceBy(22_000)

@@ -25,9 +25,10 @@ import { raiseHeartbeat } from '../replication/upkeep.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
 import { digestOf, type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
+import type { DigestRow } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { chooseHelpers, helpRequests, type ProbeMessage } from './indirect-probes.js'
+import { callBackRequests, chooseHelpers, helpRequests, type ProbeMessage } from './indirect-probes.js'
 import { type Delay, exceedsTolerance } from './local-health.js'
 
 /**
@@ -35,10 +36,13 @@ import { type Delay, exceedsTolerance } from './local-health.js'
  * waited for a whole partition or pause. So the node sends a new request, and the copy must reach the version in the answer.
  *
  * The node repeats the request with each heartbeat. If it hears of the peer through others only, it also asks helpers for their acks.
+ *
+ * No probe reaches a peer whose port is blocked, so the helpers also ask the peer to call back. Its digest is as good as an answer if it
+ * shows a heartbeat that this node has raised after it began to ask.
  */
 export const catchUps = (
   wanted$: Observable<Replica>,
-  { merged$, probeMessages$ }: { merged$: Observable<unknown>; probeMessages$: Observable<ProbeMessage> },
+  { merged$, probeMessages$ }: { merged$: Observable<Merged>; probeMessages$: Observable<ProbeMessage> },
   ask: Exchange,
   state: State<'own' | 'peers' | 'budget' | 'lossRate'>,
   scheduler: SchedulerLike,
@@ -68,8 +72,16 @@ export const catchUps = (
         filter((message) => message.peer === peer && message.result === 'ack'),
         map(({ version }) => version),
       )
-      const version$ = merge(replies$, acks$).pipe(take(1), share())
-      const requests$ = signsOfLife$.pipe(mergeMap(() => helpRequests(state, peer, chooseHelpers(state, peer))))
+      const { name, generation, heartbeat } = state.own
+      const digests$ = merged$.pipe(
+        filter(({ message }) => isLaterDigest(message, peer, { name, generation, heartbeat })),
+        map(() => peer.heardVersion),
+      )
+      const version$ = merge(replies$, acks$, digests$).pipe(take(1), share())
+      const requests$ = signsOfLife$.pipe(
+        map(() => chooseHelpers(state, peer)),
+        mergeMap((helpers) => [...helpRequests(state, peer, helpers), ...callBackRequests(state, peer, helpers)]),
+      )
       const reached$ = version$.pipe(
         tap((version) => {
           catchUp.version = version
@@ -83,6 +95,18 @@ export const catchUps = (
       return merge(reached$, requests$.pipe(takeUntil(version$))).pipe(takeUntil(obsolete$))
     }),
   )
+
+/** Whether this is a digest with the version of the peer, which the peer has made after it heard of a later heartbeat of this node. */
+const isLaterDigest = (
+  message: Merged['message'],
+  peer: Replica,
+  own: Pick<DigestRow, 'name' | 'generation' | 'heartbeat'>,
+): boolean => {
+  if (message.type !== 'digest' || message.sender.name !== peer.name) return false
+  const rowOf = ({ name, generation }: Pick<DigestRow, 'name' | 'generation'>): DigestRow | undefined =>
+    message.rows.find((row) => row.name === name && row.generation === generation)
+  return rowOf(peer) !== undefined && (rowOf(own)?.heartbeat ?? 0) > own.heartbeat
+}
 
 /** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
 const askedPeers = 3

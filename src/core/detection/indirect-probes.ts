@@ -1,4 +1,5 @@
 import {
+  defer,
   endWith,
   filter,
   of,
@@ -14,15 +15,16 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { exhaustMapBy, mapToMany } from '../lib/operators.js'
+import { BoundedMap } from '../lib/bounded-map.js'
+import { exhaustMapBy, mapToMany, perform } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome } from '../rounds/exchange.js'
 import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
-import { indirectFailureRate, maxHelpers, minHelpers } from '../state/tuning.js'
+import { keptOrigin, type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
+import { indirectFailureRate, maxHelpers, maxOrigins, minHelpers } from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
 import { isHelping, probeOf, resultOf } from './probes.js'
 
@@ -159,6 +161,38 @@ export const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'loss
 
 export const helpRequests = (state: State<'own'>, peer: Replica, helpers: readonly Replica[]): Outgoing[] =>
   helpers.flatMap((helper) => probeMessage(state, peer, undefined).map((message) => sendTo(helper, message)))
+
+export const callBackRequests = (state: State<'own'>, peer: Replica, helpers: readonly Replica[]): Outgoing[] =>
+  helpers.flatMap((helper) => probeMessage(state, peer, 'call-back').map((message) => sendTo(helper, message)))
+
+/**
+ * Asks a peer to probe the node that wants a call back. The request goes over the connection of the peer's last digest, because that is
+ * the only way to a peer whose port is blocked. A node without such a connection does nothing.
+ */
+export const callBacks = (
+  messages$: Observable<ProbeMessage>,
+  merged$: Observable<Merged>,
+  state: State<'own' | 'peers'>,
+): Observable<Outgoing> =>
+  defer(() => {
+    const origins = new BoundedMap<PeerName, Origin>(maxOrigins)
+    const digests$ = merged$.pipe(
+      filter(({ message }) => message.type === 'digest'),
+      perform(({ message, origin }) => {
+        origins.set(message.sender.name, keptOrigin(origin))
+      }),
+    )
+    const requests$ = messages$.pipe(
+      filter(({ result }) => result === 'call-back'),
+      mapToMany(({ peer, sender }) => {
+        const origin = origins.get(peer.name)
+        const asker = state.peers.get(sender)
+        if (origin === undefined || asker === undefined) return []
+        return probeMessage(state, asker, undefined).map((message) => replyTo(origin, message))
+      }),
+    )
+    return merge(digests$, requests$)
+  })
 
 const probeMessage = (state: State<'own'>, peer: Replica, result: IndirectProbe['result']) =>
   smallRumor(state, { probes: [{ name: peer.name, generation: peer.generation, result, version: peer.heardVersion }] })

@@ -212,7 +212,7 @@ export const maxHeartbeatsAhead = 65_536
 export const minBackoffRounds = 8
 export const maxBackoffRounds = 64
 
-/** The most inbound connections that are remembered for notifying suspects. Only a few peers dial each node regularly. */
+/** The most inbound connections that are remembered for suspects and for call backs. Only a few peers dial each node regularly. */
 export const maxOrigins = 16
 
 /** How many entries one turn of the event loop handles, if the work grows with the state. That takes a few milliseconds. */

@@ -223,10 +223,10 @@ export const suspicion = converted(tuple('a suspicion', [name, generation, heart
 })
 
 /** The result of an indirect probe travels as its index here. 0 asks for the probe. */
-const results: readonly IndirectProbe['result'][] = [undefined, 'ack', 'unreachable']
+const results: readonly IndirectProbe['result'][] = [undefined, 'ack', 'unreachable', 'call-back']
 
 export const probe = converted(
-  tuple('an indirect probe', [name, generation, integer('a result of 0 to 2', 0, 2), version]),
+  tuple('an indirect probe', [name, generation, integer('a result of 0 to 3', 0, 3), version]),
   {
     decode: ([name, generation, code, version]) => ({ name, generation, result: results[code], version }),
     encode: ({ name, generation, result, version }: IndirectProbe) =>

@@ -154,7 +154,7 @@ export const suspicion: fc.Arbitrary<SuspicionReport> = fc.record({
 export const indirectProbe: fc.Arbitrary<IndirectProbe> = fc.record({
   name,
   generation,
-  result: fc.constantFrom(undefined, 'ack' as const, 'unreachable' as const),
+  result: fc.constantFrom(undefined, 'ack' as const, 'unreachable' as const, 'call-back' as const),
   version: count,
 })
 

@@ -136,8 +136,11 @@ export interface SuspicionReport {
 export interface IndirectProbe {
   readonly name: PeerName
   readonly generation: Generation
-  /** `undefined` asks for the probe. `ack`: the peer answered. `unreachable`: no connection to it could be made. */
-  readonly result: 'ack' | 'unreachable' | undefined
+  /**
+   * `undefined` asks for the probe. `ack`: the peer answered. `unreachable`: no connection to it could be made. `call-back` asks for the
+   * opposite probe: the receiver is to make the peer probe the sender.
+   */
+  readonly result: 'ack' | 'unreachable' | 'call-back' | undefined
   /** The highest version of the peer that the sender has heard of. After an ack, it is at least the peer's own at that time. */
   readonly version: number
 }
