@@ -3,18 +3,17 @@
  * it, and another deletes it, after which the id is free for the next auction. Each step emits a numbered event, and the event of the
  * closing lists all bids, so the events show what has been confirmed.
  */
-import { type Commands, createEntities, type EntitiesOptions, EntityError, Refusal } from 'grapevine-rx/entities'
+import { type Commands, type Entities, EntityError, type EventContext, Refusal } from 'grapevine-rx/entities'
 import { takeUntil, tap, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault } from '../plan.js'
-import type { Application } from '../workload.js'
 
 /** Whether a call has found no owner in time. */
 export const isLate = (error: unknown): error is EntityError =>
   error instanceof EntityError && ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'BACKLOG', 'CLOSED'].includes(error.code)
 
 /** Each bid is a unique token. The first one names the auction. */
-interface Auction {
+export interface Auction {
   /** Makes the state long enough to travel as a patch. */
   readonly description: string
   readonly bids: readonly number[]
@@ -31,14 +30,14 @@ interface Step {
   readonly bids: readonly number[]
 }
 
-const initial: Auction = { description: 'a lot. '.repeat(150), bids: [], closesAtMs: null, removedAtMs: null }
+export const initial: Auction = { description: 'a lot. '.repeat(150), bids: [], closesAtMs: null, removedAtMs: null }
 
 const stepOf = (name: Step['name'], bids: Auction['bids']): Step => {
   const number = bids.length + ['bid', 'close', 'remove'].indexOf(name)
   return { kind: 'step', number, name, bids }
 }
 
-const commands = {
+export const auctionCommands = {
   bid: (auction, { token, lastsMs }: { token: number; lastsMs: number }, { nowMs }) => {
     if (auction.removedAtMs !== null) throw new Refusal('CLOSED')
     const bids = [...auction.bids, token]
@@ -79,15 +78,17 @@ export class Auctions {
     private readonly suspect: History['violate'],
   ) {}
 
-  start(process: Process, options: Partial<EntitiesOptions<Auction, typeof commands>> = {}): Application {
+  /** The timers and the handler for a process. */
+  optionsFor(process: Process) {
+    return {
+      timers: { close: ({ closesAtMs }: Auction) => closesAtMs, remove: ({ removedAtMs }: Auction) => removedAtMs },
+      onEvent: { step: (step: Step, { key }: EventContext) => this.#handle$(process, step, key) },
+    }
+  }
+
+  /** Watches one auction, and returns a function that makes a bid. */
+  start(process: Process, auctions: Entities<Auction, typeof auctionCommands>): () => void {
     const { dice } = this.history
-    const auctions = createEntities(process.gossip, 'auction', {
-      initial,
-      commands,
-      timers: { close: ({ closesAtMs }) => closesAtMs, remove: ({ removedAtMs }) => removedAtMs },
-      onEvent: { step: (step, { key }) => this.#handle$(process, step, key) },
-      ...options,
-    })
     const states = new Map<string, Auction>()
     this.#lastStates.set(process, states)
     const watched = dice.one(ids)
@@ -108,11 +109,10 @@ export class Auctions {
         else if (!isLate(error)) this.history.violate('each command is confirmed', `bid ${token}: ${String(error)}`)
       }
     }
-    const act = (): void => {
+    return () => {
       this.#lastToken += 1
       void bid(this.#lastToken)
     }
-    return { ready: auctions.ready(), act }
   }
 
   check(): void {

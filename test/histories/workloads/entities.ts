@@ -3,12 +3,12 @@
  * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
  * `Auctions` adds timers, events and deletions.
  */
-import { createEntities } from 'grapevine-rx/entities'
+import { type Commands, createEntities } from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import type { Workload } from '../workload.js'
-import { Auctions, isLate } from './auctions.js'
+import { type Auction, auctionCommands, Auctions, initial, isLate } from './auctions.js'
 
 type List = readonly number[]
 
@@ -23,6 +23,13 @@ interface Operation {
   /** Its error has said that nothing was applied. */
   isRefused?: boolean
 }
+
+/** Lists and auctions are entities of one type, because a second type would double the time of a history. A list uses only `bids`. */
+const commands = {
+  ...auctionCommands,
+  append: (list, token: number) => ({ state: { ...list, bids: [...list.bids, token] }, reply: list.bids.length + 1 }),
+  count: (list) => ({ reply: list.bids.length }),
+} satisfies Commands<Auction>
 
 const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 
@@ -48,13 +55,7 @@ export const entities: Workload = {
     const auctions = new Auctions(history, suspect)
     return {
       start: (process) => {
-        const lists = createEntities(process.gossip, 'list', {
-          initial: [] as List,
-          commands: {
-            append: (list, token: number) => ({ state: [...list, token], reply: list.length + 1 }),
-            count: (list) => ({ reply: list.length }),
-          },
-        })
+        const lists = createEntities(process.gossip, 'list', { initial, commands, ...auctions.optionsFor(process) })
         const states = new Map<string, List>()
         seen.set(process, states)
         const see = (id: string, list: List): void => {
@@ -66,15 +67,15 @@ export const entities: Workload = {
         }
         for (const id of ids) {
           const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
-          states$.subscribe((list) => see(id, list))
+          states$.subscribe(({ bids }) => see(id, bids))
         }
-        const bidder = auctions.start(process)
+        const bid = auctions.start(process, lists)
         const send = async ({ id, token }: Operation): Promise<number> =>
           token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', token)
         const readAndList = async (id: string): Promise<void> => {
           const confirmed = operations.filter(({ length = 0 }) => length > 0)
           const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
-          const list = (await lists.read(id)) ?? []
+          const list = (await lists.read(id))?.bids ?? []
           if (list.length < minLength) suspect('a read has each confirmed command', `${process.id}, ${id}`)
           history.count('reads')
           if (!history.dice.chance(0.05)) return
@@ -85,7 +86,7 @@ export const entities: Workload = {
           history.count('lists of ids')
         }
         const act = (): void => {
-          if (history.dice.chance(0.3)) return bidder.act()
+          if (history.dice.chance(0.3)) return bid()
           if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
           const id = history.dice.one(ids)
           const token = history.dice.chance(0.75) ? operations.length : null
@@ -109,7 +110,7 @@ export const entities: Workload = {
             },
           )
         }
-        return { ready: Promise.all([lists.ready(), bidder.ready]), act }
+        return { ready: lists.ready(), act }
       },
       check: () => {
         for (const id of ids) {
