@@ -143,6 +143,11 @@ export const diagnosticKinds = table({
     severity: 'warning',
     redacted: ({ key }) => `the handler of an event of the entities ${JSON.stringify(key)} has failed`,
   },
+  'entities-store': {
+    severity: 'error',
+    redacted: ({ key }) => `the store of the entities ${JSON.stringify(key)} has failed`,
+  },
+  'entities-mixed': { severity: 'error', redacted: false },
   'entities-one-zone': { severity: 'warning', redacted: false },
   'entities-backlog': { severity: 'warning', redacted: false },
   'entities-not-handed-over': { severity: 'warning', redacted: false },

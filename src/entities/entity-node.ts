@@ -11,7 +11,8 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { type Gossip, LifecycleError, type Namespace } from '../index.js'
+import { perform } from '../core/lib/operators.js'
+import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../index.js'
 import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
 import { BackupForm } from './backup-form.js'
@@ -24,6 +25,7 @@ import { Bundles } from './protocol/bundles.js'
 import { TypeMessages } from './protocol/type-messages.js'
 import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
+import { StoredForm } from './stored-form.js'
 
 /** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
 export class EntityNode {
@@ -35,6 +37,8 @@ export class EntityNode {
   /** All that ends with the entities. */
   readonly #subscriptions = new Subscription()
   readonly #closed = new AsyncSubject<void>()
+  /** Why these entities have not joined those of the cluster. */
+  #refusal: ConfigError | undefined
 
   /** Emits and completes when the entities have ended. */
   readonly closed$ = this.#closed.asObservable()
@@ -46,7 +50,10 @@ export class EntityNode {
   ) {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings)
-    this.#form = new BackupForm(gossip, this.#keys, type, this.context)
+    this.#form =
+      settings.store === undefined
+        ? new BackupForm(gossip, this.#keys, type, this.context)
+        : new StoredForm(settings.store, type, this.context)
     this.dispatcher = new Dispatcher(this.#form, this.context)
     this.reader = new Reader(this.#form, this.context, this.closed$)
     this.#start()
@@ -56,9 +63,13 @@ export class EntityNode {
   async ready(): Promise<void> {
     const refuse = (): never => {
       const cause = this.gossip.status.reason
-      throw new LifecycleError(`the entities ${show(this.type)} were closed before they were ready`, { cause })
+      throw (
+        this.#refusal ??
+        new LifecycleError(`the entities ${show(this.type)} were closed before they were ready`, { cause })
+      )
     }
     await Promise.race([this.context.messages.ready(), this.closed$.forEach(refuse)])
+    if (this.#refusal !== undefined) throw this.#refusal
   }
 
   /** Hands the shards over, for at most `timeoutMs`, and ends. */
@@ -76,9 +87,33 @@ export class EntityNode {
     const serve$ = this.#keys.membersKnown$.pipe(switchMap(() => merge(placement.follow$(), this.#form.work$())))
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(reports.work$().subscribe())
+    this.#subscriptions.add(this.#watchForStrangers$().subscribe())
     this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
+  }
+
+  /**
+   * A store does not get the entities of a backup, nor the reverse. So a process that starts among processes of the other form ends its
+   * entities, which stops the deploy. Those that have served already go on.
+   */
+  #watchForStrangers$(): Observable<never> {
+    const { placement, reports, store } = this.context
+    let isStarting = true
+    return placement.changed$.pipe(
+      perform(() => {
+        const [stranger] = placement.strangers
+        const mustEnd = isStarting
+        isStarting &&= !placement.hasHeardPeers
+        if (stranger === undefined) return
+        const detail =
+          `this process has them ${store === undefined ? 'without' : 'with'} a store, unlike ${stranger}; a deploy cannot add or remove "store", ` +
+          'so give the new entities another type name, or stop all old processes first'
+        if (mustEnd) this.#refusal = new ConfigError(`the entities ${show(this.type)}: ${detail}`)
+        reports.warn('entities-mixed', detail)
+        if (mustEnd) this.#end()
+      }),
+    )
   }
 
   /** Completes when no entity needs this process, and all its commands have their results. */

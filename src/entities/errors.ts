@@ -30,6 +30,7 @@ export class EntityError extends GossipError {
    * - `MIGRATION_FAILED`: `migrate` has thrown `cause`, or returned something that is not JSON.
    * - `BACKLOG`: too many commands wait before this one, or too many timers or events of the entity do.
    * - `UNAVAILABLE`: no owner has taken the call within `timeoutMs`.
+   * - `STORE_FAILED`: the store is down or too slow, or it rejects the row of the entity.
    * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time, or two owners have failed while they had the command. The
    *   command may have been applied, or may still be.
    * - `CLOSED`: the entities of this node were closed before the command was sent.
@@ -42,6 +43,7 @@ export class EntityError extends GossipError {
     | 'MIGRATION_FAILED'
     | 'BACKLOG'
     | 'UNAVAILABLE'
+    | 'STORE_FAILED'
     | 'OUTCOME_UNKNOWN'
     | 'CLOSED'
   /** The entity of the call. `undefined` for `ids`. */

@@ -1,5 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Lane } from './caller/lane.js'
+import type { Failure } from './protocol/commands.js'
 import type { IdsPage } from './protocol/steps.js'
 
 /**
@@ -16,6 +17,8 @@ export interface Form {
   states$(id: string): Observable<string | null>
   /** Together, these lists have each id once. */
   readonly idLists: readonly IdList[]
+  /** Why calls fail at present, if the form knows a cause other than a missing owner. */
+  readonly outage?: (Failure & { readonly cause: string }) | undefined
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
   work$(): Observable<unknown>
   /** Whether this process may end without harm to the entities that it has served. */

@@ -32,7 +32,7 @@ import {
 import type { Settings } from './settings.js'
 
 /** What each process that may hold shards publishes for a type. Each applies its own `role` to itself, so a deploy may change it. */
-type Marker = { readonly process: Process; readonly isClosing: boolean }
+type Marker = { readonly process: Process; readonly isClosing: boolean; readonly hasStore: boolean }
 
 /** A live process that may hold shards. */
 interface Live {
@@ -61,6 +61,12 @@ export class Placement {
   candidates: readonly Process[] = []
   /** The members that may hold shards and have failed, and the peers that this node has not heard from yet. */
   missing: readonly PeerName[] = []
+  /** Whether this process is among the live ones. */
+  isSelfLive = false
+  /** Whether this node has heard from all peers that it knew when it began. */
+  hasHeardPeers = false
+  /** The live members that have a store where this process has none, or the reverse. They do not count as live. */
+  strangers: readonly PeerName[] = []
   /** Whether half of the members that may hold shards have failed, or more. */
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
@@ -87,7 +93,7 @@ export class Placement {
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly settings: Pick<Settings, 'role' | 'patienceMs'>,
+    private readonly settings: Pick<Settings, 'role' | 'patienceMs' | 'store'>,
   ) {
     this.#key = `process/${type}`
   }
@@ -143,7 +149,8 @@ export class Placement {
     return written$(this.keys, () => {
       const own = this.gossip.members.get(this.gossip.name)
       if (this.#isWithdrawn || this.self === '' || own === undefined || !this.#hasRole(own)) return
-      this.keys.set(this.#key, { process: this.self, isClosing: this.#isClosing } satisfies Marker)
+      const marker: Marker = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
+      this.keys.set(this.#key, marker)
     })
   }
 
@@ -171,6 +178,11 @@ export class Placement {
     const failed = members.filter(({ status }) => status === 'failed')
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
+    this.isSelfLive = this.live.includes(this.self)
+    this.hasHeardPeers = unheard.length === 0
+    this.strangers = alive
+      .filter((member) => this.#markerOf(member)?.hasStore === !this.#hasStore)
+      .map(({ name }) => name)
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasMarker)
@@ -180,6 +192,10 @@ export class Placement {
     this.#place(candidatesAmong(live))
     if (hasReturn) this.#returned.next()
     this.#changed.next()
+  }
+
+  get #hasStore(): boolean {
+    return this.settings.store !== undefined
   }
 
   #hasRole({ roles }: Peer): boolean {
@@ -193,7 +209,7 @@ export class Placement {
 
   #asLive(member: Peer): Live | undefined {
     const marker = this.#markerOf(member)
-    if (marker === undefined) return undefined
+    if (marker?.hasStore !== this.#hasStore) return undefined
     const { zone, isReady, isDraining } = member
     return { process: marker.process, zone, isReady, isEnding: isDraining || marker.isClosing }
   }

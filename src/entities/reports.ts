@@ -2,6 +2,7 @@ import { type Observable, Subject } from 'rxjs'
 import { paced, perform } from '../core/lib/operators.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import type { Diagnostic, Namespace } from '../index.js'
+import type { Format } from '../lib/format.js'
 import { show, stackOf } from '../lib/show.js'
 import type { Branch } from './protocol/steps.js'
 
@@ -27,9 +28,9 @@ export class Reports {
     private readonly node: Pick<Namespace, 'report' | 'scheduler'>,
   ) {}
 
-  /** Reports a lasting condition, each kind at most once a minute. */
-  warn(kind: Kind, detail: string): void {
-    if (this.#warnings.tryAcquire(kind, this.node.scheduler.now())) this.#report(kind, detail)
+  /** Reports a lasting condition, at most once a minute for each kind and cause. */
+  warn(kind: Kind, detail: string, cause = ''): void {
+    if (this.#warnings.tryAcquire(kind + cause, this.node.scheduler.now())) this.#report(kind, detail)
   }
 
   /**
@@ -43,6 +44,15 @@ export class Reports {
       kind,
       `${culprit} has failed for ${show(id)}: ${typeof thrown === 'string' ? thrown : stackOf(thrown)}`,
     )
+  }
+
+  /** Reports a row of a store that names this version of its format, and that this release cannot read. Returns the message. */
+  noteUnreadableRow(format: Format, version: unknown): string {
+    const subject = `a row of the entities ${show(this.type)}`
+    const consequence = 'this node neither uses nor changes it'
+    const diagnostic = format.diagnose({ subject, version, consequence, key: this.type })
+    this.node.report(diagnostic)
+    return diagnostic.message
   }
 
   /** Notes that a shard may have lost confirmed commands. Losses are collected for a moment, and never left out. */

@@ -8,6 +8,7 @@ import {
   aText,
   checkOptions,
   checkValue,
+  hasMethod,
   numberIn,
   type Rule,
   where,
@@ -15,6 +16,7 @@ import {
 import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
 import { textOf } from './protocol/json-text.js'
+import type { EntityStore } from './stores/store.js'
 import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
 export type AnyOptions = EntitiesOptions<unknown>
@@ -29,6 +31,7 @@ export interface Settings {
   readonly timers: ReadonlyMap<string, Timer>
   readonly handlers: ReadonlyMap<string, Handler>
   readonly migrate: AnyOptions['migrate']
+  readonly store: EntityStore | undefined
   readonly role: string | undefined
   readonly idleMs: number
   readonly timeoutMs: number
@@ -40,6 +43,10 @@ export interface Settings {
 
 const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
 
+const aStore = where('a store such as postgresStore(pool), with the methods load, save, due and list', (value) =>
+  ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
+)
+
 /** Throws a `ConfigError` that names the invalid option. */
 export const settingsOf = (options: AnyOptions): Settings => {
   checkOptions('createEntities', options, {
@@ -49,12 +56,14 @@ export const settingsOf = (options: AnyOptions): Settings => {
     onEvent: anObject,
     migrate: aFunction,
     schemas: anObject,
+    store: aStore,
     role: aText,
     idleMs: numberIn(1),
     timeoutMs: numberIn(1, 300_000),
     patienceMs: numberIn(1),
     waitForBackup: aFlag,
   })
+  checkFitsStore(options)
   checkValue('option "commands"', options.commands, anObject)
   const functions = tableOf<Commands<unknown>[string]>('commands', options.commands, aFunction)
   const schemas = tableOf<Schema[string]>('schemas', options.schemas, aSchema)
@@ -68,13 +77,20 @@ export const settingsOf = (options: AnyOptions): Settings => {
     timers,
     handlers: tableOf<Handler>('onEvent', options.onEvent, aFunction),
     migrate: options.migrate,
+    store: options.store,
     role: options.role,
-    idleMs: options.idleMs ?? Infinity,
+    idleMs: options.idleMs ?? (options.store === undefined ? Infinity : 300_000),
     timeoutMs: options.timeoutMs ?? 30_000,
     patienceMs: options.patienceMs ?? 60_000,
     waitForBackup: options.waitForBackup ?? true,
     isLossy: false,
   }
+}
+
+const checkFitsStore = (options: AnyOptions): void => {
+  const misfit = (['patienceMs', 'waitForBackup'] as const).find((name) => options[name] !== undefined)
+  if (options.store !== undefined && misfit !== undefined)
+    throw new ConfigError(`option "${misfit}" has no meaning with "store", because such entities have no backup`)
 }
 
 /** Unlike an object, a map has no inherited entries such as `toString`. */

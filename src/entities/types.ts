@@ -2,6 +2,7 @@ import type { Observable } from 'rxjs'
 import type { Schema, StandardSchema } from '../api/schema.js'
 import type { PeerName } from '../index.js'
 import type { Awaitable } from '../lib/awaited.js'
+import type { EntityStore } from './stores/store.js'
 
 /** Something that a command wants done outside the entity, as JSON. `kind` selects its handler. */
 export interface EntityEvent {
@@ -102,11 +103,18 @@ export interface EntitiesOptions<S, C = Commands<S>> {
   readonly migrate?: ((stored: NoInfer<S>) => NoInfer<S>) | undefined
   /** Checks the input of a command, on the caller and on the owner. A transform must keep the type of the input. */
   readonly schemas?: NoInfer<{ readonly [Name in keyof C]?: SchemaOf<InputOf<C[Name]>[number]> }> | undefined
+  /**
+   * A database that confirms each command in place of a backup. The entities then survive every fault of processes, network and clocks.
+   * All processes must have a store, or none. It excludes `patienceMs` and `waitForBackup`.
+   *
+   * @see docs/guides/entity-stores.md
+   */
+  readonly store?: EntityStore | undefined
   /** This node holds entities only if it has this role. It can dispatch in any case. By default, all nodes except tools hold them. */
   readonly role?: string | undefined
   /**
    * An entity without a command for this long is deleted, unless it has a subscriber, a timer or an undelivered event. By default,
-   * entities stay.
+   * entities stay. With a store, it only leaves the memory of its owner, by default after 5 minutes.
    */
   readonly idleMs?: number | undefined
   /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
@@ -124,7 +132,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
  * The entities of one type, with the state `S` and the commands `C`. Each confirmed command is applied once, and all nodes see one order
  * of the commands of an entity. An id has 1 to 1,000 characters, without NUL or a lone surrogate.
  *
- * That ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
+ * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
  */
 export interface Entities<S, C> extends AsyncDisposable {
   /**

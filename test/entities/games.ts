@@ -1,9 +1,12 @@
 import type { Diagnostic } from 'grapevine-rx'
-import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { type Commands, createEntities, type Entities, type EntitiesOptions, memoryStore } from 'grapevine-rx/entities'
+import { type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
 
 /** The options that select each form of entities. Each call begins with nothing stored. */
-export const forms = [{ form: 'with a backup', optionsOf: () => ({}) }]
+export const forms = [
+  { form: 'with a backup', optionsOf: (): GameOptions => ({}) },
+  { form: 'with a store', optionsOf: (): GameOptions => ({ store: memoryStore() }) },
+]
 
 export interface Game {
   readonly log: readonly string[]
@@ -28,14 +31,17 @@ export class Games {
   readonly diagnostics: Diagnostic[] = []
   readonly #games = new Map<string, Entities<Game, typeof commands>>()
 
-  constructor(private readonly options: GameOptions) {
-    for (const host of ['a', 'b', 'c']) this.start(host)
+  constructor(
+    private readonly options: GameOptions,
+    hosts = ['a', 'b', 'c'],
+  ) {
+    for (const host of hosts) this.start(host)
     this.cluster.advanceBy(2000)
   }
 
   /** @param release What this process does differently. */
-  start(host: string, release: GameOptions = {}): void {
-    const gossip = this.cluster.start(host, { seeds: this.cluster.names })
+  start(host: string, release: GameOptions = {}, node: NodeOptions = {}): void {
+    const gossip = this.cluster.start(host, { seeds: this.cluster.names, ...node })
     gossip.diagnostics$.subscribe((diagnostic) => this.diagnostics.push(diagnostic))
     const timers = { finish: ({ endsAtMs }: Game) => endsAtMs }
     this.#games.set(host, createEntities(gossip, 'game', { initial, commands, timers, ...this.options, ...release }))

@@ -80,9 +80,13 @@ describe.each(forms)('entities $form', ({ optionsOf }) => {
         Array(3).fill({ code: 'INVALID_ID' }),
       )
     const unavailable = { code: 'UNAVAILABLE', message: expect.stringContaining('role "absent"') as unknown }
-    expect(await errorsOf([...callsFor('x'), latest.ids()[Symbol.asyncIterator]().next()])).toMatchObject(
-      Array(3).fill(unavailable),
-    )
+    // With a store, the caller lists the ids itself.
+    const listed = 'store' in optionsOf() ? { done: true } : unavailable
+    expect(await errorsOf([...callsFor('x'), latest.ids()[Symbol.asyncIterator]().next()])).toMatchObject([
+      unavailable,
+      unavailable,
+      listed,
+    ])
     await games.settle(latest.close())
     expect(await errorsOf(callsFor('x'))).toMatchObject(Array(2).fill({ code: 'CLOSED' }))
   })

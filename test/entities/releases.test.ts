@@ -24,10 +24,10 @@ describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
   test('an older release keeps the timers and events that it does not know [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(
-      Promise.all([games.latest.dispatch('x', 'start', 4000), games.latest.dispatch('x', 'announce', ['won'])]),
+      Promise.all([games.latest.dispatch('x', 'start', 8000), games.latest.dispatch('x', 'announce', ['won'])]),
     )
     await games.deploy('old', old)
-    await games.cluster.advanceByAsync(4000)
+    await games.cluster.advanceByAsync(8000)
     await games.settle(games.latest.dispatch('x', 'note', 'old'))
     expect(games.messagesOf('entities-bug')).toContainEqual(expect.stringContaining('this release has no such timer'))
     const news = jest.fn()

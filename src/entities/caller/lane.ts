@@ -25,20 +25,25 @@ export interface OpenBatch {
   readonly length: number
   /** Whether it had no room for all waiting commands. */
   readonly isFull: boolean
+  /** Whether an earlier attempt may have been applied, or still may be. */
+  isInDoubt: boolean
   /** The owners that have ended or vanished while they had it. */
   readonly goneOwners: Set<Process>
 }
 
+/** With `failure`, the route knows why an attempt has failed. */
+export type LaneAnswer = Answer<string> & { readonly failure?: Failure }
+
 /** Where the batches of a lane go. */
 export interface Route {
-  /** The process for a first attempt, if there is one. */
+  /** The process for a first attempt. Without one, that attempt waits for `servingOwner$`, too. */
   readonly owner: Process | undefined
   /** Emits the process for a further attempt, once that attempt can succeed, and completes. */
   servingOwner$(): Observable<Process>
   /** The number of a new batch. It is higher than all before. */
   nextNumber(): number
   /** Responds once, and not before it has returned. The response is the JSON of a `Result[]` for the first commands of the batch. */
-  send(owner: Process, batch: OpenBatch, respond: (answer: Answer<string>) => void): void
+  send(owner: Process, batch: OpenBatch, respond: (answer: LaneAnswer) => void): void
 }
 
 export const backlog: Failure = { code: 'BACKLOG', cause: 'too many commands wait before it; it was not applied' }
@@ -67,9 +72,11 @@ export class Lane {
   /** The pace at which the owner works off a backlog: the faster of the last two batches, so that a single pause does not count. */
   #msPerCommand = 0
 
+  /** @param becameIdle Is called when the lane has neither a command nor a batch in flight any more. */
   constructor(
     private readonly route: Route,
     private readonly context: Pick<EntitiesContext, 'scheduler' | 'timeoutMs'>,
+    private readonly becameIdle: () => void = () => undefined,
   ) {}
 
   /** Whether a further command would be confirmed in time. */
@@ -92,6 +99,7 @@ export class Lane {
     if (!isWaiting) return
     if (this.#commands.size === 0) this.#waitForOwner.unsubscribe()
     command.settle(result)
+    this.#noteIfIdle()
   }
 
   #sendToOwner(): void {
@@ -124,21 +132,24 @@ export class Lane {
       if (commands.length === maxBatchCommands || length >= fullLength) break
     }
     const isFull = commands.length < this.#commands.size
-    return { number: this.route.nextNumber(), commands, length, isFull, goneOwners: new Set() }
+    return { number: this.route.nextNumber(), commands, length, isFull, isInDoubt: false, goneOwners: new Set() }
   }
 
-  #takeAnswer(answer: Answer<string>, batch: OpenBatch, owner: Process, sentMs: number): void {
+  #takeAnswer(answer: LaneAnswer, batch: OpenBatch, owner: Process, sentMs: number): void {
     this.#isInFlight = false
+    this.#noteIfIdle()
     if (answer.kind === 'done') {
       this.#takeResults(JSON.parse(answer.response) as readonly Result[], batch, sentMs)
       if (!this.hasRoom) this.#refuseExcess()
       return this.#sendToOwner()
     }
-    if (answer.kind !== 'refused') this.#doubtful = batch
     // A refusal proves that the batch has not run, unless an earlier attempt is in doubt.
-    if (this.#doubtful === undefined) for (const command of batch.commands) command.mayHaveRun = false
+    batch.isInDoubt ||= answer.kind !== 'refused'
+    if (batch.isInDoubt) this.#doubtful = batch
+    else for (const command of batch.commands) command.mayHaveRun = false
     if (answer.kind === 'gone') batch.goneOwners.add(owner)
     if (batch.goneOwners.size === maxGoneOwners) this.#giveUp(batch)
+    if (answer.failure !== undefined) this.#failLongWaiting(answer.failure)
     this.#sendWhenServed()
   }
 
@@ -159,6 +170,20 @@ export class Lane {
   #refuseExcess(): void {
     const excess = [...this.#commands].slice(Math.ceil(this.#maxBacklogMs / this.#msPerCommand))
     for (const command of excess) this.settle(command, backlog)
+  }
+
+  /** A command that went on trying would probably time out during an attempt, and then nobody could tell that it was not applied. */
+  #failLongWaiting(failure: Failure): void {
+    const { scheduler, timeoutMs } = this.context
+    const lastDeadlineMs = scheduler.now() + timeoutMs - this.#maxBacklogMs
+    for (const command of this.#commands) {
+      if (command.deadlineMs > lastDeadlineMs) break
+      if (!command.mayHaveRun) this.settle(command, failure)
+    }
+  }
+
+  #noteIfIdle(): void {
+    if (this.#commands.size === 0 && !this.#isInFlight) this.becameIdle()
   }
 
   #giveUp({ commands, goneOwners }: OpenBatch): void {

@@ -84,7 +84,7 @@ export class Reader {
 
   #firstInTime<T>(answer$: Observable<T>, call: string, id: string | undefined): Promise<T> {
     const { context } = this
-    const tooLate$ = throwError(() => errorOf(unavailable(context), call, id))
+    const tooLate$ = throwError(() => errorOf(this.form.outage ?? unavailable(context), call, id))
     return firstValueFrom(
       answer$.pipe(
         timeout({ first: context.timeoutMs, with: () => tooLate$, scheduler: context.scheduler }),

@@ -19,6 +19,7 @@ import {
 } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { EntitiesContext } from '../context.js'
+import { Alarms } from '../life/alarms.js'
 import { Outbox } from '../life/outbox.js'
 import { firstTimerMs, lengthOfEvents } from '../life/record.js'
 import type { Respond } from '../protocol/bundles.js'
@@ -35,7 +36,6 @@ import {
   unconfirmed,
 } from '../protocol/steps.js'
 import type { Process } from '../protocol/teams.js'
-import { Alarms } from './alarms.js'
 import type { Copy } from './copy.js'
 import { sweepOf } from './sweep.js'
 import { Turn } from './turn.js'

@@ -38,6 +38,11 @@ export class Outbox {
     private readonly delivered: (id: string, key: string) => void,
   ) {}
 
+  /** The events of an entity whose handlers have not succeeded yet. */
+  waiting(id: string): readonly WaitingEvent[] {
+    return this.#queues.get(id)?.events ?? []
+  }
+
   /** Appends events to those that wait already. */
   add(id: string, events: readonly WaitingEvent[]): void {
     if (events.length === 0) return

@@ -27,7 +27,7 @@ export type AnswerTo<K extends Kind> = Answer<Steps[K]['response']>
 export type Respond<K extends Kind> = (answer: AnswerTo<K>) => void
 
 /** What a process does with each kind of step. A handler may return the subscription of its work. */
-export type StepHandlers = { readonly [K in Kind]: (request: RequestOf<K>, respond: Respond<K>) => TeardownLogic }
+export type StepHandlers = { readonly [K in Kind]?: (request: RequestOf<K>, respond: Respond<K>) => TeardownLogic }
 
 /** How a step is bundled. */
 interface Packing {
@@ -85,9 +85,10 @@ export class Bundles {
 
   /** Answers the steps that are meant for this process, and refuses those for an earlier one with its name. */
   answer(handlers: StepHandlers): void {
-    this.messages.answer('steps', ({ to, kind, steps }) =>
-      to === this.self() ? answersTo$(steps, handlers[kind] as StepHandler) : steps.map(() => refused),
-    )
+    this.messages.answer('steps', ({ to, kind, steps }) => {
+      const handler = to === this.self() ? (handlers[kind] as StepHandler | undefined) : undefined
+      return handler === undefined ? steps.map(() => refused) : answersTo$(steps, handler)
+    })
   }
 
   #begin(key: string, to: Process, kind: Kind, collectMs: number): Bundle {
@@ -105,7 +106,8 @@ export class Bundles {
     // A change is as urgent as its commands, and an installation may last for seconds.
     if (kind === 'append' || kind === 'install') return collected$
     const answered$ = before$.pipe(switchMap(() => collected$))
-    return kind === 'run' ? race(answered$, timer(maxFillMs, this.scheduler)) : answered$
+    const isUrgent = kind === 'run' || kind === 'submit' || kind === 'wake'
+    return isUrgent ? race(answered$, timer(maxFillMs, this.scheduler)) : answered$
   }
 
   #send({ key, to, kind, steps, waiting, timer }: Bundle): void {

@@ -2,6 +2,7 @@
 import type { PeerName } from '../../index.js'
 import type { EntityRecord } from '../life/record.js'
 import type { StateUpdate } from './patches.js'
+import type { StoreSteps, StoreTopics } from './store-steps.js'
 import type { Process, Team } from './teams.js'
 
 /**
@@ -121,7 +122,7 @@ export interface Release {
 }
 
 /** The requests that travel in bundles. */
-export interface Steps {
+export interface Steps extends StoreSteps {
   run: { request: Batch; response: { readonly branch: Branch; readonly results: Receipt['results'] } }
   append: { request: InEpoch & { readonly version: number; readonly change: Change<StateUpdate> }; response: undefined }
   promise: { request: InEpoch & { readonly wait?: Wait | undefined }; response: PromiseResponse }
@@ -181,7 +182,7 @@ export interface IdsPage {
   readonly hasMore: boolean
 }
 
-export interface Topics {
+export interface Topics extends StoreTopics {
   steps: {
     request: { readonly to: Process; readonly kind: keyof Steps; readonly steps: readonly unknown[] }
     response: readonly Answer<unknown>[]

@@ -11,7 +11,7 @@ interface Alarm {
 /** Timers follow the wall clock, which may jump during a wait. */
 const maxWaitMs = 10_000
 
-/** When the entities of one shard next need a turn for their timers. One wait serves all of them, and nothing is scanned. */
+/** When entities next need a turn for their timers. One wait serves all of them, and nothing is scanned. */
 export class Alarms {
   readonly #byId = new Map<string, Alarm>()
   readonly #heap = new LazyDeletionHeap<Alarm>(

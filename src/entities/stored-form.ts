@@ -1,0 +1,67 @@
+import { merge, type Observable } from 'rxjs'
+import { Lane } from './caller/lane.js'
+import type { EntitiesContext } from './context.js'
+import type { Form, IdList } from './form.js'
+import { Database } from './stored/database.js'
+import { EntityRoute } from './stored/entity-route.js'
+import { Poller } from './stored/poller.js'
+import { Server } from './stored/server.js'
+import { StoreCaller } from './stored/store-caller.js'
+import type { EntityStore } from './stores/store.js'
+
+/** Entities with a store: the database is the second copy, and compare-and-set on the version of a row decides between owners. */
+export class StoredForm implements Form {
+  readonly changed$: Observable<unknown>
+  readonly idLists: readonly IdList[]
+  readonly #server: Server
+  readonly #caller: StoreCaller
+  readonly #poller: Poller
+  /** Of the entities for which this process has commands. */
+  readonly #lanes = new Map<string, Lane>()
+
+  constructor(
+    store: EntityStore,
+    type: string,
+    private readonly context: EntitiesContext,
+  ) {
+    const database = new Database(store, type, context)
+    this.#server = new Server(database, context)
+    this.#caller = new StoreCaller(database, context)
+    this.#poller = new Poller(database, this.#caller, context)
+    this.changed$ = this.#server.changed$
+    this.idLists = [this.#caller]
+  }
+
+  /** The store has all that is confirmed, so there is nothing to hand over. */
+  get hasHandedOver(): boolean {
+    return this.#server.isIdle
+  }
+
+  get outage(): Form['outage'] {
+    return this.#caller.outage
+  }
+
+  laneOf(id: string): Lane {
+    const { context } = this
+    const lane =
+      this.#lanes.get(id) ?? new Lane(new EntityRoute(id, this.#caller, context), context, () => this.#lanes.delete(id))
+    this.#lanes.set(id, lane)
+    return lane
+  }
+
+  states$(id: string): Observable<string | null> {
+    return this.#caller.states$(id)
+  }
+
+  work$(): Observable<unknown> {
+    return merge(this.#server.work$(), this.#poller.work$())
+  }
+
+  retire(): void {
+    this.#server.retire()
+  }
+
+  end(): void {
+    // Nothing is lost: the next process that finds a row due fires its timers, and delivers its events.
+  }
+}

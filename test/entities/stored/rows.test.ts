@@ -1,0 +1,169 @@
+import { ConfigError } from 'grapevine-rx'
+import { createEntities, memoryStore, Refusal } from 'grapevine-rx/entities'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { firstValueFrom, timer } from 'rxjs'
+import { commands, type Game, type GameOptions, Games, initial } from '../games.js'
+import { StoredGames } from './stored-games.js'
+
+const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
+
+test('a command is in the database when it is confirmed, also while its entity stays in use', async () => {
+  const games = new StoredGames()
+  games.latest.state$('x').subscribe()
+  for (const count of [1, 2, 3]) {
+    const stored = await games.settle(games.note('a', 'x', 'line').then(() => games.storedLogOf('x')))
+    expect(stored).toHaveLength(count)
+  }
+})
+
+test('reads, refusals and commands that change nothing write no row', async () => {
+  const note = (game: Game, line: string) => {
+    if (line === 'refuse') throw new Refusal('NO')
+    return line === 'same' ? { state: { ...game, log: [...game.log] }, reply: 0 } : commands.note(game, line)
+  }
+  const games = new StoredGames({ commands: { ...commands, note }, idleMs: 1000 })
+  await games.settle(games.note('a', 'known', 'one'))
+  for (const id of ['known', 'unknown']) {
+    await games.logOf(id)
+    await games.settle(firstValueFrom(games.latest.state$(id)))
+    expect(await games.settle(games.note('a', id, 'refuse'))).toBe('NO')
+  }
+  await games.settle(games.note('a', 'known', 'same'))
+  await games.settle(games.latest.dispatch('unknown', 'remove'))
+  await games.cluster.advanceByAsync(3000)
+  expect(games.saves.map((save) => save.ids)).toEqual([['known']])
+})
+
+test('the commands of all callers and entities that arrive together share one save', async () => {
+  const games = new StoredGames({}, ['a'])
+  await games.settle(Promise.all([...ids, ...ids].map((id) => games.note('a', id, 'line'))))
+  expect(games.saves.map((save) => save.ids)).toEqual([ids])
+})
+
+test('idleMs only frees memory: the next command loads the row again', async () => {
+  const games = new StoredGames({ idleMs: 1000 }, ['a'])
+  const loads = (): number => games.calls.filter(({ method }) => method === 'load').length
+  for (const line of ['one', 'two']) await games.settle(games.note('a', 'x', line))
+  expect(loads()).toBe(1)
+  await games.cluster.advanceByAsync(3000)
+  expect([await games.settle(games.note('a', 'x', 'three')), loads()]).toEqual([3, 2])
+})
+
+test('a row keeps a bounded part of large replies, and each command is applied once', async () => {
+  const note = (game: Game, line: string) => ({ ...commands.note(game, line), reply: 'x'.repeat(50_000) as never })
+  const games = new StoredGames({ commands: { ...commands, note } }, ['a'])
+  await games.settle(Promise.all(ids.map((line) => games.note('a', 'x', line))))
+  expect(games.storedLogOf('x')).toEqual(ids)
+  expect(Math.max(...games.saves.map(({ writes }) => writes[0]!.meta.length))).toBeLessThan(110_000)
+})
+
+test('after a restart, 1,200 overdue timers fire within a second [slow]', async () => {
+  const games = new StoredGames()
+  const many = Array.from({ length: 1200 }, (_, i) => `game-${i}`)
+  for (const id of many) games.database.edit('game', id, { state: '{"log":[],"endsAtMs":1}', dueMs: 1 })
+  await games.cluster.advanceByAsync(1100)
+  expect(new Set(many.map((id) => games.storedLogOf(id)?.join()))).toEqual(new Set(['finished']))
+})
+
+test('ids gives the event loop a turn between its pages, even if the store answers at once', async () => {
+  const store = memoryStore()
+  const row = { expectedVersion: 0, version: 1, state: '{}', dueMs: null, meta: '{"format":1}' }
+  void store.save(
+    'game',
+    Array.from({ length: 1200 }, (_, i) => ({ ...row, id: String(i) })),
+  )
+  const games = new Games({ store }, ['a'])
+  const pages = games.latest.ids()[Symbol.asyncIterator]()
+  let waits = 0
+  for (let count = 0; count < 1200; count++) {
+    const next = pages.next()
+    const microtasks = async (): Promise<'waits'> => {
+      for (let i = 0; i < 50; i++) await Promise.resolve()
+      return 'waits'
+    }
+    if ((await Promise.race([next, microtasks()])) !== 'waits') continue
+    waits += 1
+    await games.settle(next)
+  }
+  expect(waits).toBe(3)
+})
+
+test('only a process with the role loads and saves rows', async () => {
+  const games = new StoredGames({ role: 'worker' }, ['web'])
+  games.start('worker', {}, { options: { roles: ['worker'] } })
+  await games.cluster.advanceByAsync(2000)
+  games.failNextSave('reply lost')
+  expect(await games.settle(games.note('web', 'x', 'line'))).toBe(1)
+  expect(new Set(games.calls.map(({ host }) => host))).toEqual(new Set(['worker']))
+})
+
+test.each([
+  { roles: ['worker'], outcomes: [undefined] },
+  { roles: [], outcomes: ['UNKNOWN_COMMAND'] },
+])('a command that the owner lacks is run by a caller with the role: $roles', async ({ roles, outcomes }) => {
+  const { finish: _, ...old } = commands
+  const games = new StoredGames({ role: 'worker' }, [])
+  games.start('old', { commands: old as typeof commands, timers: {} }, { options: { roles: ['worker'] } })
+  games.start('new', {}, { options: { roles } })
+  await games.cluster.advanceByAsync(4000)
+  const results = await games.cluster.settle(Promise.allSettled(ids.map((id) => games.latest.dispatch(id, 'finish'))))
+  const codes = results.map((result) =>
+    result.status === 'rejected' ? (result.reason as { code: string }).code : undefined,
+  )
+  expect([...new Set(codes)]).toEqual(outcomes)
+})
+
+test('a process that leaves finishes its handlers first, so a deploy repeats no event', async () => {
+  const texts: string[] = []
+  const news = ({ text }: { text: string }) => {
+    texts.push(text)
+    return timer(1500, games.cluster.scheduler)
+  }
+  const games: StoredGames = new StoredGames({ onEvent: { news } })
+  await games.settle(Promise.all(ids.map((id) => games.latest.dispatch(id, 'announce', [id]))))
+  games.cluster.leave('a')
+  await games.cluster.advanceByAsync(8000)
+  expect([games.cluster.names, texts.sort()]).toEqual([['b', 'c'], ids.toSorted()])
+})
+
+describe('a deploy', () => {
+  const forms = (): Record<string, GameOptions> => ({ with: { store: memoryStore() }, without: {} })
+
+  test.each([
+    ['adds', 'without', 'with'],
+    ['removes', 'with', 'without'],
+  ])('that %s the store is refused, and the old processes go on', async (_, before, after) => {
+    const games = new Games(forms()[before]!)
+    await games.settle(Promise.all(ids.map((id) => games.on('a').dispatch(id, 'note', 'one'))))
+    games.start('new', { store: forms()[after]!.store })
+    const early = games.latest.dispatch('x', 'note', 'early').catch((error: unknown) => error)
+    const refusal = await games.settle(games.latest.ready())
+    expect(refusal).toBeInstanceOf(ConfigError)
+    expect(String(refusal)).toMatch(
+      new RegExp(`has them ${after} a store, unlike .:7000; a deploy cannot add or remove "store"`),
+    )
+    expect(await early).toBeInstanceOf(Error)
+    await games.cluster.advanceByAsync(2000)
+    const replies = await games.cluster.settle(Promise.all(ids.map((id) => games.on('a').dispatch(id, 'note', 'two'))))
+    expect(new Set(replies)).toEqual(new Set([2]))
+  })
+
+  test('whose processes meet only later is reported on both sides', async () => {
+    const games = new Games({}, ['a'])
+    games.cluster.network.partition(['a'], ['b'])
+    games.start('b', { store: memoryStore() }, { seeds: ['b', 'a'] })
+    await games.settle(games.latest.dispatch('x', 'note', 'one'))
+    games.cluster.network.heal()
+    await games.cluster.advanceByAsync(30_000)
+    expect([games.messagesOf('entities-mixed').length, await games.logOf('x')]).toEqual([2, ['one']])
+  })
+})
+
+test.each<[GameOptions, string]>([
+  [{ patienceMs: 1000 }, 'option "patienceMs" has no meaning with "store"'],
+  [{ waitForBackup: true }, 'option "waitForBackup" has no meaning with "store"'],
+  [{ store: { query: () => [] } as never }, 'option "store" must be a store such as postgresStore(pool)'],
+])('createEntities refuses %j', (options, message) => {
+  const gossip = new SimulatedCluster().start('a')
+  expect(() => createEntities(gossip, 'game', { initial, commands, store: memoryStore(), ...options })).toThrow(message)
+})

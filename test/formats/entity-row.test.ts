@@ -1,0 +1,39 @@
+import type { StoreRow } from 'grapevine-rx/entities'
+import { decodeRow, encodeRow, rowFormat } from '../../src/entities/stored/row.js'
+import { StoredGames } from '../entities/stored/stored-games.js'
+import { goldenExamples } from './golden.js'
+
+const golden = goldenExamples(rowFormat) as unknown as Record<string, StoreRow>
+
+test.each(Object.entries(golden))('the row of %s is read and written as it is', (_, stored) => {
+  const decoded = decodeRow(stored)
+  expect(decoded.kind === 'row' && encodeRow(stored.id, decoded.row)).toEqual(stored)
+})
+
+test('entities deliver the event of a golden row, and fire its timer', async () => {
+  const news = jest.fn()
+  const games = new StoredGames({ onEvent: { news } }, ['a'])
+  games.database.edit('game', '17', golden['a game with a timer, an event and a receipt']!)
+  await games.cluster.advanceByAsync(21_000)
+  expect(news.mock.calls).toEqual([
+    [
+      { kind: 'news', text: 'won' },
+      { id: '17', key: '5d1c0a7e9b3f2468-1' },
+    ],
+  ])
+  expect(games.storedLogOf('17')).toEqual(['ada', 'finished'])
+})
+
+test.each([
+  ['a later version', { meta: '{"format":2}' }, /has version 2 .* reads only version 1/],
+  ['no version', { meta: 'plain text' }, /has no version .* reads only version 1/],
+  ['other fields than its version', { meta: '{"format":1,"timers":[1]}' }, /names version 1 .* does not match/],
+  ['a state that is not JSON', { state: '{log' }, /names version 1 .* does not match/],
+])('a row with %s is neither taken for absent nor overwritten', async (_, fields, problem) => {
+  const games = new StoredGames({ timeoutMs: 1000 })
+  games.database.edit('game', 'x', { state: '{"log":[]}', dueMs: 1, ...fields })
+  const failed = { code: 'STORE_FAILED', message: expect.stringMatching(problem) as string }
+  expect(await games.settle(games.latest.dispatch('x', 'note', 'line'))).toMatchObject(failed)
+  expect(await games.settle(games.latest.read('x'))).toMatchObject(failed)
+  expect([games.saves, games.messagesOf('unknown-format')[0]]).toEqual([[], failed.message])
+})
