@@ -1,6 +1,7 @@
 import { auditTime, merge, type Observable, switchMap } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import type { Gossip, Namespace } from '../index.js'
+import type { Farewell } from './acquaintances.js'
 import { Lane } from './caller/lane.js'
 import { ShardRoute } from './caller/shard-route.js'
 import type { EntitiesContext } from './context.js'
@@ -32,6 +33,10 @@ export class BackupForm implements Form {
 
   get hasHandedOver(): boolean {
     return this.#holder.hasHandedOver
+  }
+
+  get farewell(): Farewell {
+    return this.#holder.farewell
   }
 
   get idLists(): readonly IdList[] {

@@ -130,7 +130,7 @@ export class EntityNode {
   /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
   #retire(): void {
     this.#form.retire()
-    if (this.gossip.status.kind !== 'stopped') this.context.placement.withdraw()
+    if (this.gossip.status.kind !== 'stopped') this.context.placement.withdraw(this.#form.farewell)
   }
 
   #end(): void {

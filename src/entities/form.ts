@@ -1,4 +1,5 @@
 import type { Observable } from 'rxjs'
+import type { Farewell } from './acquaintances.js'
 import type { Lane } from './caller/lane.js'
 import type { Failure } from './protocol/commands.js'
 import type { IdsPage } from './protocol/steps.js'
@@ -27,6 +28,8 @@ export interface Form {
   readonly changed$: Observable<unknown>
   /** The process serves no more. Its own calls go on. Idempotent. */
   retire(): void
+  /** What the process tells its peers when it has retired. */
+  readonly farewell: Farewell
   /** The entities of this node end, with or without a handover. */
   end(): void
 }

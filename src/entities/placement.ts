@@ -15,10 +15,10 @@ import {
 } from 'rxjs'
 import { toolRole } from '../api/members.js'
 import { written$ } from '../api/own-values.js'
-import { BoundedMap } from '../core/lib/bounded-map.js'
 import { perform } from '../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/hash.js'
+import { Acquaintances, type Farewell } from './acquaintances.js'
 import {
   isSameTeam,
   nameOf,
@@ -42,14 +42,8 @@ interface Live {
   readonly isEnding: boolean
 }
 
-/** What this process remembers of a member that has been live. */
-interface Acquaintance {
-  readonly process: Process
-  /** Since when it has been failed, by the scheduler. `undefined` unless it has failed since it was last live. */
-  readonly failedSinceMs: number | undefined
-}
-
-const maxAcquaintances = 1024
+/** A farewell expires, because its node may stay. Its peers remember it. */
+const farewellLifeMs = 60_000
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
@@ -71,12 +65,11 @@ export class Placement {
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
   lacksZones = false
-  /**
-   * The members that have left, and may have handed over to peers that this node does not know: those that had failed before, and all
-   * of them if they are at least as many as the live processes.
-   */
-  #departed: readonly PeerName[] = []
-  readonly #acquaintances = new BoundedMap<PeerName, Acquaintance>(maxAcquaintances)
+  /** The peers that this node has not heard from since its entities began. */
+  #unheard: readonly PeerName[] = []
+  /** The members that this node knew by the time that it had heard from its peers. All others know this process from their start. */
+  #olderMembers: ReadonlySet<PeerName> = new Set()
+  readonly #acquaintances: Acquaintances
   readonly #teams = new BehaviorSubject<readonly Team[]>([])
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
@@ -96,11 +89,21 @@ export class Placement {
     private readonly settings: Pick<Settings, 'role' | 'patienceMs' | 'store'>,
   ) {
     this.#key = `process/${type}`
+    this.#acquaintances = new Acquaintances(gossip, keys)
   }
 
-  /** The members that may know a shard of which this process has never heard. */
-  get mayKnowMore(): readonly PeerName[] {
-    return [...this.live.map(nameOf), ...this.missing, ...this.#departed]
+  /** The members that may be cut off with a newer copy of any shard. None of them counts for longer than the patience. */
+  get awaited(): readonly PeerName[] {
+    return [...this.#unheard, ...this.#acquaintances.lostWithin(this.settings.patienceMs)]
+  }
+
+  /**
+   * The members that may know a shard of which this process has never heard. A younger one could only have it from them, because it
+   * begins no shard without this process. So processes that keep joining cannot keep a first takeover from ending.
+   */
+  mayKnow(shard: number): readonly PeerName[] {
+    const older = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name))
+    return [...new Set([...older, ...this.missing, ...this.#acquaintances.goneWith(shard)])]
   }
 
   teamOf(shard: number): Team {
@@ -120,16 +123,14 @@ export class Placement {
     return this.teamOf$(shard).pipe(map(ownerIn), distinctUntilChanged())
   }
 
-  /** Whether gossip says that a member has failed or left. A member that this node has not heard of yet has not. */
-  isDown(name: PeerName): boolean {
-    const status = this.gossip.members.get(name)?.status
-    return status === undefined ? this.#acquaintances.has(name) : status !== 'alive'
+  /** Whether a member has failed, left, or ended its entities. */
+  isGone(name: PeerName): boolean {
+    return this.#acquaintances.isGone(name)
   }
 
   /** Publishes the marker of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
   follow$(): Observable<never> {
-    const { name, members } = this.gossip
-    this.self = newProcess(name, members.get(name)?.generation ?? 0)
+    this.self = newProcess(this.gossip.name)
     return this.#publish$().pipe(switchMap(() => this.#followMembers$()))
   }
 
@@ -139,10 +140,17 @@ export class Placement {
     return this.#publish$()
   }
 
-  /** Removes the marker for good. */
-  withdraw(): void {
+  /** Replaces the marker for good. */
+  withdraw(farewell: Farewell): void {
+    if (this.#isWithdrawn) return
     this.#isWithdrawn = true
-    this.keys.delete(this.#key)
+    if (this.keys.get(this.#key) === undefined) return
+    try {
+      this.keys.set(this.#key, farewell, { ttlMs: farewellLifeMs })
+    } catch {
+      // The node is full. Peers need a farewell only for a shard that has had no takeover yet.
+      this.keys.delete(this.#key)
+    }
   }
 
   #publish$(): Observable<unknown> {
@@ -187,8 +195,13 @@ export class Placement {
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasMarker)
     this.missing = [...unheard, ...missing.map(({ name }) => name)]
-    const hasReturn = this.live.some((process) => this.#isBackAfterLong(process))
-    this.#remember(failed)
+    // The update that reports the last peer as heard is the first one that has all of its members.
+    if (this.#olderMembers.size === 0 || this.#unheard.length > 0)
+      this.#olderMembers = new Set(this.gossip.members.keys())
+    this.#unheard = unheard
+    // Half of the patience is enough, because the other side may have noticed the partition sooner.
+    const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.patienceMs / 2)
+    for (const member of this.gossip.members.values()) this.#remember(member)
     this.#place(candidatesAmong(live))
     if (hasReturn) this.#returned.next()
     this.#changed.next()
@@ -203,8 +216,13 @@ export class Placement {
     return role === undefined ? !roles.includes(toolRole) : roles.includes(role)
   }
 
-  #markerOf({ name }: Peer): Marker | undefined {
-    return this.keys.value(name, this.#key) as Marker | undefined
+  #valueOf({ name }: Peer): Marker | Farewell | undefined {
+    return this.keys.value(name, this.#key) as Marker | Farewell | undefined
+  }
+
+  #markerOf(member: Peer): Marker | undefined {
+    const value = this.#valueOf(member)
+    return value !== undefined && 'process' in value ? value : undefined
   }
 
   #asLive(member: Peer): Live | undefined {
@@ -214,27 +232,11 @@ export class Placement {
     return { process: marker.process, zone, isReady, isEnding: isDraining || marker.isClosing }
   }
 
-  /** Half of the patience is enough, because the other side may have noticed the partition sooner. */
-  #isBackAfterLong(process: Process): boolean {
-    const known = this.#acquaintances.get(nameOf(process))
-    if (known?.process !== process || known.failedSinceMs === undefined) return false
-    return this.keys.scheduler.now() - known.failedSinceMs >= this.settings.patienceMs / 2
-  }
-
-  /** The node forgets a peer that has left sooner than a takeover runs out of patience, so the placement keeps its own list. */
-  #remember(failed: readonly Peer[]): void {
-    const acquaintances = this.#acquaintances
-    for (const process of this.live) acquaintances.set(nameOf(process), { process, failedSinceMs: undefined })
-    for (const { name } of failed) {
-      const known = acquaintances.get(name)
-      if (known === undefined || known.failedSinceMs !== undefined) continue
-      acquaintances.set(name, { ...known, failedSinceMs: this.keys.scheduler.now() })
-    }
-    const left = [...acquaintances].filter(([name]) => (this.gossip.members.get(name)?.status ?? 'left') === 'left')
-    const haveMostLeft = left.length >= this.live.length
-    this.#departed = left
-      .filter(([, { failedSinceMs }]) => haveMostLeft || failedSinceMs !== undefined)
-      .map(([name]) => name)
+  #remember(member: Peer): void {
+    const value = this.#valueOf(member)
+    if (value === undefined) return
+    if ('process' in value) this.#acquaintances.noteMarker(member, value.process)
+    else this.#acquaintances.noteFarewell(member.name, value)
   }
 
   #place(candidates: readonly Live[]): void {

@@ -1,4 +1,5 @@
 import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
+import type { Farewell } from '../acquaintances.js'
 import type { EntitiesContext } from '../context.js'
 import { refused, type Topics } from '../protocol/steps.js'
 import { backupIn, shardCount, shardOf } from '../protocol/teams.js'
@@ -52,6 +53,12 @@ export class Holder {
 
   get hasEntities(): boolean {
     return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > copy.tombstones.size)
+  }
+
+  get farewell(): Farewell {
+    const { self } = this.context.placement
+    const shared = this.shards.filter(({ teams }) => teams.flat().some((voter) => voter !== self))
+    return { sharedShards: shared.map(({ number }) => number) }
   }
 
   /** Whether this process may end: no takeover needs it, or no other process is left to take over. */

@@ -1,52 +1,53 @@
 import type { SchedulerLike } from 'rxjs'
 import type { Wait } from '../protocol/steps.js'
 
-/** The most that one attempt counts. A longer time was a pause of this process, after which its view of the cluster is stale. */
-const maxAttemptMs = 5000
-/** After this long without a blocked attempt, the wait has ended, even if this process was not told. */
+/** After this long without a sign of a blocked takeover, the wait has ended, even if this process was not told. */
 const maxBreakMs = 20_000
 
+/** A wait by the scheduler of this process. */
+interface OwnWait {
+  readonly epoch: number
+  readonly sinceMs: number
+  readonly lastSignMs: number
+}
+
 /**
- * Counts how long the takeovers of one shard have waited for missing voters. Promises and votes pass the count on, so the next owner
+ * Measures how long the takeovers of one shard have waited for missing voters. Promises and votes pass the time on, so the next owner
  * continues it when processes join or crash meanwhile.
  */
 export class Patience {
-  #wait: Wait | undefined
-  #countedMs = -Infinity
+  #wait: OwnWait | undefined
 
   constructor(private readonly scheduler: SchedulerLike) {}
 
   /** `undefined` unless takeovers are blocked. */
   get wait(): Wait | undefined {
-    return this.scheduler.now() - this.#countedMs <= maxBreakMs ? this.#wait : undefined
+    const nowMs = this.scheduler.now()
+    if (this.#wait === undefined || nowMs - this.#wait.lastSignMs > maxBreakMs) return undefined
+    return { epoch: this.#wait.epoch, forMs: Math.floor(nowMs - this.#wait.sinceMs) }
   }
 
-  /** Takes the count of another process, if that is about a newer configuration, or is longer. */
+  /** Takes the wait of another process, if that is about a newer configuration, or is longer. */
   adopt(other: Wait | undefined): void {
     if (other === undefined) return
     const own = this.wait
     const isAhead =
       own === undefined || other.epoch > own.epoch || (other.epoch === own.epoch && other.forMs > own.forMs)
-    if (isAhead) this.#set(other)
+    const nowMs = this.scheduler.now()
+    if (isAhead) this.#wait = { epoch: other.epoch, sinceMs: nowMs - other.forMs, lastSignMs: nowMs }
+    else this.#wait &&= { ...this.#wait, lastSignMs: nowMs }
   }
 
-  /** Counts an attempt that was blocked by the configuration of this epoch. Returns the whole wait so far, in milliseconds. */
-  countBlocked(epoch: number): number {
-    const own = this.wait
-    const sinceCountMs = Math.min(maxAttemptMs, this.scheduler.now() - this.#countedMs)
-    // An attempt finds an older configuration if the last process with the newest one has crashed. The wait is still the same.
-    const isSameWait = own !== undefined && own.epoch >= epoch
-    const wait = isSameWait ? { epoch: own.epoch, forMs: own.forMs + sinceCountMs } : { epoch, forMs: 0 }
-    this.#set(wait)
-    return wait.forMs
+  /**
+   * Notes an attempt that the configuration of this epoch has blocked, and returns the whole wait so far, in milliseconds. An attempt
+   * finds an older configuration if the last process with the newest one has crashed. The wait is then still the same.
+   */
+  noteBlocked(epoch: number): number {
+    this.adopt({ epoch, forMs: 0 })
+    return this.wait?.forMs ?? 0
   }
 
   end(): void {
     this.#wait = undefined
-  }
-
-  #set(wait: Wait): void {
-    this.#wait = wait
-    this.#countedMs = this.scheduler.now()
   }
 }

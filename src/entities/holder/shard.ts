@@ -226,12 +226,12 @@ export class Shard {
 
   #vote(): Vote {
     const { config, copy } = this
-    const { self, mayKnowMore } = this.context.placement
+    const { placement } = this.context
     const { wait } = this.patience
-    if (config === undefined) return { mayKnowMore, wait }
+    if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number), wait }
     if (copy === undefined) return { config, wait }
     const { branch, epoch, version, isEmpty } = copy
-    return { config, head: { process: self, branch, epoch, version, isEmpty }, wait }
+    return { config, head: { process: placement.self, branch, epoch, version, isEmpty }, wait }
   }
 
   /** Reads the sources one after the other, page by page, and emits the combined copy. */

@@ -9,20 +9,14 @@ export const shardCount = 64
 export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
 
 /**
- * One life of a node, such as `1798329600000-9f2c41d07be3 web-1:7000`: its generation, a random id, and its name. A restart under the same
- * name is a new process, which holds nothing. It is a text, so that it can be compared and be a key.
+ * One life of a node, such as `9f2c41d07be3 web-1:7000`: a random id, and its name. A restart under the same name is a new process, which
+ * holds nothing. It is a text, so that it can be compared and be a key.
  */
 export type Process = string
 
-export const newProcess = (name: PeerName, generation: number): Process => `${generation}-${randomId(6)} ${name}`
+export const newProcess = (name: PeerName): Process => `${randomId(6)} ${name}`
 
 export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
-
-const generationOf = (process: Process): number => Number.parseInt(process)
-
-/** Whether `later` proves that `earlier` has ended. Another id alone does not, because a late answer may come from a predecessor. */
-export const isRestartOf = (later: Process, earlier: Process): boolean =>
-  nameOf(later) === nameOf(earlier) && generationOf(later) > generationOf(earlier)
 
 /** The voters of a shard, in this order: its owner, its backup, and a witness without a copy. A small cluster lacks the last ones. */
 export type Team = readonly Process[]

@@ -1,5 +1,5 @@
 import { type Answer, type Config, type Head, type PromiseResponse, teamsOf, type Vote } from '../protocol/steps.js'
-import { holdersIn, isRestartOf, nameOf, type Process, type Team } from '../protocol/teams.js'
+import { holdersIn, nameOf, type Process, type Team } from '../protocol/teams.js'
 import type { PeerName } from '../../index.js'
 
 /** What a poll does next. */
@@ -8,6 +8,18 @@ export type Move =
   | { readonly kind: 'ask'; readonly processes: readonly Process[] }
   /** No further answer is needed, or none can come. */
   | { readonly kind: 'end' }
+
+/** What a poll knows before it asks. */
+export interface Start {
+  /** The new team. */
+  readonly team: Team
+  /** The processes that may be asked. */
+  readonly live: readonly Process[]
+  /** Whether the poll waits for all of them in any case. */
+  readonly mustAskAll: boolean
+  /** The voters that an earlier poll has found. They have started before any answer to this one. */
+  readonly knownVoters: readonly Process[]
+}
 
 /**
  * Collects the promises for one epoch, and says what they show. It sends nothing itself.
@@ -22,31 +34,27 @@ export class Poll {
   readonly #asked = new Set<Process>()
   readonly #unanswered = new Set<Process>()
 
-  /**
-   * @param team The new team.
-   * @param live The processes that may be asked. One that starts later must not vote for the first configuration of a shard.
-   * @param mustAskAll Whether the poll waits for all of them in any case.
-   */
-  constructor(
-    readonly team: Team,
-    private readonly live: readonly Process[],
-    private readonly mustAskAll: boolean,
-  ) {}
+  constructor(private readonly start: Start) {}
+
+  get team(): Team {
+    return this.start.team
+  }
 
   /** The processes that have promised. */
   get present(): Process[] {
     return [...this.#votes.keys()]
   }
 
-  /** Whether each live process has promised. */
-  get isComplete(): boolean {
-    return this.live.every((process) => this.#votes.has(process))
-  }
-
   /** The newest configuration in the votes. Within an epoch, that is the one without the former teams. */
   get config(): Config | undefined {
     const configs = [...this.#votes.values()].flatMap(({ config }) => config ?? [])
     return configs.sort((a, b) => b.epoch - a.epoch || a.formerTeams.length - b.formerTeams.length)[0]
+  }
+
+  /** The voters of all teams in that configuration. */
+  get voters(): Process[] {
+    const { config } = this
+    return config === undefined ? [] : teamsOf(config).flat()
   }
 
   /** The newest copy of each branch. */
@@ -56,24 +64,17 @@ export class Poll {
     return heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
   }
 
-  /** The voters that have not promised, in those teams of the configuration that lack a majority. */
-  get absentVoters(): Process[] {
-    const { config } = this
-    const teams = config === undefined ? [] : teamsOf(config)
-    return teams.filter((team) => !this.#hasMajorityOf(team)).flatMap((team) => this.#absentOf(team))
-  }
-
   /** The members that may know a newer state and have not promised. A shard without a configuration is new, unless they know better. */
   get needed(): PeerName[] {
-    if (this.config !== undefined) return [...new Set(this.absentVoters.map(nameOf))]
+    if (this.config !== undefined) return [...new Set(this.#absentVoters.map(nameOf))]
     const present = this.present.map(nameOf)
     const named = [...this.#votes.values()].flatMap(({ mayKnowMore = [] }) => mayKnowMore)
     return [...new Set(named)].filter((name) => !present.includes(name))
   }
 
-  /** Whether a later process with the same name has promised, which proves that this one has ended. */
-  hasRestarted(process: Process): boolean {
-    return this.present.some((other) => isRestartOf(other, process))
+  /** Whether it has found a configuration, and all voters that it still needs have provably ended. */
+  get lacksOnlyRestartedVoters(): boolean {
+    return this.config !== undefined && this.#absentVoters.every((voter) => this.#hasRestarted(voter))
   }
 
   noteAsked(process: Process): void {
@@ -92,12 +93,12 @@ export class Poll {
   /** Asks in widening circles: the old and the new holders; if a majority is missing, the other voters; and then all. */
   nextMove(): Move {
     if (this.rivalEpoch !== undefined) return { kind: 'end' }
-    const { config, team, live } = this
-    const mayHaveBranches = this.mustAskAll || this.heads.length > 1
-    const isEnough = config !== undefined && this.absentVoters.length === 0
+    const { config, voters } = this
+    const { team, live, mustAskAll } = this.start
+    const mayHaveBranches = mustAskAll || this.heads.length > 1
+    const isEnough = config !== undefined && this.#absentVoters.length === 0
     // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
     const holders = [...holdersIn(team), ...holdersIn(config?.team ?? [])]
-    const voters = config === undefined ? [] : teamsOf(config).flat()
     const circles = [mayHaveBranches ? live : holders, ...(isEnough ? [] : [voters, live])]
     for (const circle of circles) {
       const processes = live.filter((process) => circle.includes(process) && !this.#asked.has(process))
@@ -105,6 +106,13 @@ export class Poll {
       if (isOpen) return { kind: 'ask', processes }
     }
     return { kind: 'end' }
+  }
+
+  /** The voters that have not promised, in those teams of the configuration that lack a majority. */
+  get #absentVoters(): Process[] {
+    const { config } = this
+    const teams = config === undefined ? [] : teamsOf(config)
+    return teams.filter((team) => !this.#hasMajorityOf(team)).flatMap((team) => this.#absentOf(team))
   }
 
   #absentOf(team: Team): Process[] {
@@ -115,6 +123,14 @@ export class Poll {
   #hasMajorityOf(team: Team): boolean {
     const absent = this.#absentOf(team)
     if (2 * absent.length < team.length) return true
-    return 2 * absent.length === team.length && absent.every((process) => this.hasRestarted(process))
+    return 2 * absent.length === team.length && absent.every((process) => this.#hasRestarted(process))
+  }
+
+  /**
+   * Whether another process has promised under the name of an absent voter, after that voter had started. A vote from before then may
+   * be the late answer of its predecessor. Generations would not tell, because a node may raise its own at any time.
+   */
+  #hasRestarted(voter: Process): boolean {
+    return this.start.knownVoters.includes(voter) && this.present.some((other) => nameOf(other) === nameOf(voter))
   }
 }

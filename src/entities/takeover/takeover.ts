@@ -25,6 +25,7 @@ import {
   timer,
 } from 'rxjs'
 import { type Emit, handle } from '../../core/lib/operators.js'
+import type { PeerName } from '../../index.js'
 import type { EntitiesContext } from '../context.js'
 import type { Shard } from '../holder/shard.js'
 import {
@@ -38,7 +39,7 @@ import {
   refused,
   teamsOf,
 } from '../protocol/steps.js'
-import { backupIn, holdersIn, isSameTeam, type Process, type Team } from '../protocol/teams.js'
+import { backupIn, holdersIn, isSameTeam, nameOf, type Process, type Team } from '../protocol/teams.js'
 import { type Move, Poll } from './poll.js'
 
 export const firstRetryMs = 20
@@ -65,7 +66,9 @@ interface Attempt {
 
 /** Makes this process the owner of one shard. It tries one epoch after the other until it succeeds. */
 export class Takeover {
+  /** What the last attempt has found. */
   #rivalEpoch = 0
+  #knownVoters: readonly Process[] = []
 
   constructor(
     private readonly shard: Shard,
@@ -92,7 +95,7 @@ export class Takeover {
     const epoch = Math.max(this.#rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
     const step = { shard: shard.number, epoch }
     const team = placement.teamOf(shard.number)
-    const poll = new Poll(team, placement.live, shard.mustAskAll)
+    const poll = new Poll({ team, live: placement.live, mustAskAll: shard.mustAskAll, knownVoters: this.#knownVoters })
     const established$ = defer(() => this.#establish$(step, poll, this.#decide(poll)))
     return concat(this.#collectPromises$(step, poll), established$).pipe(map((isServing) => ({ team, isServing })))
   }
@@ -122,31 +125,37 @@ export class Takeover {
   }
 
   #decide(poll: Poll): Decision {
-    const { config, needed, present, rivalEpoch, team } = poll
+    const { present, rivalEpoch, team, voters } = poll
     this.#rivalEpoch = rivalEpoch ?? 0
-    const hasHolders = holdersIn(team).every((holder) => present.includes(holder))
-    if (rivalEpoch !== undefined || !hasHolders) return { kind: 'retry' }
+    this.#knownVoters = voters
+    if (rivalEpoch !== undefined) return { kind: 'retry' }
+    // The patience also runs while the new holders are absent.
+    const decision = this.#decideOnVoters(poll)
+    return holdersIn(team).every((holder) => present.includes(holder)) ? decision : { kind: 'retry' }
+  }
+
+  #decideOnVoters(poll: Poll): Decision {
+    const { config, needed, present, team } = poll
     const formerTeams = config === undefined ? [] : teamsOf(config).filter((other) => !isSameTeam(other, team))
     if (needed.length === 0) return { kind: 'continue', formerTeams }
+    const awaited = poll.lacksOnlyRestartedVoters ? this.#othersThan(present) : needed
+    if (awaited.length > 0) return this.#decideWhileBlocked(config, awaited)
     // The former teams still count. Otherwise this takeover and one that it has not heard of could both succeed.
-    if (this.#isWaitingPointless(poll))
-      return { kind: 'branch', formerTeams, reason: `these processes have restarted: ${needed.join(', ')}` }
-    return this.#decideWhileBlocked(poll)
+    return { kind: 'branch', formerTeams, reason: `these processes have restarted: ${needed.join(', ')}` }
   }
 
-  /** Whether all members have promised, and the absent voters have provably ended. */
-  #isWaitingPointless(poll: Poll): boolean {
-    const { live, missing } = this.context.placement
-    const hasHeardAll = missing.length === 0 && poll.isComplete && live.every((one) => poll.present.includes(one))
-    return hasHeardAll && poll.config !== undefined && poll.absentVoters.every((voter) => poll.hasRestarted(voter))
+  /** No takeover waits for a voter that has restarted. But that voter may have passed the shard on to any other member. */
+  #othersThan(present: readonly Process[]): PeerName[] {
+    const { live, awaited } = this.context.placement
+    return [...new Set([...live.filter((process) => !present.includes(process)).map(nameOf), ...awaited])]
   }
 
-  #decideWhileBlocked({ config, needed }: Poll): Decision {
+  #decideWhileBlocked(config: Config | undefined, awaited: readonly PeerName[]): Decision {
     const { shard } = this
     const { placement, patienceMs, isLossy, reports } = this.context
-    const reason = `these processes do not answer: ${needed.join(', ')}`
-    const waitedMs = shard.patience.countBlocked(config?.epoch ?? 0)
-    const hasWaitedEnough = waitedMs >= patienceMs || (isLossy && needed.every((name) => placement.isDown(name)))
+    const reason = `these processes do not answer: ${awaited.join(', ')}`
+    const waitedMs = shard.patience.noteBlocked(config?.epoch ?? 0)
+    const hasWaitedEnough = waitedMs >= patienceMs || (isLossy && awaited.every((name) => placement.isGone(name)))
     // The larger side of a partition may go on without a loss, so the small side begins no branch that no caller needs.
     // Lossy entities do, because their first caller could not wait for the next attempt.
     const isNeeded = isLossy || shard.isWanted || !placement.isMinority
