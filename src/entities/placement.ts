@@ -98,12 +98,12 @@ export class Placement {
   }
 
   /**
-   * The members that may know a shard of which this process has never heard. A younger one could only have it from them, because it
-   * begins no shard without this process. So processes that keep joining cannot keep a first takeover from ending.
+   * The members that may have a configuration of a shard for which this process has none. A younger member begins no shard without a
+   * promise of this process. So it counts only if it was in such a team, and members that keep joining delay no first takeover.
    */
-  mayKnow(shard: number): readonly PeerName[] {
-    const older = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name))
-    return [...new Set([...older, ...this.missing, ...this.#acquaintances.goneWith(shard)])]
+  mayKnow(shard: number, promisedVoters: ReadonlySet<PeerName>): readonly PeerName[] {
+    const live = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name) || promisedVoters.has(name))
+    return [...new Set([...live, ...this.missing, ...this.#acquaintances.goneWith(shard)])]
   }
 
   teamOf(shard: number): Team {

@@ -132,7 +132,7 @@ describe('a process refuses', () => {
     // With this marker gone, the process does not take the shard back.
     gossip.namespace('entities').delete('process/counter')
     const epoch = Number.MAX_SAFE_INTEGER - 10
-    await ask('promise', { shard: 0, epoch })
+    await ask('promise', { shard: 0, epoch, team: [] })
     expect(await ask('install', { config: config(epoch, process), branch: 1, sources: [] })).toBe('done')
     return { ask, epoch, process }
   }

@@ -1,4 +1,6 @@
 // For which processes a takeover waits, and for how long.
+import { createMessages } from 'grapevine-rx/messages'
+import type { Answer, PromiseResponse } from '../../src/entities/protocol/steps.js'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 /** Adds to all counters, and returns a function that says how many of them have answered so far. */
@@ -38,6 +40,26 @@ describe('the first takeover of a shard [slow]', () => {
       await fleet.cluster.advanceByAsync(1500)
     }
     expect([answered(), fleet.problems]).toEqual([ids.length, []])
+  })
+
+  test('waits for a younger member once a voter has promised a team with it', async () => {
+    const fleet = createTogether(1)
+    const { cluster } = fleet
+    cluster.network.partition(['c'])
+    fleet.start('d')
+    const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
+    await cluster.advanceByAsync(1000)
+    const processOn = (host: string): string =>
+      (cluster.gossip(host).namespace('entities').get('process/counter') as { process: string }).process
+    const namesYounger = async (shard: number, epoch: number): Promise<boolean> => {
+      const request = { to: processOn('a'), kind: 'promise', steps: [{ shard, epoch, team: [processOn('d')] }] }
+      const [answer] = await cluster.settle(
+        messages.request<Answer<PromiseResponse>[]>('a:7000', 'counter/steps', request),
+      )
+      return JSON.stringify(answer).includes('d:7000')
+    }
+    const epoch = 2 ** 50
+    expect([await namesYounger(0, epoch), await namesYounger(0, epoch + 1000)]).toEqual([false, true])
   })
 
   test('does not wait for members that have left in good order while another one was cut off', async () => {

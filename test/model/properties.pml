@@ -3,7 +3,7 @@
 #define CHECK(property, condition) property = (condition); assert(property)
 
 /* A user would notice if one of these failed. */
-hidden byte commandsAreKept, commandsHaveOneOrder, readsAreFresh;
+hidden byte commandsAreKept, commandsHaveOneOrder, readsAreFresh, leaversAreNotNeeded;
 
 /*
  * These fail some steps before a user would notice, and so reach beyond the bounds. A variant without a rule does not
@@ -50,6 +50,11 @@ inline checkReads(c) {
       CHECK(readsAreFresh, stale == NONE || (RULE(readWaitsForBackup) && HAS_BACKUP(stale) && !FOLLOWS(stale, j)))
     }
   }
+}
+
+/* Unless a process has crashed, the processes that have not left are enough for a takeover. */
+inline checkLeavers(t) {
+  CHECK(leaversAreNotNeeded, restarts > 0 || !HAS_HEARD_ALL(t) || takeover[t].finding != MUST_WAIT)
 }
 
 inline collectRowsInCopies() {

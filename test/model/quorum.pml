@@ -2,8 +2,11 @@
 
 hidden byte formedBy, teamSize, present, restarted, unheard;
 
-/* A vote of an earlier process proves nothing, because the voter may have started since: `isRestartOf`. */
-#define PROVES_RESTART(voting, voter) (voting > voter || (voting < voter && !RULE(restartIsLaterGeneration)))
+/*
+ * A vote of an earlier process proves nothing, because the voter may have started since. `#hasRestarted` knows that a
+ * process is the later one if the voter was found before that process was asked.
+ */
+#define PROVES_RESTART(voting, voter) (voting > voter || (voting < voter && !RULE(restartIsLaterProcess)))
 
 /* Counts the members of the team that takeover u has formed, by what takeover t has heard under their names. */
 inline countTeam(t, u) {
@@ -31,13 +34,16 @@ inline countTeam(t, u) {
 #define HALF_IS_ENOUGH (2 * present == teamSize && (unheard == 0 || !RULE(halfNeedsRestart)))
 #define TEAM_HAS_QUORUM (2 * present > teamSize || HALF_IS_ENOUGH || !RULE(takeoverNeedsQuorum))
 
-/* The model assumes that a takeover that waits for all members knows all of them. */
-#define HAS_HEARD_ALL(t) (takeover[t].voted == ALL_NAMES)
+/* The members that a vote without a configuration names: `mayKnow` of src/entities/placement.ts. */
+#define OLDER_THAN(n) (process[n].generation == 0 -> FIRST(n) : ALL_NAMES)
+#define NAMED_BY(n) \
+  ((RULE(votesNameOlderMembers) -> OLDER_THAN(n) : 0) | (RULE(votesNamePromisedTeams) -> process[n].promisedTeams : 0))
+#define HAS_HEARD_NAMED(t) IS_SUBSET(takeover[t].named, takeover[t].voted | haveLeft)
 
 inline assessVotes(t) {
   if
   :: takeover[t].config == NONE ->
-    takeover[t].finding = (HAS_HEARD_ALL(t) || !RULE(newShardWaitsForAll) -> IS_NEW_SHARD : MUST_WAIT)
+    takeover[t].finding = (HAS_HEARD_NAMED(t) || !RULE(newShardWaitsForNamed) -> IS_NEW_SHARD : MUST_WAIT)
   :: else ->
     takeover[t].finding = HAS_QUORUM;
     for (formedBy : 1 .. TAKEOVERS) {
@@ -47,10 +53,10 @@ inline assessVotes(t) {
       fi
     }
   fi;
-  skip
+  checkLeavers(t)
 }
 
-/* As in `#isWaitingPointless`, a takeover waits for no restarted voter. But any other member may still have a copy. */
+/* A takeover waits for no restarted voter. But any other member may still have a copy. */
 inline assessTeam(t, u) {
   countTeam(t, u);
   if

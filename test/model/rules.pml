@@ -10,8 +10,10 @@ mtype = {
   takeoverNeedsQuorum,
   halfNeedsRestart,
   restartIsNewProcess,
-  restartIsLaterGeneration,
-  newShardWaitsForAll,
+  restartIsLaterProcess,
+  newShardWaitsForNamed,
+  votesNameOlderMembers,
+  votesNamePromisedTeams,
   lossWaitsForAll,
 
   /* takeover.pml */
@@ -24,12 +26,17 @@ mtype = {
   lossKeepsFormerTeams,
   lossIsReported,
   installChecksEpoch,
+  ownerInstallsLast,
   acceptChecksEpoch,
   acceptFollowsInstall,
   serveFollowsAccept,
   learnFollowsServe,
   learnChecksEpoch,
-  learnChecksBranch
+  learnChecksBranch,
+
+  /* leaves.pml */
+  voterStays,
+  offeredTeamCounts
 }
 
 /* Whether a rule applies in this variant. WITHOUT is 0 if all of them do. */

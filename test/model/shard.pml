@@ -10,7 +10,7 @@
  * runs out of patience, and a merge of two branches keeps all rows.
  *
  * Each variant in variants.ts sets these constants:
- *   NAMES, TAKEOVERS, COMMANDS, RESTARTS   the bounds: at most 5, 5, 2 and 3
+ *   NAMES, TAKEOVERS, COMMANDS, RESTARTS, LEAVES   the bounds: at most 5, 5, 2, 3 and 2
  *   FIRST_TEAM     takeover 1 is complete, and its team has this size; 0 for a new shard
  *   MAX_TEAM       the most members that a later team may have: 1, 2 or 3
  *   SHARED_EPOCH   this takeover has the same epoch as the one before it; 0 for none
@@ -24,24 +24,20 @@
 #include "quorum.pml"
 #include "takeover.pml"
 #include "commands.pml"
+#include "leaves.pml"
 
 /* A restart keeps the name of a process, and nothing else. */
 #define CAN_RESTART(n) (restarts < RESTARTS && RUN_ALLOWS_RESTART(n))
 inline restart(n) {
   printf("process %d restarts\n", n);
   restarts++;
-  process[n].generation = process[n].generation + RULE(restartIsNewProcess);
-  process[n].promised = 0;
-  process[n].config = NONE;
-  process[n].isReleased = false;
-  process[n].serves = NONE;
-  dropCopy(n)
+  endProcess(n)
 }
 
 #define STEPS_OF_TAKEOVER(t, n) \
-  :: d_step { CAN_BEGIN(t, n) -> begin(t, n) } \
+  :: atomic { CAN_BEGIN(t, n) -> CHOOSE_TEAM_AT_BEGIN(t, n); d_step { begin(t, n) } } \
   :: d_step { CAN_PROMISE(t, n) -> promise(t, n) } \
-  :: atomic { CAN_DECIDE(t, n) -> chooseTeam(t, n); d_step { decide(t, n) } } \
+  :: atomic { CAN_DECIDE(t, n) -> CHOOSE_TEAM_AT_DECISION(t, n); d_step { decide(t, n) } } \
   :: d_step { CAN_INSTALL(t, n) -> install(t, n) } \
   :: d_step { CAN_ACCEPT(t, n) -> acceptConfig(t, n) } \
   :: d_step { CAN_SERVE(t, n) -> serve(t, n) } \
@@ -54,6 +50,7 @@ proctype Name(byte n) {
   :: d_step { CAN_APPEND(0, n) -> append(0, n) }
   :: d_step { CAN_APPEND(1, n) -> append(1, n) }
   :: d_step { CAN_RESTART(n) -> restart(n) }
+  :: d_step { CAN_LEAVE(n) -> leave(n) }; break
 #if RUNS == SORTED_BY_EPOCH
   STEPS_OF_TAKEOVER(current, n)
   :: d_step { n == 0 && CAN_END_EPOCH -> endEpoch() }

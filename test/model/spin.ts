@@ -33,6 +33,7 @@ const constantsOf = ({ bounds, without }: Variant): string[] => [
   `-DTAKEOVERS=${bounds.takeovers}`,
   `-DCOMMANDS=${bounds.commands}`,
   `-DRESTARTS=${bounds.restarts}`,
+  `-DLEAVES=${bounds.leaves}`,
   `-DFIRST_TEAM=${bounds.firstTeam}`,
   `-DMAX_TEAM=${bounds.maxTeam}`,
   `-DSHARED_EPOCH=${bounds.sharedEpoch}`,

@@ -7,6 +7,8 @@
 #define IS_SUBSET(a, b) (((a) & ~(b)) == 0)
 #define ALL_NAMES FIRST(NAMES)
 
+/* Names count from 0 in the order in which their first processes have joined. */
+
 /* Takeovers count from 1 in the order of their epochs, which need not be their order in time. */
 #define NONE 0
 #define EPOCH(t) ((t) - (SHARED_EPOCH > 0 && (t) >= SHARED_EPOCH))
@@ -24,6 +26,8 @@ typedef Process {
   unsigned promised : 3;     /* An epoch. */
   unsigned config : 3;       /* The takeover whose configuration it has. */
   unsigned isReleased : 1;   /* That configuration no longer has the former teams. */
+  unsigned hasOffered : 1;   /* It has offered a team to a backup: `offeredTeam`. */
+  unsigned promisedTeams : 5; /* The names in the teams that it has promised, while it has no configuration. */
   unsigned serves : 3;       /* The takeover that has made it the owner. */
   Copy copy
 }
@@ -47,6 +51,7 @@ typedef Takeover {
   unsigned team : 5;         /* The holders and the witness. */
   unsigned former : 6;       /* The takeovers whose teams still count. */
   unsigned voted : 5;
+  unsigned named : 5;        /* The members that may know more, by the votes without a configuration. */
   unsigned accepted : 5;
   unsigned finding : 2;
   unsigned config : 3;       /* The newest configuration among the votes. */
@@ -72,7 +77,8 @@ typedef Command {
 Process process[NAMES];
 Takeover takeover[TAKEOVERS + 1];
 Command command[2];          /* In the order in which owners apply them. */
-byte restarts;
+byte restarts, leaves;
+byte haveLeft;               /* A set of names. They do not start again. */
 byte lastServed;             /* Only the properties read it. */
 
 /* Hidden variables are no part of a state. They have a meaning only within one step. */
@@ -89,6 +95,9 @@ hidden byte i, j;
 #define REACHES(t, n) (takeover[t].generation[n] == process[n].generation)
 #define IS_PROMISED(t, n) (process[n].promised == EPOCH(t))
 
+/* The model assumes that a takeover that waits for all members knows all of them. */
+#define HAS_HEARD_ALL(t) ((takeover[t].voted | haveLeft) == ALL_NAMES)
+
 inline setCopy(target, newInstalledBy, newBranch, newVersion, newRows) {
   target.installedBy = newInstalledBy;
   target.branch = newBranch;
@@ -98,4 +107,16 @@ inline setCopy(target, newInstalledBy, newBranch, newVersion, newRows) {
 
 inline dropCopy(n) {
   setCopy(process[n].copy, NONE, NONE, 0, 0)
+}
+
+/* No request reaches an ended process, and the next one under its name knows nothing. */
+inline endProcess(n) {
+  process[n].generation = process[n].generation + RULE(restartIsNewProcess);
+  process[n].promised = 0;
+  process[n].config = NONE;
+  process[n].isReleased = false;
+  process[n].hasOffered = false;
+  process[n].promisedTeams = 0;
+  process[n].serves = NONE;
+  dropCopy(n)
 }

@@ -36,6 +36,8 @@ inline promise(t, n) {
   takeover[t].generation[n] = process[n].generation;
   countConfig(takeover[t], process[n]);
   countCopy(takeover[t], process[n]);
+  takeover[t].named = (takeover[t].config == NONE -> takeover[t].named | NAMED_BY(n) : 0);
+  process[n].promisedTeams = (process[n].config == NONE -> process[n].promisedTeams | takeover[t].team : 0);
   assessVotes(t)
 }
 
@@ -80,22 +82,35 @@ inline countCopy(found, vote) {
 
 /*
  * The backup must have promised, and the witness need not. The code has its team from the start, and waits for that
- * backup. No step reads the team before this one, so choosing it here gives the same runs with fewer states.
+ * backup. Only the votes for a new shard read the team before the decision. So the other variants choose it then, which
+ * gives the same runs with fewer states.
  */
-inline chooseTeam(t, n) {
+#if FIRST_TEAM == 0
+#define CHOOSE_TEAM_AT_BEGIN(t, n) chooseTeam(t, n, ALL_NAMES)
+#define CHOOSE_TEAM_AT_DECISION(t, n) takeover[t].owner = n
+#else
+#define CHOOSE_TEAM_AT_BEGIN(t, n) skip
+#define CHOOSE_TEAM_AT_DECISION(t, n) chooseTeam(t, n, takeover[t].voted)
+#endif
+inline chooseTeam(t, n, backups) {
   takeover[t].owner = n;
   takeover[t].holders = ONLY(n);
-  ADD_AT_MOST_ONE(takeover[t].holders, (IS_LAST(t) || MAX_TEAM == 1 -> 0 : takeover[t].voted & ~ONLY(n)));
+  ADD_AT_MOST_ONE(takeover[t].holders, (IS_LAST(t) || MAX_TEAM == 1 -> 0 : backups & ~ONLY(n)));
   takeover[t].team = takeover[t].holders;
   ADD_AT_MOST_ONE(takeover[t].team, (HAS_BACKUP(t) && MAX_TEAM == 3 -> ALL_NAMES & ~takeover[t].holders : 0))
 }
 
 #define MAY_OWN(t, n) \
-  (REACHES(t, n) && (RULE(ownerPromisesFirst) -> takeover[t].owner == n : HAS(takeover[t].voted, n)))
+  (REACHES(t, n) && (RULE(ownerPromisesFirst) -> takeover[t].owner == n : HAS(takeover[t].holders, n)))
 #define IS_LOSS(t) (takeover[t].finding == MAY_HAVE_LOST)
 #define KEEPS_FORMER_TEAMS(t) (RULE(formerTeamsCount) && (!IS_LOSS(t) || RULE(lossKeepsFormerTeams)))
 
-#define CAN_DECIDE(t, n) (takeover[t].phase == ASKING && MAY_OWN(t, n) && takeover[t].finding != MUST_WAIT)
+/* Only in a merge does the owner install first, because the backup then copies its result. */
+#define INSTALLS_LAST(t) (HAS_BACKUP(t) && !takeover[t].isMerge && RULE(ownerInstallsLast))
+
+#define CAN_DECIDE(t, n) \
+  (takeover[t].phase == ASKING && MAY_OWN(t, n) && IS_SUBSET(takeover[t].holders, takeover[t].voted) && \
+   takeover[t].finding != MUST_WAIT)
 inline decide(t, n) {
   printf("process %d decides takeover %d from configuration %d: holders {%d}, team {%d}, rows {%d}\n",
     n, t, takeover[t].config, takeover[t].holders, takeover[t].team, takeover[t].copy.rows);
@@ -108,12 +123,14 @@ inline decide(t, n) {
   CHECK_EARLY(takeoverFindsLastServed, t <= lastServed || takeover[t].config >= lastServed);
   takeover[t].phase = DECIDED;
   takeover[t].former = (KEEPS_FORMER_TEAMS(t) -> TEAMS_OF(takeover[t]) : 0);
+  process[n].hasOffered = process[n].hasOffered || (LEAVES > 0 && INSTALLS_LAST(t));
   if
   :: !HAS_COPY(takeover[t]) || takeover[t].isMerge || IS_LOSS(t) -> takeover[t].copy.branch = t
   :: else
   fi;
   /* No later step reads these fields. Clearing them lets equal states meet. */
   takeover[t].config = NONE;
+  takeover[t].named = 0;
   takeover[t].isReleased = false;
   takeover[t].finding = MUST_WAIT;
   if
@@ -134,6 +151,8 @@ inline finishAtOnce(t, n) {
 
 inline adoptConfig(t, n, released) {
   process[n].config = t;
+  process[n].hasOffered = false;
+  process[n].promisedTeams = 0;
   process[n].isReleased = released || takeover[t].former == 0;
   if
   :: !HAS(takeover[t].holders, n) || !REACHES(t, n) -> dropCopy(n)
@@ -146,8 +165,10 @@ inline adoptConfig(t, n, released) {
 #define HAS_INSTALLED(t) IS_SUBSET(takeover[t].holders, takeover[t].accepted)
 
 /* A holder accepts the configuration by installing it. It reads no pages if it has the newest copy already. */
+#define IS_TURN_OF(t, n) \
+  (takeover[t].owner != n || !INSTALLS_LAST(t) || IS_SUBSET(takeover[t].holders, takeover[t].accepted | ONLY(n)))
 #define CAN_INSTALL(t, n) \
-  (AWAITS(t, n) && HAS(takeover[t].holders, n) && (IS_PROMISED(t, n) || !RULE(installChecksEpoch)))
+  (AWAITS(t, n) && HAS(takeover[t].holders, n) && IS_TURN_OF(t, n) && (IS_PROMISED(t, n) || !RULE(installChecksEpoch)))
 #define HAS_NEWEST_COPY(t, n) \
   (!takeover[t].isMerge && HAS_SAME_EPOCH(process[n], takeover[t]) && \
    process[n].copy.version == takeover[t].copy.version)
@@ -176,6 +197,7 @@ inline acceptConfig(t, n) {
 inline serve(t, n) {
   printf("process %d serves takeover %d with rows {%d}\n", n, t, process[n].copy.rows);
   process[n].serves = t;
+  process[n].isReleased = true;
   takeover[t].phase = SERVED;
   setCopy(takeover[t].copy, NONE, takeover[t].copy.branch, 0, process[n].copy.rows);
   lastServed = (t > lastServed -> t : lastServed);

@@ -51,6 +51,8 @@ export class Shard {
   /** Whether the next takeover of this process must hear all processes, because one of them may have another branch. */
   mustAskAll = false
   readonly patience: Patience
+  /** The voters of the teams that this process has promised before its first configuration. They may have installed one. */
+  readonly #promisedVoters = new Set<PeerName>()
   #waitingCallers = 0
   #isClosed = false
   /** The pages that each new holder has not taken yet. */
@@ -106,12 +108,14 @@ export class Shard {
   // The steps of a takeover, in their order.
 
   /** After its promise, the process stops serving, and refuses all steps of lower epochs. So its copy no longer changes. */
-  promise({ epoch, wait }: Steps['promise']['request']): Answer<PromiseResponse> {
+  promise({ epoch, team, wait }: Steps['promise']['request']): Answer<PromiseResponse> {
     if (this.#isClosed) return refused
     this.patience.adopt(wait)
     if (epoch <= this.promised) return { kind: 'done', response: { kind: 'outbid', epoch: this.promised } }
     this.#enterEpoch(epoch)
-    return { kind: 'done', response: { kind: 'promised', vote: this.#vote() } }
+    const vote = this.#vote()
+    if (this.config === undefined) for (const voter of team) this.#promisedVoters.add(nameOf(voter))
+    return { kind: 'done', response: { kind: 'promised', vote } }
   }
 
   /** The next page of this copy for a new holder. Throws if another takeover has begun. */
@@ -228,7 +232,7 @@ export class Shard {
     const { config, copy } = this
     const { placement } = this.context
     const { wait } = this.patience
-    if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number), wait }
+    if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
     if (copy === undefined) return { config, wait }
     const { branch, epoch, version, isEmpty } = copy
     return { config, head: { process: placement.self, branch, epoch, version, isEmpty }, wait }

@@ -125,7 +125,7 @@ export interface Release {
 export interface Steps extends StoreSteps {
   run: { request: Batch; response: { readonly branch: Branch; readonly results: Receipt['results'] } }
   append: { request: InEpoch & { readonly version: number; readonly change: Change<StateUpdate> }; response: undefined }
-  promise: { request: InEpoch & { readonly wait?: Wait | undefined }; response: PromiseResponse }
+  promise: { request: InEpoch & { readonly team: Team; readonly wait?: Wait | undefined }; response: PromiseResponse }
   install: { request: Installation; response: undefined }
   accept: { request: Config; response: undefined }
   learn: { request: Release; response: undefined }

@@ -110,13 +110,13 @@ export class Takeover {
     }
     const ask$ = (process: Process): Observable<Move> => {
       poll.noteAsked(process)
-      return bundles.ask$(process, 'promise', { ...step, wait: shard.patience.wait }).pipe(
+      return bundles.ask$(process, 'promise', { ...step, team: poll.team, wait: shard.patience.wait }).pipe(
         tap((answer) => take(process, answer)),
         map(() => poll.nextMove()),
       )
     }
     poll.noteAsked(placement.self)
-    take(placement.self, shard.promise(step))
+    take(placement.self, shard.promise({ ...step, team: poll.team }))
     return of(poll.nextMove()).pipe(
       expand((move) => (move.kind === 'ask' ? merge(...move.processes.map(ask$)) : EMPTY)),
       takeWhile(({ kind }) => kind === 'ask'),
