@@ -1,6 +1,6 @@
 // For which processes a takeover waits, and for how long.
 import { createMessages } from 'grapevine-rx/messages'
-import type { Answer, PromiseResponse } from '../../src/entities/protocol/steps.js'
+import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 /** Adds to all counters, and returns a function that says how many of them have answered so far. */
@@ -28,38 +28,40 @@ describe('the first takeover of a shard [slow]', () => {
     return fleet
   }
 
+  /** A process that is not ready is in no team, so the teams stay the same. */
+  const startUnready = (fleet: CounterFleet, host: string): void => {
+    fleet.cluster.prepare(host, { seeds: ['a'] }).delayReady('application', NEVER)
+    fleet.create(host)
+    fleet.cluster.run(host)
+  }
+
   test('does not wait for processes that keep joining', async () => {
     const fleet = createTogether(300)
     const answered = addInBackground(fleet, 'a')
     for (let i = 0; i < 10; i++) {
-      // A process that is not ready takes no shard, so the owners stay the same.
-      const gossip = fleet.cluster.prepare(`new-${i}`, { seeds: ['a'] })
-      gossip.delayReady('application', new Promise(() => undefined))
-      fleet.create(`new-${i}`)
-      fleet.cluster.run(`new-${i}`)
+      startUnready(fleet, `new-${i}`)
       await fleet.cluster.advanceByAsync(1500)
     }
     expect([answered(), fleet.problems]).toEqual([ids.length, []])
   })
 
   test('waits for a younger member once a voter has promised a team with it', async () => {
-    const fleet = createTogether(1)
+    const fleet = createTogether(50)
     const { cluster } = fleet
+    cluster.advanceBy(300)
     cluster.network.partition(['c'])
-    fleet.start('d')
+    startUnready(fleet, 'd')
     const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
-    await cluster.advanceByAsync(1000)
+    await cluster.advanceByAsync(2000)
     const processOn = (host: string): string =>
       (cluster.gossip(host).namespace('entities').get('process/counter') as { process: string }).process
-    const namesYounger = async (shard: number, epoch: number): Promise<boolean> => {
-      const request = { to: processOn('a'), kind: 'promise', steps: [{ shard, epoch, team: [processOn('d')] }] }
-      const [answer] = await cluster.settle(
-        messages.request<Answer<PromiseResponse>[]>('a:7000', 'counter/steps', request),
-      )
+    const namesYounger = async (epoch: number): Promise<boolean> => {
+      const request = { to: processOn('a'), kind: 'promise', steps: [{ shard: 0, epoch, team: [processOn('d')] }] }
+      const [answer] = await cluster.settle(messages.request<unknown[]>('a:7000', 'counter/steps', request))
       return JSON.stringify(answer).includes('d:7000')
     }
     const epoch = 2 ** 50
-    expect([await namesYounger(0, epoch), await namesYounger(0, epoch + 1000)]).toEqual([false, true])
+    expect([await namesYounger(epoch), await namesYounger(epoch + 1000)]).toEqual([false, true])
   })
 
   test('does not wait for members that have left in good order while another one was cut off', async () => {
