@@ -11,6 +11,8 @@ import type { EntityStore } from './stores/store.js'
 
 /** Entities with a store: the database is the second copy, and compare-and-set on the version of a row decides between owners. */
 export class StoredForm implements Form {
+  /** These entities have no shards. */
+  readonly farewell = { sharedShards: [] }
   readonly changed$: Observable<unknown>
   readonly idLists: readonly IdList[]
   readonly #server: Server
