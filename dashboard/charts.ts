@@ -1,17 +1,15 @@
 import { Component, computed, inject } from '@angular/core'
-import { type ByPeer, type Counts, highest, peersPerSample } from '../src/integrations/inspector/message.js'
+import { type ByPeer, highest, peersPerSample } from '../src/integrations/inspector/message.js'
 import { formatDuration } from '../src/core/lib/clock.js'
+import { formatMs } from '../src/lib/words.js'
 import { Chart, type ChartOptions, type Line } from './chart.js'
 import { History } from './history.js'
 import { Nodes, notableLagMs } from './nodes.js'
+import { failuresOf, sumOf } from './results.js'
 import { View } from './view.js'
 
 /** The style sheet has this many colors for peers. */
 const maxNamedPeers = 4
-
-/** The number of requests that have failed. */
-export const errorsOf = (requests: Counts): number =>
-  Object.entries(requests).reduce((sum, [result, count]) => sum + (result === 'OK' ? 0 : count), 0)
 
 const members: ChartOptions = {
   title: 'Members',
@@ -43,7 +41,7 @@ const ofThisNode: readonly ChartOptions[] = [
     title: 'Failed requests',
     summary: 'sum',
     minTop: 10,
-    lines: [{ label: 'errors', color: 'failed', hasBars: true, read: ({ requests }) => errorsOf(requests) }],
+    lines: [{ label: 'errors', color: 'failed', hasBars: true, read: ({ requests }) => failuresOf(requests) }],
   },
   {
     title: 'Relayed peers',
@@ -72,6 +70,37 @@ const ofThisNode: readonly ChartOptions[] = [
     summary: 'peak',
     minTop: 10,
     lines: [{ label: 'keys', color: 'color-0', read: ({ waitingKeys }) => waitingKeys }],
+  },
+]
+
+const ofCommands: readonly ChartOptions[] = [
+  {
+    title: 'Commands per second',
+    summary: 'now',
+    minTop: 10,
+    lines: [
+      { label: 'ended', color: 'color-0', read: ({ commands, durationMs }) => (1000 * sumOf(commands)) / durationMs },
+    ],
+  },
+  {
+    title: 'Mean time of a command',
+    summary: 'peak',
+    minTop: 10,
+    format: formatMs,
+    lines: [
+      {
+        label: 'time',
+        color: 'color-1',
+        hasBars: true,
+        read: ({ commands, commandsMs }) => (sumOf(commands) === 0 ? undefined : commandsMs / sumOf(commands)),
+      },
+    ],
+  },
+  {
+    title: 'Failed commands',
+    summary: 'sum',
+    minTop: 10,
+    lines: [{ label: 'errors', color: 'failed', hasBars: true, read: ({ commands }) => failuresOf(commands) }],
   },
 ]
 
@@ -120,7 +149,8 @@ export class Charts {
   })
 
   readonly others = computed((): readonly ChartOptions[] => {
-    if (this.isOwnPage()) return ofThisNode
+    const own = this.#history.node().entityTypes.length === 0 ? ofThisNode : [...ofThisNode, ...ofCommands]
+    if (this.isOwnPage()) return own
     const open = this.#view.peer()
     const isWanted = (peer: string): boolean => open === undefined || peer === open
     const lag: ChartOptions = {
@@ -136,7 +166,7 @@ export class Charts {
         },
       ],
     }
-    return open === undefined ? [members, lag, ...ofThisNode] : [lag]
+    return open === undefined ? [members, lag, ...own] : [lag]
   })
 
   /**

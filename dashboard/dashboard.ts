@@ -2,6 +2,8 @@ import { Component, computed, effect, inject } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
 import type { Span } from '../src/integrations/inspector/message.js'
 import { Charts } from './charts.js'
+import { CommandTable } from './commands.js'
+import { EntityLookUp } from './entity.js'
 import { Events } from './events.js'
 import { formatSecond } from './format.js'
 import { History } from './history.js'
@@ -43,6 +45,8 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
   selector: 'grapevine-dashboard',
   imports: [
     Charts,
+    CommandTable,
+    EntityLookUp,
     EntityShards,
     Events,
     Jobs,
@@ -114,6 +118,12 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
           <node-map class="panel" />
           <event-list class="panel" />
           <history-charts class="panel" />
+          @if (node.entityTypes.length > 0) {
+            <div class="wide pair even">
+              <entity-look-up class="panel" />
+              <command-table class="panel" />
+            </div>
+          }
           <div class="wide pair">
             <entity-shards class="panel" />
             <key-owners class="panel" />

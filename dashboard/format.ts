@@ -1,13 +1,9 @@
-// Numbers and times as the page shows them. Times are in the reader's zone.
-import { formatCount } from '../src/lib/words.js'
+// Names and times as the page shows them. Times are in the reader's zone.
 
 const collator = new Intl.Collator(undefined, { numeric: true })
 
 /** Sorts `api-2` before `api-10`. */
 export const byName = (one: { name: string }, other: { name: string }): number => collator.compare(one.name, other.name)
-
-export const formatBytes = (bytes: number): string =>
-  bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${formatCount(bytes / 2 ** 20)} MiB`
 
 const minutes = { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' } as const
 const toMinute = new Intl.DateTimeFormat(undefined, minutes)

@@ -10,7 +10,7 @@ import { NodeLink, Nodes } from './nodes.js'
   imports: [NodeLink],
   template: `
     <div class="heading">
-      <h2>Ownership</h2>
+      <h2>Ownership of keys</h2>
       <input
         type="search"
         aria-label="Find the owner of a key"
@@ -46,6 +46,11 @@ import { NodeLink, Nodes } from './nodes.js'
         }
       </tbody>
     </table>
+    @if (key() !== '' && hasEntities()) {
+      <p class="quiet">
+        An entity with this id has another owner. Look it up under “One entity”, on a node that has its type.
+      </p>
+    }
   `,
 })
 export class Ownership {
@@ -53,6 +58,11 @@ export class Ownership {
   readonly formatShare = formatShare
   readonly #history = inject(History)
   readonly #nodes = inject(Nodes)
+
+  readonly hasEntities = computed(() => {
+    const { shards, entityTypes } = this.#history.node()
+    return shards.length > 0 || entityTypes.length > 0
+  })
 
   readonly rows = computed(() => {
     const present = this.#nodes.all().filter(({ status }) => status !== 'left')

@@ -1,12 +1,11 @@
 import { Component, computed, inject } from '@angular/core'
 import { addCounts, type Counts } from '../src/integrations/inspector/message.js'
 import { formatDuration } from '../src/core/lib/clock.js'
-import { formatAge, formatCount } from '../src/lib/words.js'
-import { errorsOf } from './charts.js'
+import { formatAge, formatBytes, formatCount } from '../src/lib/words.js'
 import { isProblem, lastAtOf } from './events.js'
-import { formatBytes } from './format.js'
 import { History } from './history.js'
 import { type Node, Nodes, notableLagMs } from './nodes.js'
+import { failuresOf, failureText, sumOf } from './results.js'
 import { View } from './view.js'
 
 /** The figures that say whether something is wrong now, or was wrong in the span of the charts. */
@@ -30,7 +29,8 @@ export class Summary {
   readonly #view = inject(View)
 
   readonly figures = computed(() => {
-    const { at: now, lagMs, relayedPeers, keys, stateBytes, maxStateBytes, recordedSince } = this.#history.node()
+    const node = this.#history.node()
+    const { at: now, lagMs, relayedPeers, keys, stateBytes, maxStateBytes, recordedSince, entityTypes } = node
     const { from } = this.#view.period()
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
@@ -41,9 +41,8 @@ export class Summary {
     const hasErrors = diagnostics.some(({ severity }) => severity === 'error')
     const [slowest, longestLagMs] = lagMs.reduce((one, other) => (other[1] > one[1] ? other : one), ['', 0])
     const lost = this.#view.samples().reduce((sum, sample) => sum + sample.lost + sample.missed, 0)
-    const requests = this.#view.samples().reduce<Counts>((sum, sample) => addCounts(sum, sample.requests), {})
-    const errors = Object.entries(requests).filter(([result]) => result !== 'OK')
-    const errorTexts = errors.sort(([, a], [, b]) => b - a).map(([code, count]) => `${formatCount(count)} ${code}`)
+    const calls = this.#view.samples().flatMap(({ requests, commands }) => [requests, commands])
+    const results = calls.reduce<Counts>((sum, counts) => addCounts(sum, counts), {})
     const relayed = relayedPeers.slice(0, 2).map((name) => this.#nodes.labelOf(name))
     return [
       {
@@ -71,10 +70,10 @@ export class Summary {
         mark: warningIf(longestLagMs >= notableLagMs),
       },
       {
-        name: 'Failed requests',
-        value: `${formatCount(errorsOf(requests))} of ${formatCount(errorsOf(requests) + (requests.OK ?? 0))}`,
-        note: errorTexts.join(', ') || inSpan,
-        mark: warningIf(errors.length > 0),
+        name: entityTypes.length === 0 ? 'Failed requests' : 'Failed requests and commands',
+        value: `${formatCount(failuresOf(results))} of ${formatCount(sumOf(results))}`,
+        note: failureText(results) || inSpan,
+        mark: warningIf(failuresOf(results) > 0),
       },
       {
         name: 'Relayed peers',

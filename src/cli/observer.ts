@@ -5,6 +5,8 @@ import type { GossipInstance } from '../api/gossip.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
+import { EntityReport, lookUpService } from '../entities/protocol/look-up.js'
+import { markerPrefix } from '../entities/protocol/teams.js'
 import {
   type AnyValues,
   createGossip,
@@ -27,7 +29,7 @@ import { readerService } from '../shared-map/readers.js'
 const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
-/** How many holders `map$` tries, one after the other. */
+/** How many members `map$` and `entity$` try, one after the other. */
 const maxHolders = 3
 /** How long a member may take for its next answer. */
 const silenceMs = 10_000
@@ -129,6 +131,31 @@ export class Observer {
     return from(this.holdersOf(name).slice(0, maxHolders)).pipe(concatMap(readFrom$), take(1))
   }
 
+  /** The live members that may hold entities, by type. */
+  get entityHolders(): ReadonlyMap<string, readonly Peer[]> {
+    const keys = this.gossip.namespace('entities')
+    const holders = new Map<string, Peer[]>()
+    for (const peer of this.gossip.peers.values()) {
+      if (peer.status !== 'alive') continue
+      for (const [key] of keys.scan(peer.name)) {
+        const type = key.slice(markerPrefix.length)
+        if (key.startsWith(markerPrefix)) holders.set(type, [...(holders.get(type) ?? []), peer])
+      }
+    }
+    return holders
+  }
+
+  /** Emits the look-up of an entity, or completes without it. The source may use the type without holding it, so it is always asked. */
+  entity$(type: string, id: string): Observable<EntityReport> {
+    const source = this.gossip.peers.get(this.sourceName) ?? []
+    const others = this.entityHolders.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
+    return from([source, others].flat().slice(0, maxHolders)).pipe(
+      concatMap((member) => this.#answers$(lookUpService(type), member, Buffer.from(id))),
+      filter(EntityReport.is),
+      take(1),
+    )
+  }
+
   #announcementsOf(mapName: string): { readonly holder: Peer; readonly announcement: Json }[] {
     const space = spaceOf(this.gossip, mapName)
     return [...this.gossip.peers.values()].flatMap((holder) => {
@@ -138,7 +165,7 @@ export class Observer {
   }
 
   /** Asks a member again after each answer. Completes when the member ends the channel, or is silent. */
-  #answers$(service: string, { name, address }: Peer): Observable<unknown> {
+  #answers$(service: string, { name, address }: Peer, question = Buffer.alloc(1)): Observable<unknown> {
     const refuse = (): never => {
       throw new Error('an observer accepts no channels')
     }
@@ -147,7 +174,7 @@ export class Observer {
       this.#services.get(service) ?? openChannels(gossip, { service, maxFrameBytes: 2 ** 22, accept: refuse })
     this.#services.set(service, channels)
     return new Observable((subscriber) => {
-      const ask = (): void => void channel.write(Buffer.alloc(1))
+      const ask = (): void => void channel.write(question)
       const received = (frame: Buffer): void => {
         subscriber.next(JSON.parse(frame.toString()))
         ask()

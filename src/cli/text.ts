@@ -27,6 +27,9 @@ export const tableOf = <Row>(rows: readonly Row[], table: Table<Row>): string[] 
 export const valueText = (value: unknown): string =>
   JSON.stringify(value).replace(/[\u007f-\u009f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
 
+/** Escapes the control characters in a line that has names from other processes. */
+export const printable = (line: string): string => line.replace(/\p{Control}/gu, (character) => keyText(character))
+
 /** A key may contain control characters, too. */
 export const keyText = (key: string): string => valueText(key).slice(1, -1)
 

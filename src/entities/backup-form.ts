@@ -1,13 +1,15 @@
-import { auditTime, merge, type Observable, switchMap } from 'rxjs'
+import { auditTime, EMPTY, merge, type Observable, of, switchMap } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import type { Gossip, Namespace } from '../index.js'
 import type { Farewell } from './acquaintances.js'
 import { Lane } from './caller/lane.js'
 import { ShardRoute } from './caller/shard-route.js'
 import type { EntitiesContext } from './context.js'
-import type { Form, IdList } from './form.js'
+import type { Form, HeldEntity, IdList } from './form.js'
 import { Holder, type ShardCounts } from './holder/holder.js'
-import { shardCount, shardOf } from './protocol/teams.js'
+import type { Shard } from './holder/shard.js'
+import { absent } from './life/record.js'
+import { backupIn, nameOf, shardCount, shardOf } from './protocol/teams.js'
 import { placeShards$ } from './takeover/place-shards.js'
 
 const countsIntervalMs = 1000
@@ -49,6 +51,17 @@ export class BackupForm implements Form {
 
   states$(id: string): Observable<string | null> {
     return (this.#routes[shardOf(id)] as ShardRoute).states$(id)
+  }
+
+  held$(id: string): Observable<HeldEntity> {
+    const { copy, config, owner } = this.#holder.shards[shardOf(id)] as Shard
+    if (copy === undefined) return EMPTY
+    const backup = backupIn(config?.team ?? [])
+    return of({
+      isServing: owner !== undefined,
+      secondCopy: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
+      record: copy.entities.get(id) ?? absent,
+    })
   }
 
   work$(): Observable<unknown> {

@@ -1,6 +1,7 @@
 import {
   AsyncSubject,
   auditTime,
+  EMPTY,
   first,
   merge,
   type Observable,
@@ -16,10 +17,13 @@ import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../ind
 import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
 import { BackupForm } from './backup-form.js'
+import { CommandCounter } from './caller/command-counter.js'
 import { Dispatcher } from './caller/dispatcher.js'
 import { Reader } from './caller/reader.js'
 import type { EntitiesContext } from './context.js'
 import type { Form } from './form.js'
+import { LookUp } from './inspection/look-up.js'
+import { registryOf } from './inspection/registry.js'
 import { Placement } from './placement.js'
 import { Bundles } from './protocol/bundles.js'
 import { TypeMessages } from './protocol/type-messages.js'
@@ -54,7 +58,7 @@ export class EntityNode {
       settings.store === undefined
         ? new BackupForm(gossip, this.#keys, type, this.context)
         : new StoredForm(settings.store, type, this.context)
-    this.dispatcher = new Dispatcher(this.#form, this.context)
+    this.dispatcher = new Dispatcher(this.#form, counterOf(gossip, type, settings), this.context)
     this.reader = new Reader(this.#form, this.context, this.closed$)
     this.#start()
   }
@@ -84,7 +88,11 @@ export class EntityNode {
   #start(): void {
     const { gossip, context } = this
     const { placement, reports } = context
-    const serve$ = this.#keys.membersKnown$.pipe(switchMap(() => merge(placement.follow$(), this.#form.work$())))
+    const lookUp = new LookUp(gossip, this.type, { form: this.#form, dispatcher: this.dispatcher }, context)
+    const lookUps$ = context.isLossy ? EMPTY : lookUp.serve$()
+    const serve$ = this.#keys.membersKnown$.pipe(
+      switchMap(() => merge(placement.follow$(), this.#form.work$(), lookUps$)),
+    )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(reports.work$().subscribe())
     this.#subscriptions.add(this.#watchForStrangers$().subscribe())
@@ -156,6 +164,15 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
   }
   const reports = new Reports(type, { scheduler, report })
   return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
+}
+
+/** The metrics show the commands of the application, and not those of a rate limit. */
+const counterOf = (gossip: Gossip, type: string, { commands, isLossy }: Settings): CommandCounter => {
+  const { counters } = registryOf(gossip)
+  const counter = counters.get(type) ?? new CommandCounter()
+  counter.expect(commands.keys())
+  if (!isLossy) counters.set(type, counter)
+  return counter
 }
 
 const uniqueKeys = (): (() => string) => {

@@ -1,7 +1,9 @@
 import type { Observable } from 'rxjs'
 import type { Farewell } from './acquaintances.js'
 import type { Lane } from './caller/lane.js'
+import type { EntityRecord } from './life/record.js'
 import type { Failure } from './protocol/commands.js'
+import type { SecondCopy } from './protocol/look-up.js'
 import type { IdsPage } from './protocol/steps.js'
 
 /**
@@ -20,6 +22,8 @@ export interface Form {
   readonly idLists: readonly IdList[]
   /** Why calls fail at present, if the form knows a cause other than a missing owner. */
   readonly outage?: (Failure & { readonly cause: string }) | undefined
+  /** For a look-up: emits the entity once if this process is one of its holders, and completes. It changes nothing. */
+  held$(id: string): Observable<HeldEntity>
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
   work$(): Observable<unknown>
   /** Whether this process may end without harm to the entities that it has served. */
@@ -32,6 +36,14 @@ export interface Form {
   readonly farewell: Farewell
   /** The entities of this node end, with or without a handover. */
   end(): void
+}
+
+/** An entity as this process has it now, with changes that are not confirmed yet. */
+export interface HeldEntity {
+  readonly isServing: boolean
+  readonly secondCopy: SecondCopy
+  /** `undefined` if the store has not given a readable row. */
+  readonly record: EntityRecord | undefined
 }
 
 /** Some of the ids, such as those of a shard. */

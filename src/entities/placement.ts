@@ -21,6 +21,7 @@ import { rankedByScore } from '../lib/hash.js'
 import { Acquaintances, type Farewell } from './acquaintances.js'
 import {
   isSameTeam,
+  markerPrefix,
   nameOf,
   newProcess,
   ownerIn,
@@ -88,7 +89,7 @@ export class Placement {
     private readonly type: string,
     private readonly settings: Pick<Settings, 'role' | 'patienceMs' | 'store'>,
   ) {
-    this.#key = `process/${type}`
+    this.#key = markerPrefix + type
     this.#acquaintances = new Acquaintances(gossip, keys)
   }
 

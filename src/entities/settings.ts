@@ -37,6 +37,7 @@ export interface Settings {
   readonly timeoutMs: number
   readonly patienceMs: number
   readonly waitForBackup: boolean
+  readonly showStates: boolean
   /** Whether the entities prefer a loss to a wait: see `createLossyEntities`. */
   readonly isLossy: boolean
 }
@@ -62,6 +63,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     timeoutMs: numberIn(1, 300_000),
     patienceMs: numberIn(1),
     waitForBackup: aFlag,
+    showStates: aFlag,
   })
   checkFitsStore(options)
   checkValue('option "commands"', options.commands, anObject)
@@ -83,6 +85,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     timeoutMs: options.timeoutMs ?? 30_000,
     patienceMs: options.patienceMs ?? 60_000,
     waitForBackup: options.waitForBackup ?? true,
+    showStates: options.showStates ?? false,
     isLossy: false,
   }
 }

@@ -1,9 +1,10 @@
 import { merge, type Observable } from 'rxjs'
 import { Lane } from './caller/lane.js'
 import type { EntitiesContext } from './context.js'
-import type { Form, IdList } from './form.js'
+import type { Form, HeldEntity, IdList } from './form.js'
 import { Database } from './stored/database.js'
 import { EntityRoute } from './stored/entity-route.js'
+import { heldInStore$ } from './stored/held.js'
 import { Poller } from './stored/poller.js'
 import { Server } from './stored/server.js'
 import { StoreCaller } from './stored/store-caller.js'
@@ -15,6 +16,7 @@ export class StoredForm implements Form {
   readonly farewell = { sharedShards: [] }
   readonly changed$: Observable<unknown>
   readonly idLists: readonly IdList[]
+  readonly #database: Database
   readonly #server: Server
   readonly #caller: StoreCaller
   readonly #poller: Poller
@@ -27,6 +29,7 @@ export class StoredForm implements Form {
     private readonly context: EntitiesContext,
   ) {
     const database = new Database(store, type, context)
+    this.#database = database
     this.#server = new Server(database, context)
     this.#caller = new StoreCaller(database, context)
     this.#poller = new Poller(database, this.#caller, context)
@@ -53,6 +56,10 @@ export class StoredForm implements Form {
 
   states$(id: string): Observable<string | null> {
     return this.#caller.states$(id)
+  }
+
+  held$(id: string): Observable<HeldEntity> {
+    return heldInStore$(id, this.#database, this.context)
   }
 
   work$(): Observable<unknown> {

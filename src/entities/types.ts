@@ -126,6 +126,8 @@ export interface EntitiesOptions<S, C = Commands<S>> {
   readonly patienceMs?: number | undefined
   /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the last commands. Default `true`. */
   readonly waitForBackup?: boolean | undefined
+  /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
+  readonly showStates?: boolean | undefined
 }
 
 /**

@@ -2,10 +2,13 @@ import { Subject, type Subscription } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import { reasonOf, show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
-import { Refusal } from '../errors.js'
+import { EntityError, Refusal } from '../errors.js'
 import type { Form } from '../form.js'
 import { isInCrowdedHandler } from '../life/outbox.js'
 import { checkId, encodeCall, errorOf, type Failure, type Result } from '../protocol/commands.js'
+import type { Queue } from '../protocol/look-up.js'
+import { nameOf } from '../protocol/teams.js'
+import type { CommandCounter, CommandResult } from './command-counter.js'
 import { closed, unavailable } from './failures.js'
 import { backlog, type Command, type Lane } from './lane.js'
 
@@ -14,10 +17,16 @@ const maxWaitingLength = 256 * 1024 * 1024
 /** What a waiting command takes beside its text. */
 const overheadLength = 200
 
-/** The calling side of a process: it checks each command, gives it to its lane, and ends it at its timeout. */
+/** A command with what a look-up says about it. */
+interface NamedCommand extends Command {
+  readonly id: string
+  readonly name: string
+}
+
+/** The calling side of a process: it checks each command, gives it to its lane, ends it at its timeout, and counts its result. */
 export class Dispatcher {
   /** The commands without a result. All have the same timeout, so this is the order of their deadlines, and one timer is enough. */
-  readonly #waiting = new Set<Command>()
+  readonly #waiting = new Set<NamedCommand>()
   #waitingLength = 0
   readonly #dispatched = new Subject<void>()
   readonly #becameIdle = new Subject<void>()
@@ -28,6 +37,7 @@ export class Dispatcher {
 
   constructor(
     private readonly form: Form,
+    private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
   ) {
     const { scheduler, timeoutMs } = context
@@ -47,16 +57,17 @@ export class Dispatcher {
   dispatch(id: string, name: string, input: unknown): Promise<unknown> {
     const { scheduler, timeoutMs } = this.context
     return new Promise((resolve, reject) => {
-      const text = this.#encode(id, name, input)
-      const lane = this.#laneWithRoomFor(id, name)
+      const { text, lane } = this.#admit(id, name, input)
+      const startMs = scheduler.now()
       const settle = (result: Result): void => {
         if ('code' in result) reject(commandError(result, id, name))
         else if ('refusal' in result)
           reject(new Refusal(result.refusal.code, result.refusal.message, result.refusal.data))
         else resolve(result.reply)
+        this.counter.count(name, codeOf(result), scheduler.now() - startMs)
         this.#remove(command)
       }
-      const command: Command = { text, lane, deadlineMs: scheduler.now() + timeoutMs, settle, mayHaveRun: false }
+      const command: NamedCommand = { id, name, text, lane, deadlineMs: startMs + timeoutMs, settle, mayHaveRun: false }
       this.#waiting.add(command)
       this.#waitingLength += text.length + overheadLength
       this.#dispatched.next()
@@ -64,10 +75,35 @@ export class Dispatcher {
     })
   }
 
+  /** The waiting commands for one entity, for a look-up. */
+  queueOf(id: string): Queue | null {
+    const { scheduler, timeoutMs, placement } = this.context
+    const waiting = [...this.#waiting]
+    const own = waiting.filter((command) => command.id === id)
+    const [oldest] = own
+    if (oldest === undefined) return null
+    return {
+      caller: nameOf(placement.self),
+      count: own.length,
+      others: waiting.filter(({ lane }) => lane === oldest.lane).length - own.length,
+      oldest: { name: oldest.name, ageMs: Math.round(scheduler.now() + timeoutMs - oldest.deadlineMs) },
+    }
+  }
+
   close(): void {
     this.#timeouts.unsubscribe()
     for (const command of this.#waiting)
       command.lane.settle(command, command.mayHaveRun ? unknownOutcome('this node has closed') : closed)
+  }
+
+  /** Throws if the command fails before it has to wait. */
+  #admit(id: string, name: string, input: unknown): Pick<Command, 'text' | 'lane'> {
+    try {
+      return { text: this.#encode(id, name, input), lane: this.#laneWithRoomFor(id, name) }
+    } catch (error) {
+      if (error instanceof EntityError) this.counter.count(name, error.code, 0)
+      throw error
+    }
   }
 
   #encode(id: string, name: string, input: unknown): string {
@@ -95,7 +131,7 @@ export class Dispatcher {
     throw commandError(backlog, id, name)
   }
 
-  #remove(command: Command): void {
+  #remove(command: NamedCommand): void {
     this.#waiting.delete(command)
     this.#waitingLength -= command.text.length + overheadLength
     if (this.isIdle) this.#becameIdle.next()
@@ -110,6 +146,11 @@ export class Dispatcher {
       command.lane.settle(command, command.mayHaveRun ? unconfirmed : notApplied(unavailable(context)))
     }
   }
+}
+
+const codeOf = (result: Result): CommandResult => {
+  if ('code' in result) return result.code
+  return 'refusal' in result ? 'REFUSED' : 'OK'
 }
 
 const commandError = (failure: Failure, id: string, name: string): Error =>

@@ -1,6 +1,7 @@
 /** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
 import type { PeerName } from '../../index.js'
 import type { EntityRecord } from '../life/record.js'
+import type { Sight } from './look-up.js'
 import type { StateUpdate } from './patches.js'
 import type { StoreSteps, StoreTopics } from './store-steps.js'
 import type { Process, Team } from './teams.js'
@@ -187,6 +188,8 @@ export interface Topics extends StoreTopics {
     request: { readonly to: Process; readonly kind: keyof Steps; readonly steps: readonly unknown[] }
     response: readonly Answer<unknown>[]
   }
+  /** For a look-up: what the process knows about the entity with this id. */
+  sight: { request: string; response: Sight }
   /** The next page of a copy. */
   page: { request: InEpoch; response: Page }
   /** A stream that emits as soon as the process serves the shard. */

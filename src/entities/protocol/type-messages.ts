@@ -51,6 +51,11 @@ export class TypeMessages {
     this.#handlers.add(() => types.delete(type))
   }
 
+  /** The live peers that have entities of any type. */
+  get peers$(): Messages['peers$'] {
+    return this.#shared.messages.peers$
+  }
+
   ready(): Promise<void> {
     return this.#shared.messages.ready()
   }

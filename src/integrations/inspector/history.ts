@@ -15,9 +15,11 @@ import {
 } from 'rxjs'
 import type { GossipInstance } from '../../api/gossip.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
+import { registryOf } from '../../entities/inspection/registry.js'
 import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import { isLoopback, isWildcard } from '../../lib/hosts.js'
+import { commandsOf } from '../metrics/commands.js'
 import { shardsOf } from '../metrics/shards.js'
 import { EventLog, JobLog } from './logs.js'
 import {
@@ -25,6 +27,8 @@ import {
   addSample,
   type ByPeer,
   type Changes,
+  type CommandView,
+  type Counts,
   emptySeries,
   highest,
   type HistoryMessage,
@@ -129,6 +133,8 @@ export class History {
       alive: [...this.gossip.members.values()].filter(({ status }) => status === 'alive').length,
       relayed: this.gossip.traffic.relayedPeers.length,
       requests: addCounts(totals.requests, before.requests, -1),
+      commands: addCounts(totals.commands, before.commands, -1),
+      commandsMs: Math.round(totals.commandsMs - before.commandsMs),
       sent: totals.sent - before.sent,
       received: totals.received - before.received,
       pauseMs: Math.round(totals.pauseMs - before.pauseMs),
@@ -159,6 +165,8 @@ export class History {
       relayedPeers: gossip.traffic.relayedPeers,
       owners: [undefined, ...roles].map((role) => ({ role, names: gossip.owners('', { role }) })),
       shards: shards.filter(([, of]) => Object.keys(of).length > 0),
+      entityTypes: [...registryOf(gossip).lookUps.keys()].sort(),
+      commands: usedCommandsOf(gossip),
       otherInspectors: otherInspectors(gossip),
       keys,
       stateBytes,
@@ -176,8 +184,22 @@ export class History {
 const totalsOf = (gossip: Gossip) => {
   const { sent, received, requests } = gossip.traffic
   const { monotonicMs } = gossip.namespace('inspector').clock()
-  return { monotonicMs, sent: sent.messages, received: received.messages, requests, pauseMs: gossip.stats.pauseSumMs }
+  const commands = usedCommandsOf(gossip)
+  return {
+    monotonicMs,
+    sent: sent.messages,
+    received: received.messages,
+    requests,
+    commands: commands.reduce<Counts>((sum, { results }) => addCounts(sum, results), {}),
+    commandsMs: commands.reduce((sum, { durationMs }) => sum + durationMs, 0),
+    pauseMs: gossip.stats.pauseSumMs,
+  }
 }
+
+const usedCommandsOf = (gossip: Gossip): readonly CommandView[] =>
+  commandsOf(gossip)
+    .map((command) => ({ ...command, results: addCounts({}, command.results) }))
+    .filter(({ results }) => Object.keys(results).length > 0)
 
 const newPeriod = (waitingKeys: number) => ({ phi: [] as ByPeer, lost: 0, missed: 0, waitingKeys })
 

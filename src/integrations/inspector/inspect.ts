@@ -71,6 +71,7 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  * - `GET /metrics` for Prometheus
  * - `GET /health/live` and `GET /health/ready`, without a token
  * - `GET /events`: the `clusterFeed` as server-sent events
+ * - `GET /entity?type=TYPE&id=ID`: where an entity is, and what waits for it
  * - `PUT /values/KEY` with JSON (`?ttlMs=` lets it expire), `DELETE /values/KEY`, `POST /leave`, with the token
  * - `PUT /maps/NAME/KEY` and `DELETE /maps/NAME/KEY` for a shared map in `maps`, with the token
  *

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
-import { type Observable, takeUntil, tap } from 'rxjs'
+import { firstValueFrom, type Observable, takeUntil, tap } from 'rxjs'
+import { registryOf } from '../../entities/inspection/registry.js'
 import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type MapFeedOptions, permits } from '../../feed/maps.js'
@@ -70,6 +71,21 @@ const writeToMap: Handler = async ({ maps = {} }, response, name, key) => {
   sendJson(response, 200, { peers })
 }
 
+/** The id is a parameter, because a path could not be the id `..`. */
+const entity: Handler = async ({ gossip }, response) => {
+  const { type = '', id = '' } = Object.fromEntries(urlOf(response.req).searchParams)
+  const { lookUps } = registryOf(gossip)
+  const lookUp = lookUps.get(type)
+  if (lookUp === undefined) {
+    const known = [...lookUps.keys()].map(show).join(', ') || 'none'
+    throw new RequestError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
+  }
+  const report = await firstValueFrom(lookUp.report$(id)).catch((cause: unknown) => {
+    throw cause instanceof GossipError ? new RequestError(400, cause.message) : cause
+  })
+  sendJson(response, 200, report)
+}
+
 const leave: Handler = async ({ gossip }, response) => {
   await gossip.leave()
   response.writeHead(204, { connection: 'close' }).end()
@@ -90,6 +106,7 @@ const routes: readonly Route[] = [
   { path: /^\/metrics$/, methods: ['GET'], needs: 'read', handle: metrics },
   { path: /^\/events$/, methods: ['GET'], needs: 'read', handle: events },
   { path: /^\/history$/, methods: ['GET'], needs: 'read', handle: history },
+  { path: /^\/entity$/, methods: ['GET'], needs: 'read', handle: entity },
   { path: /^\/values\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeValue },
   { path: /^\/maps\/([^/]+)\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeToMap },
   { path: /^\/leave$/, methods: ['POST'], needs: 'write', handle: leave },

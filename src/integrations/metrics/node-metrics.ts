@@ -1,6 +1,7 @@
 import { Subscription } from 'rxjs'
 import { noPressure } from '../../core/state/own/write-throttle.js'
 import type { Diagnostic, Gossip } from '../../index.js'
+import { commandsOf } from './commands.js'
 import { type Shards, shardsOf } from './shards.js'
 
 /** One metric of a node, before it has the form of Prometheus or OpenTelemetry. */
@@ -12,7 +13,7 @@ export interface Metric {
   readonly kind: 'counter' | 'gauge'
   /** `s` for seconds, `By` for bytes. Counts have none. */
   readonly unit?: 's' | 'By'
-  /** Each metric has at most one attribute (in Prometheus: label). */
+  /** In Prometheus: the labels. */
   readonly attributeNames: readonly string[]
   readonly read: () => readonly { readonly attributes: Record<string, string>; readonly value: number }[]
 }
@@ -137,6 +138,24 @@ const countersOf = (gossip: Gossip, tally: Tally): Definitions => ({
   requests: {
     description: 'Requests and streams that the application made, by result.',
     ...by('result', () => gossip.traffic.requests),
+  },
+  commands: {
+    description: 'Commands for entities that this node dispatched, by type, command and result.',
+    attributeNames: ['type', 'command', 'result'],
+    read: () =>
+      commandsOf(gossip).flatMap(({ type, name: command, results }) =>
+        Object.entries(results).map(([result, value]) => ({ attributes: { type, command, result }, value })),
+      ),
+  },
+  'command.duration': {
+    description: 'Sum of the times from the dispatch of these commands to their results, by type and command.',
+    unit: 's',
+    attributeNames: ['type', 'command'],
+    read: () =>
+      commandsOf(gossip).map(({ type, name, durationMs }) => ({
+        attributes: { type, command: name },
+        value: durationMs / 1000,
+      })),
   },
   exchanges: {
     description: 'Exchanges and probes that this node started, by result.',

@@ -8,6 +8,7 @@ import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
+import { createEntities } from '../../../src/entities/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
@@ -109,6 +110,33 @@ test('get prints one value or all, and reports an unknown member or key', async 
   expect(JSON.parse((await run(['get', 'bob', ...flags])).out)).toEqual({ role: 'api' })
   expect((await run(['get', 'eve', ...flags])).err).toBe('grapevine-rx: there is no member "eve"; there are ada, bob\n')
   expect((await run(['get', 'bob', 'load', ...flags])).err).toBe('grapevine-rx: bob has published no "load"\n')
+})
+
+test('entity names the process that runs the commands, also through a seed without the entities', async () => {
+  const { ada, bob, flags } = await twoNodes()
+  const commands = { put: (_: string, item: string) => ({ state: item }) }
+  await createEntities(bob, 'cart', { initial: '', commands }).dispatch('17', 'put', 'tea')
+  await createEntities(bob, 'menu', { initial: '', commands, showStates: true }).dispatch('17', 'put', 'tea\u009b')
+  while (ada.namespace('entities').value('bob', 'process/menu') === undefined) await delay(10)
+  const { status, out, err } = await run(['entity', 'cart', '17', ...flags])
+  expect({ status, err }).toEqual({ status: 0, err: '' })
+  expect(out.split('\n')).toEqual([
+    expect.stringMatching(/^cart 17 is in shard \d+, says bob\.$/),
+    '  Owner     bob, which serves it',
+    '! Backup    none, so a crash of the owner loses the entity',
+    '  Commands  none waits',
+    '  Timers    none',
+    '  Events    none waits',
+    '  State     5 bytes; the option "showStates" of the entities would show it',
+    '',
+  ])
+  expect((await run(['entity', 'cart', '17', '--json', ...flags])).out).toMatch(/^(?![^]*tea)[^]*"owner": "bob"/)
+  expect((await run(['entity', 'menu', '17', ...flags])).out).toContain('7 bytes\n"tea\\u009b"\n')
+  expect(await run(['entity', 'game', '17', ...flags])).toMatchObject({
+    status: 1,
+    err: 'grapevine-rx: no live member holds the entities "game", only cart, menu\n',
+  })
+  expect((await run(['owner', '17', ...flags])).err).toContain('grapevine-rx entity TYPE ID')
 })
 
 test('watch prints events until Ctrl-C', async () => {

@@ -77,6 +77,18 @@ describe('the history of the inspector', () => {
     expect(metric.read()).toContainEqual({ attributes: { result: 'TIMEOUT' }, value: 1 })
   })
 
+  it('counts and times the commands of entities, also those that time out', async () => {
+    const { cluster, ada, history } = inspected()
+    const commands = { add: (state: number) => ({ state }), unused: (state: number) => ({ state }) }
+    const carts = createEntities(ada, 'cart', { initial: 0, commands, role: 'worker', timeoutMs: 500 })
+    await cluster.settle(Promise.allSettled(Array.from({ length: 50 }, () => carts.dispatch('17', 'add'))))
+    cluster.advanceBy(1000)
+    const { node, series } = snapshotOf(history)
+    expect(series!['24h'][0]).toMatchObject({ commands: { UNAVAILABLE: 50 }, commandsMs: 25_000, requests: {} })
+    expect(node.entityTypes).toEqual(['cart'])
+    expect(node.commands).toEqual([{ type: 'cart', name: 'add', results: { UNAVAILABLE: 50 }, durationMs: 25_000 }])
+  })
+
   it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node [slow]', () => {
     const { cluster, ada, bob, history } = inspected()
     for (const node of [ada, bob]) {
@@ -256,6 +268,8 @@ test('the series keep a short peak for a day, in 300 samples of at most 8 peers 
     pauseMs: 0,
     relayed: 0,
     requests: { OK: 1 },
+    commands: {},
+    commandsMs: 0,
     phi: [0, 1, 2].map((i) => [`pod-${minute}-${i}`, minute === 600 ? 20 : 1]),
   })
   const series = Array.from({ length: 30 * 60 }, (_, minute) => sampleAt(minute)).reduce(addSample, emptySeries)

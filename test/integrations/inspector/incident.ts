@@ -1,6 +1,6 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
 import { catchError, EMPTY, interval, mergeMap } from 'rxjs'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
@@ -57,6 +57,10 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
     .pipe(mergeMap((i) => ask$(i).pipe(catchError(() => EMPTY))))
     .subscribe()
 
+  interval(200, cluster.time(inspected)).subscribe((i) => {
+    own.baskets.dispatch(String(i % 20), 'add').catch(() => undefined)
+  })
+
   cluster.advanceBy(phaseMs)
   cluster.pause(hung)
   cluster.advanceBy(15_000)
@@ -83,10 +87,14 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
   const flags = createSharedMap(gossip, 'flags')
   const secrets = createSharedMap(gossip, 'secrets')
-  createEntities(gossip, 'basket', { initial: 0, commands: { add: (items) => ({ state: items + 1 }) } })
+  const add = (items: number) => {
+    if (items === 50) throw new Refusal('FULL')
+    return { state: items + 1 }
+  }
+  const baskets = createEntities(gossip, 'basket', { initial: 0, commands: { add }, timeoutMs: 5000, showStates: true })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)
-  return { jobs, flags, secrets, messages }
+  return { jobs, flags, secrets, baskets, messages }
 }
 
 const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')

@@ -1,0 +1,97 @@
+// A look-up in words, which the command line and the dashboard share. Browsers get this file, too.
+import { formatDuration } from '../../core/lib/clock.js'
+import { formatBytes, formatCount, formatMs } from '../../lib/words.js'
+import type { Contents, EntityReport, Queue } from '../protocol/look-up.js'
+
+/** One line of a look-up. */
+export interface Finding {
+  readonly label: string
+  readonly text: string
+  /** Whether it may explain why the entity is slow. */
+  readonly isProblem: boolean
+}
+
+type Statement = Omit<Finding, 'label'>
+
+/** A wait of this length is unusual for a command, a timer, an event or a store. */
+const notableMs = 1000
+const maxNamed = 5
+
+/** The state itself is not among them. */
+export const findingsOf = (report: EntityReport): readonly Finding[] => {
+  const { holding, queues, silent } = report
+  const contents = holding?.contents ?? null
+  const statements: Record<string, Statement> = {
+    Owner: ownerOf(report),
+    ...secondCopyOf(report),
+    Commands: commandsOf(queues),
+    ...(contents === null
+      ? { State: problem('unknown, because no copy could be read') }
+      : { Timers: timersOf(contents), Events: eventsOf(contents), State: stateOf(contents) }),
+    ...(silent.length > 0 && { 'No answer': problem(`${listOf(silent)}; commands may also wait there`) }),
+  }
+  return Object.entries(statements).map(([label, statement]) => ({ label, ...statement }))
+}
+
+const fine = (text: string): Statement => ({ text, isProblem: false })
+
+const problem = (text: string): Statement => ({ text, isProblem: true })
+
+const ownerOf = ({ owner, holding, silent, missing }: EntityReport): Statement => {
+  if (owner === null) return problem('none, because no live process may hold these entities; check the option "role"')
+  if (silent.includes(owner)) return problem(`${owner}, which does not answer`)
+  if (holding?.isServing === true)
+    return holding.holder === owner
+      ? fine(`${owner}, which serves it`)
+      : problem(`${owner}, which is taking it over from ${holding.holder}`)
+  const cause = missing.length === 0 ? '' : `; it may be waiting for ${listOf(missing)}`
+  return problem(`${owner}, which does not serve it yet${cause}`)
+}
+
+const secondCopyOf = ({ holding, silent }: EntityReport): Record<string, Statement> => {
+  if (holding === null) return {}
+  const { secondCopy, holder } = holding
+  if (secondCopy.kind === 'backup') {
+    const { name } = secondCopy
+    if (name === null) return { Backup: problem('none, so a crash of the owner loses the entity') }
+    return { Backup: silent.includes(name) ? problem(`${name}, which does not answer`) : fine(name) }
+  }
+  const { loadMs } = secondCopy
+  if (loadMs === null) return { Store: problem(`fails or is too slow for ${holder}; see the diagnostics there`) }
+  return { Store: { text: `has answered ${holder} in ${formatMs(loadMs)}`, isProblem: loadMs >= notableMs } }
+}
+
+const commandsOf = (queues: readonly Queue[]): Statement => {
+  const [first] = queues
+  if (first === undefined) return fine('none waits')
+  const { caller, oldest, others } = first
+  const counts = listOf(queues.map((queue) => `${formatCount(queue.count)} on ${queue.caller}`))
+  const crowd = others === 0 ? '' : `, in a queue with ${formatCount(others)} for other entities of the shard`
+  const text = `${counts}; the oldest, ${oldest.name}, has waited on ${caller} for ${formatMs(oldest.ageMs)}${crowd}`
+  return { text, isProblem: oldest.ageMs >= notableMs }
+}
+
+const timersOf = ({ timers }: Contents): Statement => {
+  const textOf = ({ name, dueInMs }: Contents['timers'][number]): string =>
+    dueInMs < 0 ? `${name} is ${formatDuration(-dueInMs)} overdue` : `${name} in ${formatDuration(dueInMs)}`
+  return {
+    text: timers.map(textOf).join(', ') || 'none',
+    isProblem: timers.some(({ dueInMs }) => dueInMs <= -notableMs),
+  }
+}
+
+const eventsOf = ({ events }: Contents): Statement => {
+  if (events === null) return fine('none waits')
+  const { kind, ageMs } = events.oldest
+  const text = `${formatCount(events.count)}; the oldest, ${kind}, has waited for its handler for ${formatMs(ageMs)}`
+  return { text, isProblem: ageMs >= notableMs }
+}
+
+const stateOf = ({ stateBytes, state }: Contents): Statement => {
+  if (stateBytes === null) return fine('none, so the entity does not exist')
+  const size = stateBytes < 1024 ? `${stateBytes} bytes` : formatBytes(stateBytes)
+  return fine(state === null ? `${size}; the option "showStates" of the entities would show it` : size)
+}
+
+const listOf = (items: readonly string[]): string =>
+  items.slice(0, maxNamed).join(', ') + (items.length > maxNamed ? ` and ${items.length - maxNamed} more` : '')

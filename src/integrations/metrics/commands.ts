@@ -1,0 +1,8 @@
+import { registryOf } from '../../entities/inspection/registry.js'
+import type { Gossip } from '../../index.js'
+
+/** The totals of each command of each type of entities that a node has, or has had. */
+export const commandsOf = (gossip: Gossip) =>
+  [...registryOf(gossip).counters].flatMap(([type, { byName }]) =>
+    [...byName].map(([name, { results, durationMs }]) => ({ type, name, results: { ...results }, durationMs })),
+  )
