@@ -44,8 +44,7 @@ interface Site {
 /** Renders and bundles the page with one version of Angular. The bundler fails if the page contains Node code. */
 const buildSite = (version: string, hasZone: boolean): Site => {
   const cwd = join(temp, version)
-  const angular = ['core', 'common', 'compiler', 'platform-browser', 'platform-server']
-  install(cwd, [...angular.map((name) => `@angular/${name}@${version}`), 'rxjs@7.8.2', 'zone.js@0.15.1'])
+  install(`angular-${parseInt(version)}`, cwd)
   const options = { bundle: true, format: 'esm' } as const
   const external = ['@angular/*', 'rxjs']
   buildSync({ ...options, external, entryPoints: [join(__dirname, 'page.ts')], outfile: join(cwd, 'page.mjs') })

@@ -6,28 +6,12 @@ import { promisify } from 'node:util'
 import { buildSync } from 'esbuild'
 import { install } from '../../support/install.js'
 
-const packages = [
-  '@nestjs/common@12.6.3',
-  '@nestjs/core@12.6.3',
-  '@nestjs/graphql@14.2.2',
-  '@nestjs/platform-express@12.6.3',
-  'graphql@16.15.0',
-  'graphql-sse@2.6.1',
-  'graphql-subscriptions@3.1.0',
-  'graphql-ws@6.5.0',
-  'graphql-yoga@5.24.6',
-  'nssocket@0.6.0',
-  'reflect-metadata@0.2.2',
-  'rxjs@7.8.2',
-  'ws@8.23.4',
-]
-
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-graphql-'))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 test('with @nestjs/graphql, the clients of three servers get a Date, and a gap as an error with a code', async () => {
   const outfile = join(folder, 'application.mjs')
-  install(folder, packages)
+  install('nestjs-graphql', folder)
   buildSync({
     entryPoints: [join(__dirname, 'nest-application.mjs')],
     outfile,

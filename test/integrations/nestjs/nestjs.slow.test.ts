@@ -49,19 +49,6 @@ const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Pr
   }
 }
 
-const nest11 = [
-  ...['common', 'core', 'platform-express', 'testing'].map((name) => `@nestjs/${name}@11.2.14`),
-  ...['microservices', 'websockets', 'platform-socket.io'].map((name) => `@nestjs/${name}@11.2.12`),
-  '@nestjs/platform-fastify@11.2.8',
-  '@nestjs/terminus@11.1.1',
-  '@nestjs/throttler@6.8.0',
-  'graphql@16.15.0',
-  'graphql-subscriptions@3.1.0',
-  'nssocket@0.6.0',
-  'prom-client@15.1.3',
-  'socket.io-client@4.8.4',
-]
-
 afterAll(() => running.forEach((child) => child.kill('SIGKILL')))
 
 describe.each([11, 12])('NestJS %i', (major) => {
@@ -69,7 +56,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
   afterAll(() => rmSync(folder, { recursive: true }))
   beforeAll(() => {
     if (major === 12) symlinkSync(join(__dirname, '../../../node_modules'), join(folder, 'node_modules'))
-    else install(folder, nest11)
+    else install('nestjs-11', folder)
     buildSync({
       entryPoints: ['app.ts', 'simulated.ts', 'scenarios/main.ts'].map((file) => join(__dirname, file)),
       outdir: folder,

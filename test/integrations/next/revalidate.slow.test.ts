@@ -31,7 +31,9 @@ beforeAll(async () => {
   const clockMargin = setTimeout(11_000)
   mkdirSync(folder, { recursive: true })
   for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
-  await run('npm', ['pack', '--pack-destination', folder], { cwd: root })
+  // `prepack` would also generate the reference, which this test does not need.
+  await run('npm', ['run', 'build'], { cwd: root })
+  await run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: root })
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
   writeFileSync(join(folder, 'package.json'), '{"private":true}\n')
   rmSync(join(folder, 'node_modules/grapevine-rx'), { recursive: true, force: true })
