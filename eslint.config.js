@@ -181,7 +181,10 @@ export default defineConfig(
       // Many streams last while a condition of the state holds.
       'rxjs-x/no-ignored-takewhile-value': 'off',
       // These operators subscribe to nothing that could outlive `takeUntil`.
-      'rxjs-x/no-unsafe-takeuntil': ['error', { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map'] }],
+      'rxjs-x/no-unsafe-takeuntil': [
+        'error',
+        { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map', 'throwIfEmpty'] },
+      ],
     },
   },
   {

@@ -8,7 +8,7 @@ import type { EntitiesContext } from './context.js'
 import type { Form, HeldEntity, IdList } from './form.js'
 import { Holder, type ShardCounts } from './holder/holder.js'
 import type { Shard } from './holder/shard.js'
-import { absent } from './life/record.js'
+import { absent } from './protocol/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from './protocol/teams.js'
 import { placeShards$ } from './takeover/place-shards.js'
 

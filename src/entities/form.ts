@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Farewell } from './acquaintances.js'
 import type { Lane } from './caller/lane.js'
-import type { EntityRecord } from './life/record.js'
+import type { EntityRecord } from './protocol/record.js'
 import type { Failure } from './protocol/commands.js'
 import type { SecondCopy } from './protocol/look-up.js'
 import type { IdsPage } from './protocol/steps.js'

@@ -43,8 +43,8 @@ export class Reader {
     return this.#seen$(id).pipe(
       distinctUntilChanged((a, b) => (a.text ?? initialText) === (b.text ?? initialText)),
       map((seen) => (seen.text === null ? this.#initial : valueOf(seen, id))),
-      takeUntil(this.closed$),
       inContextOfSubscriber(),
+      takeUntil(this.closed$),
     )
   }
 

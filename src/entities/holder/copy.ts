@@ -1,4 +1,4 @@
-import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../life/record.js'
+import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../protocol/record.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../protocol/patches.js'
 import type { Branch, Change, EntityRow, Page, Receipt, IdsPage, Written } from '../protocol/steps.js'
 import type { Process } from '../protocol/teams.js'

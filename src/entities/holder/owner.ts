@@ -21,7 +21,7 @@ import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { EntitiesContext } from '../context.js'
 import { Alarms } from '../life/alarms.js'
 import { Outbox } from '../life/outbox.js'
-import { firstTimerMs, lengthOfEvents } from '../life/record.js'
+import { firstTimerMs, lengthOfEvents } from '../protocol/record.js'
 import type { Respond } from '../protocol/bundles.js'
 import type { StateUpdate } from '../protocol/patches.js'
 import {

@@ -1,6 +1,6 @@
 import type { EntitiesContext } from '../context.js'
 import { Life, maxTimerWork } from '../life/life.js'
-import { absent } from '../life/record.js'
+import { absent } from '../protocol/record.js'
 import { decodeCall } from '../protocol/commands.js'
 import { type Change, fullLength, type Written } from '../protocol/steps.js'
 import type { Copy } from './copy.js'

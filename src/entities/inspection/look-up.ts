@@ -20,7 +20,7 @@ import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import type { Dispatcher } from '../caller/dispatcher.js'
 import type { EntitiesContext } from '../context.js'
 import type { Form, HeldEntity } from '../form.js'
-import type { EntityRecord } from '../life/record.js'
+import type { EntityRecord } from '../protocol/record.js'
 import { checkId } from '../protocol/commands.js'
 import {
   type Contents,

@@ -11,7 +11,7 @@ import {
   maxEventsLength,
   maxEventsLengthForHandlers,
   type WaitingEvent,
-} from './record.js'
+} from '../protocol/record.js'
 import { dueMsOf, type Effect, effectOf, migrated, Stop } from './release.js'
 
 /**

@@ -5,7 +5,7 @@ import { awaited$ } from '../../lib/awaited.js'
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
 import type { EntityEvent } from '../types.js'
-import { lengthOfEvents, maxEventsLength, type WaitingEvent } from './record.js'
+import { lengthOfEvents, maxEventsLength, type WaitingEvent } from '../protocol/record.js'
 
 const firstRetryMs = 1000
 const maxRetryMs = 60_000

@@ -1,7 +1,7 @@
 /** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
 import type { PeerName } from '../../index.js'
-import type { EntityRecord } from '../life/record.js'
 import type { Sight } from './look-up.js'
+import type { EntityRecord } from './record.js'
 import type { StateUpdate } from './patches.js'
 import type { StoreSteps, StoreTopics } from './store-steps.js'
 import type { Process, Team } from './teams.js'

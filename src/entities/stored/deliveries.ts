@@ -1,6 +1,6 @@
 import type { EntitiesContext } from '../context.js'
 import { Outbox } from '../life/outbox.js'
-import { eventsAfter } from '../life/record.js'
+import { eventsAfter } from '../protocol/record.js'
 import { deliveryMs, type Draft } from './draft.js'
 import type { Row } from './row.js'
 import type { Slot } from './slot.js'

@@ -1,6 +1,6 @@
 import type { EntitiesContext } from '../context.js'
 import { Life, retryMsOf } from '../life/life.js'
-import { eventsAfter } from '../life/record.js'
+import { eventsAfter } from '../protocol/record.js'
 import { type Call, decodeCall } from '../protocol/commands.js'
 import type { Submission, SubmitResponse } from '../protocol/store-steps.js'
 import type { Row, RowReceipt } from './row.js'

@@ -1,7 +1,7 @@
 /** What a row of the store means. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
-import { absent, type EntityRecord } from '../life/record.js'
+import { absent, type EntityRecord } from '../protocol/record.js'
 import type { StoreRow } from '../stores/store.js'
 
 export const rowFormat = new Format('entity-row', 1)
