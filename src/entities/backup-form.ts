@@ -1,4 +1,4 @@
-import { auditTime, EMPTY, merge, type Observable, of, switchMap } from 'rxjs'
+import { debounceTime, EMPTY, merge, type Observable, of, switchMap } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import type { Gossip, Namespace } from '../index.js'
 import type { Farewell } from './acquaintances.js'
@@ -12,7 +12,8 @@ import { absent } from './protocol/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from './protocol/teams.js'
 import { placeShards$ } from './takeover/place-shards.js'
 
-const countsIntervalMs = 1000
+/** The counts wait until no shard has moved for this long. Each write causes gossip, which would slow down moves that are late already. */
+const countsDelayMs = 3000
 
 /** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
 export class BackupForm implements Form {
@@ -66,7 +67,7 @@ export class BackupForm implements Form {
 
   work$(): Observable<unknown> {
     const counts$ = this.#holder.changed$.pipe(
-      auditTime(countsIntervalMs, this.context.scheduler),
+      debounceTime(countsDelayMs, this.context.scheduler),
       switchMap(() => written$(this.keys, () => this.#publishCounts(this.#holder.counts))),
     )
     // The counts come first, because a lone process takes its shards in the turn in which it begins.

@@ -54,7 +54,7 @@ test('a peak of nine times the load is refused early, and normal service returns
   expect(after.filter((outcome) => outcome === 'confirmed').length).toBeGreaterThanOrEqual(18 * 5)
 })
 
-test('a scale-up from 6 to 12 on a tight CPU settles within 30 s, and no command times out [slow]', async () => {
+test('a scale-up from 6 to 12 on a tight CPU with 20 commands a second settles within 30 s, and no command times out [slow]', async () => {
   const cluster = new SimulatedCluster({ inputCostMs: 0.001 })
   const options = { initial: 0, commands: { add: (count: number, by: number) => ({ state: count + by }) } }
   const start = (host: string) => {
@@ -65,13 +65,14 @@ test('a scale-up from 6 to 12 on a tight CPU settles within 30 s, and no command
   await cluster.advanceByAsync(6000)
   cluster.core.costMs = 2
   const commands: Promise<void>[] = []
-  let lastBusyMs = 0
-  for (let step = 0; step < 70; step++) {
+  for (let step = 0; step < 60; step++) {
     if (step < 6) start(`new-${step}`)
-    if (step === 60) lastBusyMs = cluster.core.busyMs
-    commands.push(counters.dispatch(ids[step]!, 'add', 1))
+    for (let i = 0; i < 10; i++) commands.push(counters.dispatch(`counter-${commands.length % 256}`, 'add', 1))
     await cluster.advanceByAsync(500)
   }
+  // The commands end here, because they alone take about half of this CPU.
+  const lastBusyMs = cluster.core.busyMs
+  await cluster.advanceByAsync(5000)
   expect((cluster.core.busyMs - lastBusyMs) / 5000).toBeLessThan(0.5)
   await cluster.settle(Promise.all(commands))
 })

@@ -53,7 +53,7 @@ test('a node without the role holds nothing, and can dispatch', async () => {
   fleet.start('a', ['store'])
   fleet.start('gateway')
   expect(await fleet.addToAll('gateway')).toEqual([1])
-  fleet.cluster.advanceBy(1000)
+  fleet.cluster.advanceBy(3000)
   const countsOn = (host: string) => fleet.cluster.gossip(host).namespace('entities').get('shards')
   expect([countsOn('a'), countsOn('gateway')]).toEqual([
     { counter: { owned: 64, backedUp: 0, withoutBackup: 64 } },

@@ -101,11 +101,11 @@ test('a process that has handed over takes nothing back while it waits for anoth
   const fleet = new CounterFleet(['a', 'b', 'c'])
   const { cluster } = fleet
   await fleet.addToAll('a')
-  cluster.gossip('a').delayLeave('another handover', timer(3000, cluster.scheduler), { isHandover: true })
+  cluster.gossip('a').delayLeave('another handover', timer(6000, cluster.scheduler), { isHandover: true })
   cluster.leave('a')
   await cluster.advanceByAsync(1500)
   for (const host of ['b', 'c']) cluster.leave(host)
-  await cluster.advanceByAsync(1000)
+  await cluster.advanceByAsync(3500)
   const counts = cluster.gossip('a').namespace('entities').get('shards')
   expect([counts, cluster.names]).toEqual([{ counter: { owned: 0, backedUp: 0, withoutBackup: 0 } }, ['a']])
 })
