@@ -18,6 +18,7 @@ import {
   timer,
 } from 'rxjs'
 import type { History, Process } from './history.js'
+import { recoveryWithinMs } from './slow-core.js'
 import type { Application, Run } from './workload.js'
 
 /** The DNS name that lists all running processes. It is the seed of each. */
@@ -134,8 +135,15 @@ export class Platform {
   }
 
   /** Lets the users cause this many times the normal load. */
-  setLoad(factor: number): void {
+  beginPeak(factor: number): void {
+    this.run.beginPeak?.()
     this.#extraLoad.next(factor - 1)
+  }
+
+  /** Resolves when the limit of the workload, if it has one, should no longer show. */
+  async endPeak(): Promise<void> {
+    this.#extraLoad.next(0)
+    if (this.run.beginPeak !== undefined) await this.history.sleep(recoveryWithinMs)
   }
 
   #noteKill(process: Process): void {

@@ -75,7 +75,7 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
   const lasting = async (undo: () => unknown): Promise<void> => {
     await history.sleep(durationMs)
     history.note('FAULT ends')
-    undo()
+    await undo()
   }
   switch (kind) {
     case 'crash':
@@ -117,7 +117,7 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
       return
     case 'peak':
       core.slowDown(fault)
-      platform.setLoad(peakFactor)
-      return lasting(() => platform.setLoad(1))
+      platform.beginPeak(peakFactor)
+      return lasting(() => platform.endPeak())
   }
 }

@@ -18,6 +18,8 @@ export interface Workload {
 export interface Run {
   /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
+  /** Is called when a peak begins. It lets a workload meet a limit of its own, where a slow core would only make its batches larger. */
+  readonly beginPeak?: () => void
   /** Compares what the processes have recorded. It observes, and repairs nothing. */
   readonly check: () => void
 }

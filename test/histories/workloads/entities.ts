@@ -7,6 +7,7 @@ import { type Commands, createEntities } from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
+import { recoveryWithinMs } from '../slow-core.js'
 import type { Workload } from '../workload.js'
 import { type Auction, auctionCommands, Auctions, initial, isLate } from './auctions.js'
 
@@ -27,11 +28,18 @@ interface Operation {
 /** Lists and auctions are entities of one type, because a second type would double the time of a history. A list uses only `bids`. */
 const commands = {
   ...auctionCommands,
-  append: (list, token: number) => ({ state: { ...list, bids: [...list.bids, token] }, reply: list.bids.length + 1 }),
+  append: (list, { token }: { token: number; attachment: string }) => ({
+    state: { ...list, bids: [...list.bids, token] },
+    reply: list.bids.length + 1,
+  }),
   count: (list) => ({ reply: list.bids.length }),
 } satisfies Commands<Auction>
 
 const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
+
+/** From a peak on, each `append` fills a batch, and the normal load takes about a quarter of the links. */
+const peakAttachment = 'x'.repeat(64 * 1024)
+const peakBytesPerSecond = 150_000
 
 export const entities: Workload = {
   name: 'entities',
@@ -44,6 +52,7 @@ export const entities: Workload = {
     const operations: Operation[] = []
     const seen = new Map<Process, Map<string, List>>()
     let events = 0
+    let attachment = ''
     /** These violations count unless the history has lost both copies of an entity. */
     const suspicions: Parameters<History['violate']>[] = []
     const suspect: History['violate'] = (...violation) => suspicions.push(violation)
@@ -71,7 +80,7 @@ export const entities: Workload = {
         }
         const bid = auctions.start(process, lists)
         const send = async ({ id, token }: Operation): Promise<number> =>
-          token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', token)
+          token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', { token, attachment })
         const readAndList = async (id: string): Promise<void> => {
           const confirmed = operations.filter(({ length = 0 }) => length > 0)
           const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
@@ -103,14 +112,16 @@ export const entities: Workload = {
               const detail = `${process.id}, ${id}: ${String(error)}`
               if (!isLate(error)) return history.violate('each command is confirmed', detail)
               operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
-              history.count(
-                operation.isRefused ? 'commands that were not sent in time' : 'commands with an unknown outcome',
-              )
+              history.count(`commands that failed with ${error.code}`)
               if (!process.wasKilled && !mayWait(history, calledMs)) lateTimeouts.push(detail)
             },
           )
         }
         return { ready: lists.ready(), act }
+      },
+      beginPeak: () => {
+        attachment = peakAttachment
+        history.cluster.network.setLinks({ bytesPerSecond: peakBytesPerSecond })
       },
       check: () => {
         for (const id of ids) {
@@ -142,6 +153,7 @@ export const entities: Workload = {
 /** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of another fault. */
 const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
   if (fault === undefined || isClockFault(fault.kind)) return false
+  if (fault.kind === 'peak' && calledMs <= fault.fromMs + plan.fault.durationMs + recoveryWithinMs) return true
   // Only a core that is overloaded excuses a timeout, and not one that is merely slow.
   if (isCpuFault(fault.kind) && fault.untilMs > fault.fromMs && calledMs <= fault.untilMs) return true
   return plan.latencyMs > 80 || ((fault.kind === 'partition' || fault.kind === 'pause') && calledMs <= fault.untilMs)
