@@ -13,7 +13,7 @@ jest.mock('../../src/entities/protocol/patches.js', () => {
   return { ...actual, applyUpdate }
 })
 
-test.each(forms)('entities $form recover from a patch that does not fit its receiver [slow]', async ({ optionsOf }) => {
+test.each(forms)('entities $form recover from a patch that does not fit its receiver', async ({ optionsOf }) => {
   const games = new Games(optionsOf())
   const seen: string[] = []
   await games.settle(games.latest.dispatch('x', 'note', 'x'.repeat(2000)))
