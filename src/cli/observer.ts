@@ -6,7 +6,7 @@ import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
 import { EntityReport, lookUpService } from '../entities/protocol/look-up.js'
-import { markerPrefix } from '../entities/protocol/teams.js'
+import { decodeAnnouncement, entitiesFormat, markerPrefix, mayHold } from '../entities/protocol/marker.js'
 import {
   type AnyValues,
   createGossip,
@@ -137,12 +137,24 @@ export class Observer {
     const holders = new Map<string, Peer[]>()
     for (const peer of this.gossip.peers.values()) {
       if (peer.status !== 'alive') continue
-      for (const [key] of keys.scan(peer.name)) {
+      for (const [key, value] of keys.scan(peer.name)) {
         const type = key.slice(markerPrefix.length)
-        if (key.startsWith(markerPrefix)) holders.set(type, [...(holders.get(type) ?? []), peer])
+        const isMarker = key.startsWith(markerPrefix) && mayHold(decodeAnnouncement(value))
+        if (isMarker) holders.set(type, [...(holders.get(type) ?? []), peer])
       }
     }
     return holders
+  }
+
+  /** Names both versions if a live process has these entities in another format. */
+  explainOtherEntities(type: string): string | undefined {
+    for (const { name } of this.entityHolders.get(type) ?? []) {
+      const announcement = decodeAnnouncement(this.gossip.namespace('entities').value(name, markerPrefix + type))
+      if (announcement.kind !== 'unreadable') continue
+      const consequence = `this command cannot show the entities "${type}"`
+      return entitiesFormat.explain({ subject: name, version: announcement.version, consequence })
+    }
+    return undefined
   }
 
   /** Emits the look-up of an entity, or completes without it. The source may use the type without holding it, so it is always asked. */

@@ -1,12 +1,7 @@
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
+import type { Farewell } from './protocol/marker.js'
 import { nameOf, type Process } from './protocol/teams.js'
-
-/** What a process publishes in place of its marker when its entities have ended. */
-export type Farewell = {
-  /** The shards of which it knew that other processes vote on them. It has passed no other shard on. */
-  readonly sharedShards: readonly number[]
-}
 
 /** The last process that this node has met under a name. */
 interface Acquaintance {

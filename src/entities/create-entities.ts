@@ -31,7 +31,7 @@ export function createEntities<S, C extends Commands<S>>(
 
 /**
  * Entities for the counters of a rate limit, which prefer a loss to a wait. Where a majority has failed, they go on at once from the
- * newest copy. They report no diagnostics.
+ * newest copy. They report no diagnostics about losses or waits.
  */
 export const createLossyEntities: typeof createEntities = (gossip, type, options) =>
   open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true })

@@ -101,12 +101,9 @@ export class EntityNode {
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
   }
 
-  /**
-   * A store does not get the entities of a backup, nor the reverse. So a process that starts among processes of the other form ends its
-   * entities, which stops the deploy. Those that have served already go on.
-   */
+  /** A process that starts among strangers ends its entities, which stops the deploy. One that meets them later waits until they have gone. */
   #watchForStrangers$(): Observable<never> {
-    const { placement, reports, store } = this.context
+    const { placement, reports } = this.context
     let isStarting = true
     return placement.changed$.pipe(
       perform(() => {
@@ -114,12 +111,10 @@ export class EntityNode {
         const mustEnd = isStarting
         isStarting &&= !placement.hasHeardPeers
         if (stranger === undefined) return
-        const detail =
-          `this process has them ${store === undefined ? 'without' : 'with'} a store, unlike ${stranger}; a deploy cannot add or remove "store", ` +
-          'so give the new entities another type name, or stop all old processes first'
-        if (mustEnd) this.#refusal = new ConfigError(`the entities ${show(this.type)}: ${detail}`)
-        reports.warn('entities-mixed', detail)
-        if (mustEnd) this.#end()
+        reports.noteStranger(stranger)
+        if (!mustEnd) return
+        this.#refusal = new ConfigError(stranger.message)
+        this.#end()
       }),
     )
   }
@@ -158,11 +153,11 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
   const { scheduler, clock, random } = keys
   const messages = new TypeMessages(gossip, type)
   const placement = new Placement(gossip, keys, type, settings)
-  const bundles = new Bundles(messages, scheduler, () => placement.self)
   const report: Namespace['report'] = (problem) => {
-    if (!settings.isLossy) keys.report(problem)
+    if (!settings.isLossy || problem.kind === 'unknown-format') keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
+  const bundles = new Bundles(messages, scheduler, () => placement.self, reports)
   return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
 }
 

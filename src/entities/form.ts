@@ -1,9 +1,9 @@
 import type { Observable } from 'rxjs'
-import type { Farewell } from './acquaintances.js'
 import type { Lane } from './caller/lane.js'
 import type { EntityRecord } from './protocol/record.js'
 import type { Failure } from './protocol/commands.js'
 import type { SecondCopy } from './protocol/look-up.js'
+import type { Farewell } from './protocol/marker.js'
 import type { IdsPage } from './protocol/steps.js'
 
 /**

@@ -8,20 +8,29 @@ import {
   map,
   merge,
   type Observable,
+  of,
   startWith,
   Subject,
   switchMap,
   take,
 } from 'rxjs'
+import type { Report } from '../api/diagnostic.js'
 import { toolRole } from '../api/members.js'
 import { written$ } from '../api/own-values.js'
 import { perform } from '../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/hash.js'
-import { Acquaintances, type Farewell } from './acquaintances.js'
+import { Acquaintances } from './acquaintances.js'
+import {
+  type Announcement,
+  decodeAnnouncement,
+  encodeAnnouncement,
+  type Farewell,
+  markerPrefix,
+  mayHold,
+} from './protocol/marker.js'
 import {
   isSameTeam,
-  markerPrefix,
   nameOf,
   newProcess,
   ownerIn,
@@ -31,9 +40,7 @@ import {
   teamSize,
 } from './protocol/teams.js'
 import type { Settings } from './settings.js'
-
-/** What each process that may hold shards publishes for a type. Each applies its own `role` to itself, so a deploy may change it. */
-type Marker = { readonly process: Process; readonly isClosing: boolean; readonly hasStore: boolean }
+import { Strangers } from './strangers.js'
 
 /** A live process that may hold shards. */
 interface Live {
@@ -60,8 +67,8 @@ export class Placement {
   isSelfLive = false
   /** Whether this node has heard from all peers that it knew when it began. */
   hasHeardPeers = false
-  /** The live members that have a store where this process has none, or the reverse. They do not count as live. */
-  strangers: readonly PeerName[] = []
+  /** The live members with which this process cannot share entities. While there is one, no process is a candidate. */
+  strangers: readonly Report[] = []
   /** Whether half of the members that may hold shards have failed, or more. */
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
@@ -71,6 +78,7 @@ export class Placement {
   /** The members that this node knew by the time that it had heard from its peers. All others know this process from their start. */
   #olderMembers: ReadonlySet<PeerName> = new Set()
   readonly #acquaintances: Acquaintances
+  readonly #strangers: Strangers
   readonly #teams = new BehaviorSubject<readonly Team[]>([])
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
@@ -91,6 +99,7 @@ export class Placement {
   ) {
     this.#key = markerPrefix + type
     this.#acquaintances = new Acquaintances(gossip, keys)
+    this.#strangers = new Strangers(gossip, type, this.#hasStore)
   }
 
   /** The members that may be cut off with a newer copy of any shard. None of them counts for longer than the patience. */
@@ -132,7 +141,9 @@ export class Placement {
   /** Publishes the marker of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
   follow$(): Observable<never> {
     this.self = newProcess(this.gossip.name)
-    return this.#publish$().pipe(switchMap(() => this.#followMembers$()))
+    // A process that starts among strangers ends. Its marker would stop them until then.
+    const published$ = this.#findStrangers().length > 0 ? of(undefined) : this.#publish$()
+    return published$.pipe(switchMap(() => this.#followMembers$()))
   }
 
   /** Gives up the shards of this process, as a node that drains does. */
@@ -147,7 +158,7 @@ export class Placement {
     this.#isWithdrawn = true
     if (this.keys.get(this.#key) === undefined) return
     try {
-      this.keys.set(this.#key, farewell, { ttlMs: farewellLifeMs })
+      this.keys.set(this.#key, encodeAnnouncement(farewell), { ttlMs: farewellLifeMs })
     } catch {
       // The node is full. Peers need a farewell only for a shard that has had no takeover yet.
       this.keys.delete(this.#key)
@@ -158,8 +169,8 @@ export class Placement {
     return written$(this.keys, () => {
       const own = this.gossip.members.get(this.gossip.name)
       if (this.#isWithdrawn || this.self === '' || own === undefined || !this.#hasRole(own)) return
-      const marker: Marker = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
-      this.keys.set(this.#key, marker)
+      const marker = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
+      this.keys.set(this.#key, encodeAnnouncement(marker))
     })
   }
 
@@ -168,7 +179,12 @@ export class Placement {
     const peers = [...gossip.peers.keys()]
     const heard$ = merge(...peers.map((peer) => this.#hearFrom$(peer)))
     const unheard$ = heard$.pipe(ignoreElements(), startWith(peers), endWith([]))
-    const changes$ = combineLatest({ unheard: unheard$, members: gossip.members$, markers: keys.values$(this.#key) })
+    const changes$ = combineLatest({
+      unheard: unheard$,
+      members: gossip.members$,
+      markers: keys.values$(this.#key),
+      strangers: this.#strangers.changed$,
+    })
     return changes$.pipe(perform(({ unheard }) => this.#update(unheard)))
   }
 
@@ -181,17 +197,15 @@ export class Placement {
   }
 
   #update(unheard: readonly PeerName[]): void {
-    const hasMarker = (member: Peer): boolean => this.#markerOf(member) !== undefined
+    const hasMarker = (member: Peer): boolean => mayHold(this.#announcementOf(member))
     const members = [...this.gossip.members.values()].filter((member) => hasMarker(member) || this.#hasRole(member))
     const alive = members.filter(({ status }) => status === 'alive')
     const failed = members.filter(({ status }) => status === 'failed')
+    this.strangers = this.#findStrangers()
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
     this.isSelfLive = this.live.includes(this.self)
     this.hasHeardPeers = unheard.length === 0
-    this.strangers = alive
-      .filter((member) => this.#markerOf(member)?.hasStore === !this.#hasStore)
-      .map(({ name }) => name)
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasMarker)
@@ -203,7 +217,7 @@ export class Placement {
     // Half of the patience is enough, because the other side may have noticed the partition sooner.
     const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.patienceMs / 2)
     for (const member of this.gossip.members.values()) this.#remember(member)
-    this.#place(candidatesAmong(live))
+    this.#place(this.strangers.length > 0 ? [] : candidatesAmong(live))
     if (hasReturn) this.#returned.next()
     this.#changed.next()
   }
@@ -217,27 +231,27 @@ export class Placement {
     return role === undefined ? !roles.includes(toolRole) : roles.includes(role)
   }
 
-  #valueOf({ name }: Peer): Marker | Farewell | undefined {
-    return this.keys.value(name, this.#key) as Marker | Farewell | undefined
+  #announcementOf({ name }: Peer): Announcement {
+    return decodeAnnouncement(this.keys.value(name, this.#key))
   }
 
-  #markerOf(member: Peer): Marker | undefined {
-    const value = this.#valueOf(member)
-    return value !== undefined && 'process' in value ? value : undefined
+  #findStrangers(): Report[] {
+    const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
+    return alive.flatMap((peer) => this.#strangers.diagnose(peer.name, this.#announcementOf(peer)) ?? [])
   }
 
   #asLive(member: Peer): Live | undefined {
-    const marker = this.#markerOf(member)
-    if (marker?.hasStore !== this.#hasStore) return undefined
-    const { zone, isReady, isDraining } = member
-    return { process: marker.process, zone, isReady, isEnding: isDraining || marker.isClosing }
+    const { name, zone, isReady, isDraining } = member
+    const announcement = this.#announcementOf(member)
+    if (announcement.kind !== 'marker' || this.strangers.some(({ peer }) => peer === name)) return undefined
+    const { process, isClosing } = announcement.marker
+    return { process, zone, isReady, isEnding: isDraining || isClosing }
   }
 
   #remember(member: Peer): void {
-    const value = this.#valueOf(member)
-    if (value === undefined) return
-    if ('process' in value) this.#acquaintances.noteMarker(member, value.process)
-    else this.#acquaintances.noteFarewell(member.name, value)
+    const announcement = this.#announcementOf(member)
+    if (announcement.kind === 'marker') this.#acquaintances.noteMarker(member, announcement.marker.process)
+    if (announcement.kind === 'farewell') this.#acquaintances.noteFarewell(member.name, announcement.farewell)
   }
 
   #place(candidates: readonly Live[]): void {

@@ -1,9 +1,11 @@
 import { type Observable, Subject } from 'rxjs'
+import type { Report } from '../api/diagnostic.js'
 import { paced, perform } from '../core/lib/operators.js'
 import { RateLimiter } from '../core/lib/pacing.js'
-import type { Diagnostic, Namespace } from '../index.js'
+import type { Diagnostic, Namespace, PeerName } from '../index.js'
 import type { Format } from '../lib/format.js'
 import { show, stackOf } from '../lib/show.js'
+import { entitiesFormat } from './protocol/marker.js'
 import type { Branch } from './protocol/steps.js'
 
 type Kind = Diagnostic['kind'] & `entities-${string}`
@@ -53,6 +55,19 @@ export class Reports {
     const diagnostic = format.diagnose({ subject, version, consequence, key: this.type })
     this.node.report(diagnostic)
     return diagnostic.message
+  }
+
+  /** Reports a result of `Strangers`, each at most once a minute. */
+  noteStranger(report: Report): void {
+    if (this.#warnings.tryAcquire(report.message, this.node.scheduler.now())) this.node.report(report)
+  }
+
+  /** Reports a step that the release of a peer has added without a new version. That peer may repeat it without end. */
+  noteUnknownStep(peer: PeerName, kind: string): void {
+    const subject = `the step ${show(kind)} of ${peer}`
+    const consequence = `this process refuses it, and calls of the entities ${show(this.type)} may time out`
+    const { version } = entitiesFormat
+    this.node.report(entitiesFormat.diagnose({ subject, version, consequence, peer, key: this.type }))
   }
 
   /** Notes that a shard may have lost confirmed commands. Losses are collected for a moment, and never left out. */

@@ -17,12 +17,14 @@ export const entity: AddCommand = (program, environment) =>
     .addHelpText('after', '\nExample:\n  grapevine-rx entity game 17 -c orders -s 10.0.0.1:9000')
     .action((type: string, id: string, flags: ClusterFlags & { readonly json?: boolean }) => {
       checkId(id, 'the look-up')
-      return observe(flags, environment, (observer) =>
-        observer.entity$(type, id).pipe(
+      return observe(flags, environment, (observer) => {
+        const otherFormat = observer.explainOtherEntities(type)
+        if (otherFormat !== undefined) throw new Error(otherFormat)
+        return observer.entity$(type, id).pipe(
           throwIfEmpty(() => new Error(whyNoReport(type, [...observer.entityHolders.keys()]))),
           map((report) => (flags.json ? jsonText(report) : textOf(report))),
-        ),
-      )
+        )
+      })
     })
 
 const whyNoReport = (type: string, types: readonly string[]): string => {

@@ -6,10 +6,15 @@ import type { Failure } from '../protocol/commands.js'
 export const closed: Failure = { code: 'CLOSED', cause: 'the entities of this node are closed' }
 
 /** Why no owner has taken a call in time. */
-export const unavailable = ({ placement, role, timeoutMs }: EntitiesContext): Failure & { readonly cause: string } => ({
+export const unavailable = (context: EntitiesContext): Failure & { readonly cause: string } => ({
   code: 'UNAVAILABLE',
-  cause:
-    role !== undefined && placement.candidates.length === 0
-      ? `no process with the role ${show(role)} has these entities`
-      : `no owner has taken it within ${timeoutMs} ms`,
+  cause: whyUnavailable(context),
 })
+
+const whyUnavailable = ({ placement, role, timeoutMs }: EntitiesContext): string => {
+  const [stranger] = placement.strangers
+  if (stranger !== undefined) return stranger.message
+  return role !== undefined && placement.candidates.length === 0
+    ? `no process with the role ${show(role)} has these entities`
+    : `no owner has taken it within ${timeoutMs} ms`
+}

@@ -1,6 +1,6 @@
 import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
-import type { Farewell } from '../acquaintances.js'
 import type { EntitiesContext } from '../context.js'
+import type { Farewell } from '../protocol/marker.js'
 import { refused, type Topics } from '../protocol/steps.js'
 import { backupIn, shardCount, shardOf } from '../protocol/teams.js'
 import type { Owner } from './owner.js'

@@ -11,6 +11,7 @@ import {
   type TeardownLogic,
   timer,
 } from 'rxjs'
+import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
 import { type Answer, fullLength, refused, type Steps, unconfirmed } from './steps.js'
 import { nameOf, type Process } from './teams.js'
@@ -65,6 +66,7 @@ export class Bundles {
     private readonly messages: TypeMessages,
     private readonly scheduler: SchedulerLike,
     private readonly self: () => Process,
+    private readonly reports: { noteUnknownStep(peer: PeerName, kind: string): void },
   ) {}
 
   /** Sends a step. Steps with the same receiver, kind and group keep their order. */
@@ -85,9 +87,11 @@ export class Bundles {
 
   /** Answers the steps that are meant for this process, and refuses those for an earlier one with its name. */
   answer(handlers: StepHandlers): void {
-    this.messages.answer('steps', ({ to, kind, steps }) => {
-      const handler = to === this.self() ? (handlers[kind] as StepHandler | undefined) : undefined
-      return handler === undefined ? steps.map(() => refused) : answersTo$(steps, handler)
+    this.messages.answer('steps', ({ to, kind, steps }, { peer }) => {
+      if (to !== this.self()) return steps.map(() => refused)
+      if (Object.hasOwn(handlers, kind)) return answersTo$(steps, handlers[kind] as StepHandler)
+      this.reports.noteUnknownStep(peer, kind)
+      return steps.map(() => refused)
     })
   }
 

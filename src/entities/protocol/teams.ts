@@ -8,9 +8,6 @@ export const shardCount = 64
 
 export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
 
-/** Each process that may hold shards publishes a marker. The name of the type follows this prefix in its key. */
-export const markerPrefix = 'process/'
-
 /**
  * One life of a node, such as `9f2c41d07be3 web-1:7000`: a random id, and its name. A restart under the same name is a new process, which
  * holds nothing. It is a text, so that it can be compared and be a key.

@@ -16,6 +16,8 @@ type ResponseOf<T extends Topic> = Topics[T]['response']
  */
 const untilFailure = { timeoutMs: maxTimerMs }
 
+export const messagesNamespace = 'entities'
+
 /** The messages that all types of one node share. They close with the node. */
 interface Shared {
   readonly messages: Messages
@@ -26,7 +28,7 @@ const sharedByNode = new WeakMap<Gossip, Shared>()
 
 const sharedOf = (gossip: Gossip): Shared => {
   const shared = sharedByNode.get(gossip) ?? {
-    messages: createMessages(gossip, { namespace: 'entities', maxPayloadBytes: maxEnvelopeBytes }),
+    messages: createMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes }),
     types: new Set(),
   }
   sharedByNode.set(gossip, shared)

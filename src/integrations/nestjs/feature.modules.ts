@@ -48,7 +48,8 @@ export const entitiesToken = (type: string): string => `Entities(${type})`
 export const InjectEntities = (type: string): ReturnType<typeof Inject> => Inject(entitiesToken(type))
 
 /**
- * Provides entities to the whole application. Import it once for each type. A shutdown hands them over to the other processes.
+ * Provides entities to the whole application. Import it once for each type. The node is not ready before the entities are, and a
+ * shutdown hands them over to the other processes.
  *
  * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, commands })]
  */
@@ -66,8 +67,12 @@ export class EntitiesModule {
     const provider: FactoryProvider = {
       provide: entitiesToken(type),
       inject: [GossipService, ...inject],
-      useFactory: async (gossip: GossipService, ...dependencies: unknown[]) =>
-        createEntities(gossip, type, await useFactory(...dependencies)),
+      useFactory: async (gossip: GossipService, ...dependencies: unknown[]) => {
+        const entities = createEntities(gossip, type, await useFactory(...dependencies))
+        const ready$ = defer(() => entities.ready())
+        delayStart(gossip, `the entities ${type}`, ready$)
+        return entities
+      },
     }
     return { module: EntitiesModule, global: true, imports, providers: [provider], exports: [provider.provide] }
   }

@@ -273,6 +273,13 @@ describe('with the format of a later release', () => {
     expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
   })
 
+  test('entity names both versions of a marker', async () => {
+    const ada = await startNode('ada')
+    ada.namespace('entities').set('process/game', { format: 2 })
+    const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
+    await expectSentence(['entity', 'game', '17', ...flags], 'ada has version 2 of the format "entities"')
+  })
+
   test('top names both versions of the record of a job', async () => {
     const ada = await startNode('ada')
     const records = createSharedMap(ada, recordsName)

@@ -148,14 +148,17 @@ describe('a deploy', () => {
     expect(new Set(replies)).toEqual(new Set([2]))
   })
 
-  test('whose processes meet only later is reported on both sides', async () => {
+  test('whose processes meet only later is reported on both sides, which wait until one of them has gone', async () => {
     const games = new Games({}, ['a'])
     games.cluster.network.partition(['a'], ['b'])
     games.start('b', { store: memoryStore() }, { seeds: ['b', 'a'] })
     await games.settle(games.latest.dispatch('x', 'note', 'one'))
     games.cluster.network.heal()
     await games.cluster.advanceByAsync(30_000)
-    expect([games.messagesOf('entities-mixed').length, await games.logOf('x')]).toEqual([2, ['one']])
+    expect(games.messagesOf('entities-mixed')).toHaveLength(2)
+    expect(await games.settle(games.on('a').dispatch('x', 'note', 'two'))).toMatchObject({ code: 'UNAVAILABLE' })
+    games.cluster.leave('a')
+    expect(await games.logOf('x')).toEqual(['one'])
   })
 })
 

@@ -120,6 +120,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('entities')).toEqual({ counts: [1, 2, 3] })
   })
 
+  it('keeps the node unready if its entities are refused, so that a deploy stops', async () => {
+    expect(await observe('refusedEntities')).toMatch(/a deploy cannot add or remove "store"/)
+  })
+
   it('lets ThrottlerGuard allow exactly 10 requests to three applications, one of which replaces another', async () => {
     const remaining = ['9', '8', '7', '6', '5', '4', '3', '2', '1', '0']
     expect(await observe('throttler')).toEqual([...remaining, ...Array<number>(8).fill(429)])

@@ -3,7 +3,7 @@ import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common
 import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
-import type { Entities } from 'grapevine-rx/entities'
+import { createEntities, type Entities, memoryStore } from 'grapevine-rx/entities'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
 import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
@@ -48,6 +48,20 @@ export const entities = async () => {
   await b.close()
   await seed.leave()
   return { counts }
+}
+
+/** Why the node of an application is not ready whose entities cannot join those of the cluster. */
+export const refusedEntities = async () => {
+  const options = { initial: 0, commands: {} }
+  const seed = await startSeed()
+  await createEntities(seed, 'counter', options).ready()
+  const imports = [nodeBeside(seed, 'new'), EntitiesModule.forRoot('counter', { ...options, store: memoryStore() })]
+  const app = await NestFactory.create(moduleOf({ imports }), quiet)
+  await app.listen(0, '127.0.0.1')
+  const reason = await app.get(GossipService).ready().catch(String)
+  await app.close()
+  await seed.leave()
+  return reason
 }
 
 /** The header `X-RateLimit-Remaining` of each allowed request, and the status of each other one. */

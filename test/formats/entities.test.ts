@@ -1,0 +1,136 @@
+import { throwError } from 'rxjs'
+import { EntityNode } from '../../src/entities/entity-node.js'
+import { type Commands, memoryStore, Refusal } from '../../src/entities/index.js'
+import { registryOf } from '../../src/entities/inspection/registry.js'
+import { decodeCall, encodeCall } from '../../src/entities/protocol/commands.js'
+import { entitiesFormat } from '../../src/entities/protocol/marker.js'
+import { applyUpdate, type Patch } from '../../src/entities/protocol/patches.js'
+import type { Topics } from '../../src/entities/protocol/steps.js'
+import { nameOf, shardCount, shardOf } from '../../src/entities/protocol/teams.js'
+import { TypeMessages } from '../../src/entities/protocol/type-messages.js'
+import { settingsOf } from '../../src/entities/settings.js'
+import { SimulatedCluster } from '../../src/testing/index.js'
+import { commands, type Game, type GameOptions, Games } from '../entities/games.js'
+import { EntityTraffic, exampleOf, type Exchange } from './entity-traffic.js'
+import { goldenExamples } from './golden.js'
+
+const golden = goldenExamples(entitiesFormat)
+
+afterEach(() => jest.restoreAllMocks())
+
+describe('the hashes of entities', () => {
+  test('give each id its golden shard', () => {
+    const ids = Object.keys(golden['shards'] as object)
+    expect([shardCount, Object.fromEntries(ids.map((id) => [id, shardOf(id)]))]).toEqual([64, golden['shards']])
+  })
+
+  test('give each shard its golden team, whose voters are in different zones', () => {
+    const cluster = new SimulatedCluster()
+    const settings = settingsOf({ initial: 0, commands: {}, store: memoryStore() })
+    const zones = { a: 'north', b: 'north', c: 'south', d: 'south', e: 'west' }
+    const nodes = Object.entries(zones).map(
+      ([host, machine]) => new EntityNode(cluster.start(host, { machine }), 'game', settings),
+    )
+    cluster.advanceBy(5000)
+    const teamOf = (shard: number): string => nodes[0]!.context.placement.teamOf(shard).map(nameOf).join(' ')
+    const teams = { zones, byShard: Object.fromEntries([0, 1, 2, 3, 40, 63].map((shard) => [shard, teamOf(shard)])) }
+    expect(teams).toEqual(golden['teams'])
+  })
+
+  test('let the golden patch fit its text, and no other', () => {
+    const { before, patch, after } = golden['patch'] as unknown as { before: string; patch: Patch; after: string }
+    expect([applyUpdate(before, patch), applyUpdate(before.toUpperCase(), patch)]).toEqual([after, undefined])
+  })
+})
+
+test('calls are written and read as in the golden examples', () => {
+  for (const { call, text } of golden['calls'] as unknown as { call: ReturnType<typeof decodeCall>; text: string }[])
+    expect([encodeCall(call), decodeCall(text)]).toEqual([text, call])
+})
+
+test('a process publishes the golden marker and counts, and then the golden farewell', async () => {
+  const games = new Games({}, ['a'])
+  const keys = games.cluster.gossip('a').namespace('entities')
+  games.cluster.advanceBy(3000)
+  expect(exampleOf(Object.fromEntries(keys.entries('a:7000')))).toEqual(golden['keys'])
+  await games.settle(games.latest.close())
+  expect(keys.get('process/game')).toEqual(golden['farewell'])
+})
+
+// The nodes of these runs also read what they write, or the calls would not succeed.
+describe('the traffic of entities', () => {
+  /** Its team is `b a c`, so it moves when the host `b` starts. */
+  const id = 'lobby'
+  const endsAtMs = 4_000_000_000_000
+
+  const release = {
+    commands: {
+      ...commands,
+      open: () => ({ state: { log: [], endsAtMs }, events: [{ kind: 'news' as const, text: 'open' }] }),
+      refuse: () => {
+        throw new Refusal('FULL', 'the game is full', { seats: 2 })
+      },
+    } satisfies Commands<Game>,
+  } as GameOptions
+
+  const play = async (games: Games, calls: readonly (readonly [name: string, input?: unknown])[]): Promise<void> => {
+    for (const [name, input] of calls) await games.settle(games.on('a').dispatch(id, name as 'note', input as string))
+  }
+
+  /** Changes, watches, lists and deletes the entity. */
+  const useEntity = async (games: Games): Promise<void> => {
+    const watch = games.on('a').state$(id).subscribe()
+    await games.cluster.advanceByAsync(100)
+    await play(games, [['note', 'one'], ['refuse'], ['note', 'x'.repeat(1024)], ['note', 'two']])
+    await games.ids()
+    await games.cluster.settle(registryOf(games.cluster.gossip('a')).lookUps.get('game')!.report$(id))
+    await play(games, [['remove']])
+    watch.unsubscribe()
+  }
+
+  /** Without a release, the voters of a takeover must ask for it. */
+  const dropReleases = (): void => {
+    const request$ = jest.mocked(Reflect.get(TypeMessages.prototype, 'request$'))
+    const send = request$.getMockImplementation()!
+    request$.mockImplementation(function (this: TypeMessages, peer, topic, request) {
+      const isRelease = (request as Topics['steps']['request']).kind === 'learn'
+      return isRelease ? throwError(() => new Error('dropped')) : send.call(this, peer, topic, request)
+    })
+  }
+
+  const expectExamples = (traffic: EntityTraffic, title: string): void => {
+    const examples = golden[title] as unknown as Record<string, readonly Exchange[]>
+    for (const [topic, exchanges] of Object.entries(examples))
+      for (const exchange of exchanges) expect(traffic.byTopic.get(topic)).toContainEqual(exchange)
+    expect(Object.keys(examples)).toEqual(expect.arrayContaining([...traffic.byTopic.keys()]))
+  }
+
+  test('with a backup has the golden examples, and no other topic or step', async () => {
+    const traffic = new EntityTraffic()
+    let canDeliver = false
+    const news = (): Promise<void> => (canDeliver ? Promise.resolve() : Promise.reject(new Error('not yet')))
+    const games = new Games({ ...release, onEvent: { news } }, ['a'])
+    await play(games, [['open']])
+    games.start('b')
+    await games.cluster.advanceByAsync(2000)
+    canDeliver = true
+    await games.cluster.advanceByAsync(5000)
+    dropReleases()
+    games.start('c')
+    await games.settle(games.on('c').dispatch(id, 'finish'))
+    await games.cluster.advanceByAsync(5000)
+    await play(games, [['open']])
+    await useEntity(games)
+    expectExamples(traffic, 'with a backup')
+  })
+
+  test('with a store has the golden examples, and no other topic or step', async () => {
+    const traffic = new EntityTraffic()
+    const games = new Games({ ...release, store: memoryStore() }, ['a', 'b'])
+    await play(games, [['start', 2000]])
+    games.cluster.crash('b')
+    await games.cluster.advanceByAsync(10_000)
+    await useEntity(games)
+    expectExamples(traffic, 'with a store')
+  })
+})

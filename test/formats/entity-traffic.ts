@@ -1,0 +1,61 @@
+import { type Observable, tap } from 'rxjs'
+import type { Json } from '../../src/index.js'
+import type { Topics } from '../../src/entities/protocol/steps.js'
+import { TypeMessages } from '../../src/entities/protocol/type-messages.js'
+
+/** A request with one of its responses. For a step, these are its parts of the bundle and of the answers. */
+export interface Exchange {
+  readonly request: Json
+  readonly response: Json
+}
+
+type Send = (peer: string, topic: keyof Topics, request: never) => Observable<unknown>
+
+/** The numbers that depend on a clock or on chance, and what stands for them in the examples. */
+const fixedNumbers: Readonly<Record<string, number>> = {
+  epoch: 1_700_000_000_000,
+  atMs: 1_700_000_000_000,
+  branch: 7,
+  changedAgoMs: 20,
+  usedAgoMs: 20,
+  forMs: 20,
+  ageMs: 20,
+  loadMs: 20,
+  dueInMs: 20,
+}
+
+const fixed = (key: string, value: unknown): unknown => {
+  if (typeof value === 'number')
+    return key === 'number' && value > 1000 ? 1_700_000_000_000_000 : (fixedNumbers[key] ?? value)
+  if (typeof value !== 'string') return value
+  return value.replace(/^[\da-f]+ (?=\w:7000$)/, '9f2c41d07be3 ').replace(/^[\da-f]{16}-\d+$/, '5be1a2c4d6f80319-1')
+}
+
+/** The JSON of a value, with fixed values in the place of random ids and of times. */
+export const exampleOf = (value: unknown): Json => JSON.parse(JSON.stringify(value, fixed)) as Json
+
+/** Records what the entities of all nodes send, until Jest restores its spies. Each kind of step counts as a topic. */
+export class EntityTraffic {
+  readonly byTopic = new Map<string, Exchange[]>()
+
+  constructor() {
+    const { prototype } = TypeMessages
+    const record = (topic: string, request: unknown, response: unknown): void => this.#record(topic, request, response)
+    for (const method of ['request$', 'stream$'] as const) {
+      const send = Reflect.get(prototype, method) as Send
+      const spy: Send = function (this: TypeMessages, peer, topic, request) {
+        return send.call(this, peer, topic, request).pipe(tap((response) => record(topic, request, response)))
+      }
+      jest.spyOn(prototype, method).mockImplementation(spy as never)
+    }
+  }
+
+  #record(topic: string, request: unknown, response: unknown): void {
+    const exchanges = this.byTopic.get(topic) ?? []
+    exchanges.push({ request: exampleOf(request), response: exampleOf(response) })
+    this.byTopic.set(topic, exchanges)
+    if (topic !== 'steps') return
+    const { kind, steps } = request as Topics['steps']['request']
+    steps.forEach((step, i) => this.#record(kind, step, (response as Topics['steps']['response'])[i] ?? null))
+  }
+}
