@@ -18,7 +18,7 @@ const addInBackground = (fleet: CounterFleet, host: string): (() => number) => {
   return () => replies.length
 }
 
-describe('the first takeover of a shard [slow]', () => {
+describe('the first takeover of a shard', () => {
   /** Three nodes that know each other create the counters at the same moment. */
   const createTogether = (latencyMs: number): CounterFleet => {
     const fleet = new CounterFleet([], {}, { link: { latencyMs } })
@@ -78,7 +78,7 @@ describe('the first takeover of a shard [slow]', () => {
   })
 })
 
-describe('after two voters have restarted [slow]', () => {
+describe('after two voters have restarted', () => {
   const restart = (fleet: CounterFleet): void => {
     for (const host of ['b', 'c']) fleet.crash(host)
     for (const host of ['b', 'c']) fleet.start(host)
@@ -142,7 +142,7 @@ describe('after two voters have restarted [slow]', () => {
   })
 })
 
-test('the patience is a bound although a new process vanishes every eight seconds [slow]', async () => {
+test('the patience is a bound although a new process vanishes every eight seconds', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { patienceMs: 21_000 })
   const { cluster } = fleet
   await fleet.addToAll('a')
