@@ -7,6 +7,8 @@ const patched = `(${nssocketPatches.files.join('|')})$`
 // Jest starts its workers with the flags of this process. The simulations make much short-lived garbage, and the workers
 // already use all cores, so a worker collects rarely and on one thread.
 process.execArgv.push('--min-semi-space-size=64', '--max-semi-space-size=64', '--single-threaded-gc')
+// Inlining costs the compiler more than it saves in a test.
+process.execArgv.push('--no-turbo-inlining')
 
 /** @type {import('jest').Config} */
 export default {

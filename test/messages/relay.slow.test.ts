@@ -18,6 +18,11 @@ describe.each([1, 80])('over links of %i ms, all requests, values of a stream an
       ({ network }) => network.heal(),
     ],
     ['a blocked port, and a deploy', ({ network }) => network.blockInbound('b'), (cluster) => cluster.leave('c')],
+    [
+      'a port that refuses connections, and a deploy',
+      ({ network }) => network.blockInbound('b', 'reject'),
+      (cluster) => cluster.leave('c'),
+    ],
     ['two blocked ports', ({ network }) => ['a', 'b'].forEach((host) => network.blockInbound(host)), nothing],
     ['a cut, and a crash of the relay', cut, (cluster) => cluster.crash(relay)],
     ['a cut, and a relay that vanishes', cut, ({ network }) => network.partition([relay])],

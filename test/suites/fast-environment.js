@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { TestEnvironment } from 'jest-environment-node'
+import { disableStorages } from './async-storages.js'
 import { keepSuite } from './slow-tag.js'
 
 /** A test file that replaces or reloads modules needs a sandbox of its own. */
@@ -43,6 +44,7 @@ export default class FastEnvironment {
 
   /** Jest itself restores the spies of the file. */
   async teardown() {
+    disableStorages()
     if (!this.isShared) return this.#sandbox.teardown()
     this.fakeTimersModern.useRealTimers()
     // Jest keeps the listeners of a file's results here, and would report the next file to them, too.

@@ -1,10 +1,13 @@
 // `npm test`: all tests but those in `*.slow.test.ts` and those with `[slow]` in their title.
+import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 
 /** @type {import('jest').Config} */
 export default {
   ...base,
   rootDir: '../..',
+  // Few of these tests wait, and each further worker would load and optimize the sources once more.
+  maxWorkers: availableParallelism(),
   testPathIgnorePatterns: ['\\.slow\\.test\\.ts$'],
   testEnvironment: '<rootDir>/test/suites/fast-environment.js',
   runtime: '<rootDir>/test/suites/fast-runtime.js',

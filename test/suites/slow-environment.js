@@ -1,4 +1,5 @@
 import { TestEnvironment } from 'jest-environment-node'
+import { disableStorages } from './async-storages.js'
 import { keepSuite } from './slow-tag.js'
 
 /** Jest's environment for Node, which runs only the slow tests of a file. */
@@ -12,5 +13,10 @@ export default class SlowEnvironment extends TestEnvironment {
 
   handleTestEvent(event, { rootDescribeBlock }) {
     if (event.name === 'run_start' && !this.#isSlowFile) keepSuite('slow', rootDescribeBlock)
+  }
+
+  teardown() {
+    disableStorages()
+    return super.teardown()
   }
 }

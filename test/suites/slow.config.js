@@ -9,9 +9,6 @@ const hasSlowTests = (file) =>
   file.endsWith('.slow.test.ts') || readFileSync(join(folder, file), 'utf8').includes(slowTag)
 const files = readdirSync(folder, { recursive: true }).filter((file) => file.endsWith('.test.ts') && hasSlowTests(file))
 
-// Jest starts its workers with the flags of this process. Inlining costs the compiler more than it saves in one file.
-process.execArgv.push('--no-turbo-inlining')
-
 /** @type {import('jest').Config} */
 export default {
   ...base,
