@@ -113,7 +113,7 @@ describe('a command that is refused changes nothing, and the commands around it 
   })
 })
 
-test('commands that exceed the size of a batch keep their order', async () => {
+test('commands that exceed the size of a batch keep their order [slow]', async () => {
   const fleet = new CounterFleet(['a', 'b'])
   const add = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
   const [texts] = ['a', 'b'].map((host) =>

@@ -51,7 +51,7 @@ describe.each(forms)('the events of entities $form', ({ optionsOf }) => {
     ])
   })
 
-  test('an event outlives the deletion of its entity, idleMs and the crash of its owner', async () => {
+  test('an event outlives the deletion of its entity, idleMs and the crash of its owner [slow]', async () => {
     let isDown = true
     const { games, calls } = gamesWith(() => (isDown ? NEVER : undefined), { idleMs: 500 })
     await games.settle(
@@ -78,7 +78,7 @@ describe.each(forms)('the events of entities $form', ({ optionsOf }) => {
     expect(texts()).toEqual(outcome instanceof Error ? [] : ['won'])
   })
 
-  test('a handler whose teardown throws is reported, and stops neither its process nor the handover', async () => {
+  test('a handler whose teardown throws is reported, and stops neither its process nor the handover [slow]', async () => {
     const hostile$ = new Observable(() => () => {
       throw new Error('cannot stop')
     })
@@ -98,7 +98,7 @@ describe.each(forms)('the events of entities $form', ({ optionsOf }) => {
   describe('an entity that is full of events', () => {
     const large = 'x'.repeat(150_000)
 
-    test('refuses further ones, but not those of handlers, so two such entities that serve each other drain', async () => {
+    test('refuses further ones, but not those of handlers, so two such entities that serve each other drain [slow]', async () => {
       const gate = new Subject<void>()
       const handle = async (text: string, { id }: EventContext) => {
         if (text === 'first') await gate.forEach(() => undefined)

@@ -52,7 +52,7 @@ test('a node without room for its marker reports that, and serves entities once 
   expect(await fleet.addToAll('a')).toEqual([1])
 })
 
-test('a deploy with a full new node and a crash loses no command, and the new node takes over once it has room', async () => {
+test('a deploy with a full new node and a crash loses no command, and the new node takes over once it has room [slow]', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c'], {}, { options })
   expect(await fleet.addToAll('a')).toEqual([1])
   fleet.start('d')

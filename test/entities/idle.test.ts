@@ -9,7 +9,7 @@ test('an idle entity is deleted unless it has a subscriber', async () => {
   expect(await addToBoth()).toEqual([1, 2])
 })
 
-test('state$ does not go back if it begins while its entity is being deleted', async () => {
+test('state$ does not go back if it begins while its entity is being deleted [slow]', async () => {
   const fleet = new CounterFleet(['a', 'b'], { idleMs: 2000 }, { link: { latencyMs: 100 } })
   const seen = new Map(ids.slice(0, 20).map((id) => [id, [] as number[]]))
   const addToAll = () => fleet.settle([...seen.keys()].map((id) => fleet.on('a').dispatch(id, 'add', 1)))

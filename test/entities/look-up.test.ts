@@ -57,7 +57,7 @@ describe.each(forms)('the look-up of an entity $form', ({ optionsOf }) => {
     expect(JSON.stringify(await reportOf(games, 'a', '17'))).not.toContain('secret')
   })
 
-  it('shows the commands that wait on another process for an owner that hangs', async () => {
+  it('shows the commands that wait on another process for an owner that hangs [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(games.latest.dispatch('17', 'note', 'first'))
     const { owner, one, other } = hostsOf(games, '17')
@@ -80,7 +80,7 @@ describe.each(forms)('the look-up of an entity $form', ({ optionsOf }) => {
     expect((await findingsOn(games, 'a', '17')).Owner).toMatch(/^! none, .* "role"/)
   })
 
-  it('ends with the entities, and does not take a member without them for silent', async () => {
+  it('ends with the entities, and does not take a member without them for silent [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(games.on('a').close())
     expect(registryOf(games.cluster.gossip('a')).lookUps.size).toBe(0)
@@ -88,7 +88,7 @@ describe.each(forms)('the look-up of an entity $form', ({ optionsOf }) => {
   })
 })
 
-it('a look-up names the backup, and the failed processes for which an entity waits', async () => {
+it('a look-up names the backup, and the failed processes for which an entity waits [slow]', async () => {
   const games = new Games({})
   await games.settle(games.latest.dispatch('17', 'note', 'first'))
   const { owner, one, other } = hostsOf(games, '17')

@@ -2,7 +2,7 @@ import { createEntities } from 'grapevine-rx/entities'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 describe('with holders on three machines', () => {
-  test('switching one off loses no confirmed command, and commands go on within 10 s', async () => {
+  test('switching one off loses no confirmed command, and commands go on within 10 s [slow]', async () => {
     const fleet = new CounterFleet([])
     fleet.startOnMachines(['m1', 'm2', 'm3'])
     await fleet.addToAll('m1a')
@@ -132,7 +132,7 @@ test('a new backup that closes during its first takeover leaves no shard waiting
   }
 })
 
-test('no takeover waits for voters that have restarted, and the possible loss is reported', async () => {
+test('no takeover waits for voters that have restarted, and the possible loss is reported [slow]', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)

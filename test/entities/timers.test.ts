@@ -32,7 +32,7 @@ describe.each(forms)('the timers of entities $form', ({ optionsOf }) => {
     expect(await games.logOf('x')).toEqual(['a', 'finished', 'b'])
   })
 
-  test('a timer fires without any call after its owner has crashed', async () => {
+  test('a timer fires without any call after its owner has crashed [slow]', async () => {
     const fired: string[] = []
     const finish = (game: Game) => ({ ...commands.finish(game), events: [{ kind: 'news', text: 'end' }] })
     const onEvent = { news: ({ text }: { text: string }) => fired.push(text) }
@@ -68,7 +68,7 @@ describe.each(forms)('the timers of entities $form', ({ optionsOf }) => {
     { runs: 2500, length: 0 },
     { runs: 25, length: 400_000 },
   ])(
-    'commands get BACKLOG while a timer catches up with $runs runs on $length characters, and it misses none',
+    'commands get BACKLOG while a timer catches up with $runs runs on $length characters, and it misses none [slow]',
     async (backlog) => {
       const finish = ({ log, endsAtMs }: Game) => {
         const runs = Number(log[0] ?? 0) + 1
@@ -90,7 +90,7 @@ describe.each(forms)('the timers of entities $form', ({ optionsOf }) => {
     },
   )
 
-  test('a waiting timer costs no work, and idleMs does not remove its entity', async () => {
+  test('a waiting timer costs no work, and idleMs does not remove its entity [slow]', async () => {
     const finish = jest.fn(({ endsAtMs }: Game) => endsAtMs)
     const games = new Games({ ...optionsOf(), timers: { finish }, idleMs: 1000 })
     await games.settle(games.latest.dispatch('x', 'start', 5000))

@@ -55,7 +55,7 @@ test('a running request finishes although the node has stopped before', async ()
   expect(await body).toBe('done')
 })
 
-test('a large response that has ended reaches a client that reads it only after the server has closed', async () => {
+test('a large response that has ended reaches a client that reads it only after the server has closed [slow]', async () => {
   const { server, ended } = await prepare()
   const sentBytes = 32 * 2 ** 20 // more than the buffers of the kernel take
   server.on('request', (_, response: ServerResponse) => response.end(Buffer.alloc(sentBytes)))

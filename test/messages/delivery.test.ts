@@ -15,7 +15,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
     ['a paused receiver', (cluster) => cluster.pause('b')],
     ['a cut link', (cluster) => cluster.network.cut('a', 'b')],
     ['a link that loses all confirmations', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
-    ['repeated resets', (cluster) => cluster.resetConnections('b')],
+    ['repeated resets [slow]', (cluster) => cluster.resetConnections('b')],
   ])('%s', async (_, interrupt) => {
     const { cluster, a, b } = startThree()
     for (const i of numbers(100)) {
@@ -57,7 +57,7 @@ test('a sender replaces a connection that silently drops everything, as after a 
   expect(b.received).toEqual([0, 1])
 })
 
-test('a message arrives within 6 s if the port of its receiver is blocked during the handshake', () => {
+test('a message arrives within 6 s if the port of its receiver is blocked during the handshake [slow]', () => {
   const { cluster, a } = startThree({}, { link: { latencyMs: 80 } })
   cluster.start('d')
   const d = attach(cluster, 'd')

@@ -269,7 +269,7 @@ describe('requestAny', () => {
   })
 
   test.each([2, 3000])(
-    'gives a node whose handler throws at once less than its share of calls that come every %i ms',
+    'gives a node whose handler throws at once less than its share of calls that come every %i ms [slow]',
     (pauseMs) => {
       const { cluster, a, b, c } = startThree()
       for (const member of [a, b]) member.answer('price', () => timer(25 * pauseMs, cluster.scheduler))

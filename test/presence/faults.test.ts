@@ -110,7 +110,7 @@ test('ready waits for a silent peer until it has failed, and rejects after close
   await expect(early.ready()).rejects.toThrow(LifecycleError)
 })
 
-test('a peer whose entries do not fit holds back the lists only until its lag is reported', () => {
+test('a peer whose entries do not fit holds back the lists only until its lag is reported [slow]', () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})
   trackMany(c, 50)
@@ -183,7 +183,7 @@ test('the entries of a large peer leave and return a thousand in each turn, and 
   expect(sizes.filter((size, i) => size !== sizes[i - 1])).toEqual([2500, 1500, 500, 0, 1000, 2000, 2500])
 })
 
-test('a late subscriber gets a thousand current entries in each turn, and then the changes of that time', async () => {
+test('a late subscriber gets a thousand current entries in each turn, and then the changes of that time [slow]', async () => {
   const { cluster, c } = startThree()
   trackMany(c, 2500)
   const turns = countPerTurn(c.changes$('room'))

@@ -72,21 +72,29 @@ describe('a shared map', () => {
     expect(cluster.reported('clock-ahead')).toMatchObject([{ node: 'a', peer: 'b:7000', key: 'x' }])
   })
 
-  it.each([-86_400_000, 90_000])(
-    'keeps a value for its time to live on all nodes, if the clock of its writer is off by %i ms',
+  it.each([-90_000, 90_000])(
+    'keeps a value for its time to live on all nodes, if its writer is %i ms ahead',
     (clockOffsetMs) => {
       const reader = cluster.join('reader')
       const writer = cluster.join('writer', {}, { clockOffsetMs })
-      const value = 'x'.repeat(5000) // a node would forget a dead entry of this size
-      writer.set('x', value, { ttlMs: 70_000 })
-      cluster.advanceBy(60_000)
+      writer.set('x', 1, { ttlMs: 3000 })
       const late = cluster.open('late', {}, { clockOffsetMs: 30_000 })
-      cluster.advanceBy(9900)
-      expect([writer, reader, late].map((map) => map.get('x') === value)).toEqual([true, true, true])
+      cluster.advanceBy(2900)
+      expect([writer, reader, late].map(contentOf)).toEqual(Array(3).fill({ x: 1 }))
       cluster.advanceBy(200)
       expect([writer, reader, late].map(contentOf)).toEqual([{}, {}, {}])
     },
   )
+
+  it('does not forget a visible value whose writer is a day behind [slow]', () => {
+    const reader = cluster.join('reader')
+    const value = 'x'.repeat(5000) // a node keeps no dead entry of this size
+    cluster.join('writer', {}, { clockOffsetMs: -86_400_000 }).set('x', value, { ttlMs: 70_000 })
+    cluster.advanceBy(1000)
+    cluster.crash('writer')
+    cluster.advanceBy(65_000)
+    expect(reader.get('x')).toBe(value)
+  })
 
   it('refuses invalid writes with typed errors, and keeps its content', () => {
     const a = cluster.join('a', { schema: { n: t.number, any: t.unknown } })

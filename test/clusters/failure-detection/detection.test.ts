@@ -167,14 +167,17 @@ describe('a pause of this node', () => {
 })
 
 // No other node can confirm the suspicions of an isolated node, so they last longer.
-test.each([1, 2, 3])('an isolated node waits longer for a failure, even if it is its own seed (seed %i)', (seed) => {
-  const cluster = new RecordedCluster({}, { seed })
-  const a = cluster.add('a', { seeds: ['a', 'b'] })
-  cluster.join('b', 'c', 'd', 'e')
-  cluster.advanceBy(10_000)
-  cluster.network.partition(['a'])
-  expect(cluster.until(() => failuresOf(a).length > 0, 14_000)).toBeGreaterThan(6000)
-})
+test.each([1, 2, 3])(
+  'an isolated node waits longer for a failure, even if it is its own seed (seed %i) [slow]',
+  (seed) => {
+    const cluster = new RecordedCluster({}, { seed })
+    const a = cluster.add('a', { seeds: ['a', 'b'] })
+    cluster.join('b', 'c', 'd', 'e')
+    cluster.advanceBy(10_000)
+    cluster.network.partition(['a'])
+    expect(cluster.until(() => failuresOf(a).length > 0, 14_000)).toBeGreaterThan(6000)
+  },
+)
 
 test('a message that this node could not send is reported, and does not count as a failed probe', () => {
   const cluster = new RecordedCluster()

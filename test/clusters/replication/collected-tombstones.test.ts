@@ -37,7 +37,7 @@ test.each([
 
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 2000, failedGraceMs: 600_000 }
 
-test('a resync does not bring back an expired value', () => {
+test('a resync does not bring back an expired value [slow]', () => {
   const { cluster, violations } = observed(options)
   const [owner, fast] = cluster.startMany(['owner', 'fast', 'other'])
   const until = (ms: number): number => cluster.time('owner').clock().wallMs + ms

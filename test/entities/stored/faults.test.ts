@@ -102,7 +102,7 @@ describe('a database that is down', () => {
     expect(seen).toEqual([1, 2])
   })
 
-  test('for five seconds fails no command', async () => {
+  test('for five seconds fails no command [slow]', async () => {
     const games = new StoredGames()
     games.fateOf = () => 'refused'
     const outcomes = noteAll(games, 'a')

@@ -65,7 +65,7 @@ test('after a restart, 1,200 overdue timers fire within a second [slow]', async 
   expect(new Set(many.map((id) => games.storedLogOf(id)?.join()))).toEqual(new Set(['finished']))
 })
 
-test('ids gives the event loop a turn between its pages, even if the store answers at once', async () => {
+test('ids gives the event loop a turn between its pages, even if the store answers at once [slow]', async () => {
   const store = memoryStore()
   const row = { expectedVersion: 0, version: 1, state: '{}', dueMs: null, meta: '{"format":1}' }
   void store.save(

@@ -70,7 +70,7 @@ describe('a batch whose original waits in a paused owner', () => {
     expect(games.storedLogOf('x')).toEqual(['first', 'second'])
   })
 
-  test('stays below the floor when its receipt has been dropped', async () => {
+  test('stays below the floor when its receipt has been dropped [slow]', async () => {
     const games = new StoredGames({ timeoutMs: 10_000 })
     const { caller, other, resume } = await withPausedOwner(games)
     expect(await games.settle(games.note(caller, 'x', 'once'))).toBe(2)

@@ -17,7 +17,7 @@ describe.each(kinds)('the tolerance of the %s store', (kind) => {
     expect(limited.reports).toEqual([])
   })
 
-  test('leaves a small limit exact', async () => {
+  test('leaves a small limit exact [slow]', async () => {
     const limited = new LimitedCluster(kind, { ...thirty, limit: 5 })
     await limited.send('abc'.repeat(5), 'ada', 500)
     expect(limited.allowed).toHaveLength(5)

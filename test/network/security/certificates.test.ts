@@ -110,7 +110,7 @@ test('a node with certificates completes a handshake of TLS 1.3, and none of TLS
   await expect(handshake('TLSv1.2')).rejects.toThrow()
 })
 
-test('a node without certificates cannot join a node with certificates', async () => {
+test('a node without certificates cannot join a node with certificates [slow]', async () => {
   const first = node('a', a)
   await first.start()
   const refused = next(first.diagnostics$)

@@ -84,7 +84,7 @@ describe('jsonCodec', () => {
     )
   })
 
-  it('never throws on a message with characters lost, doubled or swapped', () => {
+  it('never throws on a message with characters lost, doubled or swapped [slow]', () => {
     fc.assert(
       fc.property(message, fc.nat(), fc.nat(20), fc.string({ maxLength: 3 }), (m, at, length, inserted) => {
         const text = codec.encode(m)
