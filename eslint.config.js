@@ -33,7 +33,7 @@ const subscription = {
 }
 
 export default defineConfig(
-  { ignores: ['dist/', 'coverage/', 'examples/nest-and-angular/'] },
+  { ignores: ['**/dist/', 'coverage/', 'examples/nest-and-angular/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
   {

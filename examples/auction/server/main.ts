@@ -1,0 +1,12 @@
+import { NestFactory } from '@nestjs/core'
+import type { NestExpressApplication } from '@nestjs/platform-express'
+import { join } from 'node:path'
+import { AppModule } from './app.module.js'
+import { ErrorsFilter } from './errors.filter.js'
+
+const app = await NestFactory.create<NestExpressApplication>(AppModule, { logger: ['warn', 'error'] })
+app.useStaticAssets(join(import.meta.dirname, '../page'))
+app.useGlobalFilters(new ErrorsFilter(app.getHttpAdapter()))
+app.enableShutdownHooks()
+await app.listen(process.env.PORT ?? 3000, '127.0.0.1')
+console.log(`${process.env.NODE_NAME} (process ${process.pid}) serves ${await app.getUrl()}`)
