@@ -73,7 +73,9 @@ export class EntityLookUp {
   }
 
   async #ask(type: string, id: string, signal: AbortSignal): Promise<Result> {
-    const response = await fetch(`entity?${new URLSearchParams({ type, id }).toString()}`, { signal })
+    // `fetch` refuses a relative address if that of the page contains a login.
+    const url = new URL(`entity?${new URLSearchParams({ type, id }).toString()}`, location.origin + location.pathname)
+    const response = await fetch(url, { signal })
     const body = (await response.json()) as EntityReport | { readonly error: string }
     if ('error' in body) return note(body.error)
     const state = body.holding?.contents?.state ?? undefined

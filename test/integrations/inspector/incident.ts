@@ -91,7 +91,7 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
     if (items === 50) throw new Refusal('FULL')
     return { state: items + 1 }
   }
-  const baskets = createEntities(gossip, 'basket', { initial: 0, commands: { add }, timeoutMs: 5000, showStates: true })
+  const baskets = createEntities(gossip, 'basket', { initial: 0, commands: { add }, timeoutMs: 2000, showStates: true })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)
   return { jobs, flags, secrets, baskets, messages }
