@@ -1,5 +1,6 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { Registry } from 'prom-client'
+import { createEntities } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
@@ -21,7 +22,9 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   observe(gossip, meter)
   await inspect(gossip, { registry })
   await gossip.start()
-  // The SDK leaves out a metric without values, so the node publishes shards as entities do.
+  // The SDK leaves out a metric without values, so the node has entities. They would publish their shards only seconds later.
+  const rooms = createEntities(gossip, 'room', { initial: 0, commands: { enter: (count) => ({ state: count + 1 }) } })
+  await rooms.dispatch('lobby', 'enter')
   gossip.namespace('entities').set('shards', { room: { owned: 64, backedUp: 0, withoutBackup: 64 } })
 
   const metrics = await collect()
@@ -35,6 +38,11 @@ it('observe reports the same metrics as the inspector until the node stops', asy
     ['alive', 1],
     ['failed', 0],
     ['left', 0],
+  ])
+
+  const commands = metrics.find(({ descriptor }) => descriptor.name === 'grapevine.commands')
+  expect(commands?.dataPoints.filter(({ value }) => value !== 0)).toMatchObject([
+    { attributes: { type: 'room', command: 'enter', result: 'OK' }, value: 1 },
   ])
 
   await gossip.stop()
