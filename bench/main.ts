@@ -64,6 +64,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/guides/entities.md',
     load: () => import('./rooms/main.js'),
   },
+  'entity-store': {
+    description: 'entities with a store, beside a transaction for each command (needs postgresql)',
+    page: 'docs/guides/entity-stores.md',
+    load: () => import('./entity-store/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/guides/security.md',

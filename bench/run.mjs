@@ -14,6 +14,16 @@ process.on('SIGTERM', () => process.exit(143))
 process.on('exit', () => rmSync(outdir, { recursive: true, force: true }))
 
 writeFileSync(join(outdir, 'package.json'), '{"type":"module"}\n')
-buildSync({ entryPoints: ['bench/**/*.ts', 'src/**/*.ts', 'test/**/certificates.ts'], outdir, target: 'node20' })
+buildSync({
+  entryPoints: [
+    'bench/**/*.ts',
+    'src/**/*.ts',
+    'test/**/certificates.ts',
+    'test/support/ports.ts',
+    'test/support/postgres-server.ts',
+  ],
+  outdir,
+  target: 'node20',
+})
 const { main } = await import(pathToFileURL(join(outdir, 'bench/main.js')).href)
 await main(process.argv.slice(2))

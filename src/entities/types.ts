@@ -132,7 +132,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
 
 /**
  * The entities of one type, with the state `S` and the commands `C`. Each confirmed command is applied once, and all nodes see one order
- * of the commands of an entity. An id has 1 to 1,000 characters, without NUL or a lone surrogate.
+ * of the commands of an entity. An id has 1 to 1,000 characters and at most 2,000 bytes, without NUL or a lone surrogate.
  *
  * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
  */

@@ -67,8 +67,11 @@ const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
   ...fields,
 })
 
+/** It has 2,000 bytes, which hardly compress. */
+const longestId = Array.from({ length: 1000 }, (_, i) => String.fromCharCode(0x100 + ((i * 7919) % 0x700))).join('')
+
 /** A collation may take some of these for equal, and a driver may fail to escape others. */
-const oddIds = ['a', 'A', 'a ', 'ä', 'a\u0308', '1', '01', 'NULL', `'"\\{,}%_`, '🍇', '\uffff', 'x'.repeat(1000)]
+const oddIds = ['a', 'A', 'a ', 'ä', 'a\u0308', '1', '01', 'NULL', `'"\\{,}%_`, '🍇', '\uffff', longestId]
 
 /** A column or a driver that parses JSON changes some of these. */
 const oddTexts = [

@@ -75,7 +75,7 @@ describe.each(forms)('entities $form', ({ optionsOf }) => {
     const callsFor = (id: string) => [latest.dispatch(id, 'remove'), latest.read(id)]
     const errorsOf = (calls: Promise<unknown>[]) =>
       games.settle(Promise.all(calls.map((call) => call.catch((error: unknown) => error))))
-    for (const id of ['', 'a\0', '\ud800', 'x'.repeat(1001)])
+    for (const id of ['', 'a\0', '\ud800', 'x'.repeat(1001), '語'.repeat(700)])
       expect(await errorsOf([...callsFor(id), firstValueFrom(latest.state$(id))])).toMatchObject(
         Array(3).fill({ code: 'INVALID_ID' }),
       )

@@ -45,13 +45,16 @@ export const errorOf = ({ code, cause }: Failure, call: string, id: string | und
     : new EntityError(`${subject} failed: ${cause.message}`, { code, id }, cause)
 }
 
+/** In UTF-8. A key of PostgreSQL holds fewer bytes than 1,000 characters can have. */
+const maxIdBytes = 2000
 const maxIdLength = 1000
 /** A database cannot store these characters. */
 const notPlainText = /[\0\p{Surrogate}]/u
 
 /** Throws an `EntityError` unless the id is valid. */
 export const checkId = (id: string, call: string): void => {
-  if (typeof id === 'string' && id.length > 0 && id.length <= maxIdLength && !notPlainText.test(id)) return
-  const cause = `an id must be a string of 1 to ${maxIdLength} characters, without NUL or a lone surrogate`
+  const fits = (): boolean => id.length > 0 && id.length <= maxIdLength && Buffer.byteLength(id) <= maxIdBytes
+  if (typeof id === 'string' && fits() && !notPlainText.test(id)) return
+  const cause = `an id must be a string of 1 to ${maxIdLength} characters and at most ${maxIdBytes} bytes, without NUL or a lone surrogate`
   throw errorOf({ code: 'INVALID_ID', cause }, call, id)
 }

@@ -23,6 +23,8 @@ export interface StoreFailure {
   readonly kind: 'store-failed'
   readonly reason: string
   readonly isInDoubt: boolean
+  /** Whether a call has failed, which this row may have caused. A wait for a turn, or a conflict, is no such failure. */
+  readonly isSuspect: boolean
 }
 
 export type SubmitResponse =

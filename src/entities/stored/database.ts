@@ -65,7 +65,7 @@ export class Database {
     const isUnsaved = error instanceof NotSavedError
     const reason = `"${method}" of the store has failed: ${reasonOf(isUnsaved ? error.cause : error)}`
     this.context.reports.warn('entities-store', reason, method)
-    return { kind: 'store-failed', reason, isInDoubt: method === 'save' && !isUnsaved }
+    return { kind: 'store-failed', reason, isInDoubt: method === 'save' && !isUnsaved, isSuspect: true }
   }
 }
 

@@ -48,6 +48,11 @@ export class Draft {
     return this.#life.timerWork
   }
 
+  /** The characters of its state and its new events. */
+  get length(): number {
+    return this.#life.length
+  }
+
   get wasDue(): boolean {
     return (this.row.dueMs ?? Infinity) <= this.#nowMs
   }
@@ -100,7 +105,7 @@ export class Draft {
     return `[${results.join()}]`
   }
 
-  /** The number of a batch is the time of its caller in microseconds. The later clock counts, so a floor never lies in the future. */
+  /** The number of a batch is the time of its caller in microseconds. A receipt outlasts that time, so one fast caller raises no floor above the others. */
   #addReceipt(receipt: Omit<RowReceipt, 'untilMs'>): void {
     const untilMs = Math.ceil(Math.max(this.#nowMs, receipt.number / 1000) + 2 * this.context.timeoutMs)
     this.#receipts = [...this.#receipts.filter(({ caller }) => caller !== receipt.caller), { ...receipt, untilMs }]

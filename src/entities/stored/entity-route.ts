@@ -4,12 +4,15 @@ import type { LaneAnswer, OpenBatch, Route } from '../caller/lane.js'
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../protocol/bundles.js'
 import type { Failure } from '../protocol/commands.js'
-import { refused } from '../protocol/steps.js'
+import { refused, unconfirmed } from '../protocol/steps.js'
+import type { StoreFailure } from '../protocol/store-steps.js'
 import { ownerIn, type Process, shardOf } from '../protocol/teams.js'
 import type { StoreCaller } from './store-caller.js'
 
 const firstRetryMs = 4
 const maxRetryMs = 1024
+/** A command that has waited for another reason must not end at a single failure. The store has to fail for this share of the timeout. */
+const minOutageShare = 1 / 6
 
 const forgotten: Failure = {
   code: 'OUTCOME_UNKNOWN',
@@ -27,6 +30,8 @@ export class EntityRoute implements Route {
   #failures = 0
   /** The process of the last of them. */
   #failedAt: Process | undefined
+  /** When the store first failed since the last results, by the scheduler. */
+  #storeFailsSinceMs = Infinity
   #isSuspect = false
 
   constructor(
@@ -36,10 +41,9 @@ export class EntityRoute implements Route {
   ) {}
 
   servingOwner$(): Observable<Process> {
-    const { id, caller } = this
     const { placement, scheduler, random } = this.context
     const failures = this.#failures
-    const shard = shardOf(id)
+    const shard = shardOf(this.id)
     const pauseMs = failures < 2 ? 0 : Math.ceil(random() * Math.min(maxRetryMs, firstRetryMs * 2 ** failures))
     const owner$ = (): Observable<Process | undefined> => {
       const known = ownerIn(placement.teamOf(shard))
@@ -49,7 +53,7 @@ export class EntityRoute implements Route {
       switchMap(owner$),
       filterMap((owner) => owner),
       take(1),
-      map((owner) => (owner === this.#failedAt ? caller.substituteFor(owner, id) : owner)),
+      map((owner) => this.#processAfter(owner)),
     )
   }
 
@@ -74,6 +78,14 @@ export class EntityRoute implements Route {
     bundles.ask(process, 'submit', step, (answer) => respond(this.#take(answer, batch, process)), packing)
   }
 
+  /** After a failure elsewhere, this process comes first if it can serve. A new owner may have failed with the old one. */
+  #processAfter(owner: Process): Process {
+    const { self, isSelfLive } = this.context.placement
+    if (this.#failedAt === undefined) return owner
+    if (isSelfLive && this.#failedAt !== self) return self
+    return owner === this.#failedAt ? this.caller.substituteFor(owner, this.id) : owner
+  }
+
   #take(answer: AnswerTo<'submit'>, batch: OpenBatch, process: Process): LaneAnswer {
     if (answer.kind !== 'done') return this.#fail(process, answer)
     const { response } = answer
@@ -81,6 +93,7 @@ export class EntityRoute implements Route {
       case 'results':
         this.#failures = 0
         this.#failedAt = undefined
+        this.#storeFailsSinceMs = Infinity
         this.#isSuspect = false
         return { kind: 'done', response: response.results }
       case 'too-old':
@@ -94,12 +107,19 @@ export class EntityRoute implements Route {
         return refused
       case 'unknown-command':
         return this.#fail(process, refused)
-      case 'store-failed': {
-        this.#isSuspect = true
-        const failure: Failure = { code: 'STORE_FAILED', cause: `${response.reason}; it was not applied` }
-        return this.#fail(process, { kind: response.isInDoubt ? 'unconfirmed' : 'refused', failure })
-      }
+      case 'store-failed':
+        return this.#fail(process, this.#takeStoreFailure(response))
     }
+  }
+
+  #takeStoreFailure({ reason, isInDoubt, isSuspect }: StoreFailure): LaneAnswer {
+    const { scheduler, timeoutMs } = this.context
+    const nowMs = scheduler.now()
+    this.#isSuspect ||= isSuspect
+    this.#storeFailsSinceMs = Math.min(this.#storeFailsSinceMs, nowMs)
+    const answer = isInDoubt ? unconfirmed : refused
+    if (nowMs - this.#storeFailsSinceMs < minOutageShare * timeoutMs) return answer
+    return { ...answer, failure: { code: 'STORE_FAILED', cause: `${reason}; it was not applied` } }
   }
 
   #fail(process: Process, answer: LaneAnswer): LaneAnswer {

@@ -79,8 +79,11 @@ export class Poller {
   #wake$(id: string): Observable<never> {
     const { placement, bundles, scheduler } = this.context
     const owner = ownerIn(placement.teamOf(shardOf(id))) ?? placement.self
+    // If the owner is gone, a timer of this row may have crashed it.
     const orSubstitute$ = (answer: AnswerTo<'wake'>) =>
-      answer.kind === 'done' ? of(answer) : bundles.ask$(this.caller.substituteFor(owner, id), 'wake', id)
+      answer.kind === 'done' || answer.kind === 'gone'
+        ? of(answer)
+        : bundles.ask$(this.caller.substituteFor(owner, id), 'wake', id)
     this.#leftOut.set(id, Infinity)
     return bundles.ask$(owner, 'wake', id).pipe(
       switchMap(orSubstitute$),

@@ -1,6 +1,7 @@
 import {
   defer,
   EMPTY,
+  finalize,
   interval,
   merge,
   Observable,
@@ -107,7 +108,7 @@ export class Server implements TurnListener {
   released(slot: Slot): void {
     if (slot.jobs.length > 0) return this.#enqueue(slot)
     this.#busy.delete(slot)
-    if (slot.row === noRow && !this.#sightings.isObserved(slot.id)) this.#forget(slot)
+    this.#forgetIfUseless(slot)
     if (this.#busy.size === 0) this.#changed.next()
   }
 
@@ -119,8 +120,11 @@ export class Server implements TurnListener {
     if (!this.#canServe) return respond(refused)
     const slot = this.#use(batch.id)
     // A bundle is answered as a whole, so this batch would delay the others of its bundle.
-    if (slot.isSuspect && !batch.isSuspect) return respond({ kind: 'done', response: { kind: 'suspect' } })
-    slot.isSuspect = batch.isSuspect
+    if (slot.suspectIn !== undefined && !batch.isSuspect)
+      return respond({ kind: 'done', response: { kind: 'suspect' } })
+    if (batch.isSuspect) slot.suspectIn ??= 'load'
+    if (batch.isSuspect && this.#shared.remove(slot)) this.#lone.add(slot)
+    slot.hasHadBatch = true
     this.#add(slot, batch, (response) => respond({ kind: 'done', response: response as SubmitResponse }))
   }
 
@@ -144,6 +148,7 @@ export class Server implements TurnListener {
       ),
       takeWhile(({ kind }) => kind === 'state', true),
       takeUntil(this.#retired),
+      finalize(() => this.#forgetIfUseless(slot)),
     )
   }
 
@@ -166,7 +171,7 @@ export class Server implements TurnListener {
   }
 
   #enqueue(slot: Slot): void {
-    const queue = slot.isSuspect ? this.#lone : this.#shared
+    const queue = slot.suspectIn === undefined ? this.#shared : this.#lone
     queue.add(slot)
   }
 
@@ -198,9 +203,17 @@ export class Server implements TurnListener {
     for (const slot of this.#slots.values()) {
       const { id, usedMs } = slot
       if (this.#busy.has(slot) || this.#sightings.isObserved(id)) continue
-      const isIdle = (slot.row === noRow || nowMs - usedMs >= idleMs) && !this.#deliveries.has(id)
+      const isIdle = nowMs - usedMs >= idleMs && !this.#deliveries.has(id)
       if (isIdle || (nowMs - usedMs > timeoutMs && !this.#isOwnerOf(id))) this.#forget(slot)
     }
+  }
+
+  /** Otherwise a read of each entity would leave the whole table in memory. */
+  #forgetIfUseless(slot: Slot): void {
+    const { id, row, hasHadBatch, suspectIn } = slot
+    if (this.#slots.get(id) !== slot || this.#busy.has(slot) || suspectIn !== undefined) return
+    if (this.#sightings.isObserved(id) || this.#deliveries.has(id)) return
+    if (row === noRow || (!hasHadBatch && (row?.dueMs ?? null) === null)) this.#forget(slot)
   }
 
   #forget(slot: Slot): void {

@@ -8,8 +8,10 @@ export interface Slot {
   row: Row | undefined
   /** The jobs for the next turn. */
   jobs: Job[]
-  /** Whether the store has failed in its last turn. It then gets a turn of its own, in case its row is the cause. */
-  isSuspect: boolean
+  /** The method of the store that has failed for it, and has not succeeded since. Its row may be the cause, so it gets turns of its own. */
+  suspectIn: 'load' | 'save' | undefined
+  /** Whether it has had a command. Only then is its row worth caching, because each look loads it anyway. */
+  hasHadBatch: boolean
   /** The key of the last event that this process has delivered, until the row has lost that event. */
   deliveredKey: string | undefined
   /** The last confirmed state, which all subscribers have. */
@@ -22,7 +24,8 @@ export const newSlot = (id: string): Slot => ({
   id,
   row: undefined,
   jobs: [],
-  isSuspect: false,
+  suspectIn: undefined,
+  hasHadBatch: false,
   deliveredKey: undefined,
   shownState: null,
   usedMs: 0,

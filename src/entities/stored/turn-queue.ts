@@ -5,9 +5,6 @@ import { type Database, pageSize } from './database.js'
 import type { Slot } from './slot.js'
 import { notSaved, Turn, type TurnListener } from './turn.js'
 
-/** A turn ends with the entity whose cached state brings it to this many characters. */
-const maxTurnLength = 4 * 1024 * 1024
-
 /** How many turns may run at a time, and how many entities each may have. */
 export interface TurnLimits {
   readonly maxTurns: number
@@ -17,8 +14,8 @@ export interface TurnLimits {
 /** While these turns wait for the store, jobs collect for the next. That is the group commit: the busier, the larger the saves. */
 export const sharedTurns: TurnLimits = { maxTurns: 2, maxSlots: pageSize }
 
-/** Together with the shared turns, these fill the default pool of `pg`. */
-export const loneTurns: TurnLimits = { maxTurns: 8, maxSlots: 1 }
+/** These leave some connections of a pool of 10 to polls and to other types. */
+export const loneTurns: TurnLimits = { maxTurns: 4, maxSlots: 1 }
 
 /** The entities that wait for a turn, in the order of their arrival. */
 export class TurnQueue {
@@ -39,17 +36,25 @@ export class TurnQueue {
     this.#planTurns()
   }
 
+  /** Returns whether the entity has waited here. */
+  remove(slot: Slot): boolean {
+    return this.#waiting.delete(slot)
+  }
+
   /** Gives up the jobs that have waited for longer than a call of the store may take. They would only delay later ones. */
   expire(): void {
     const { timeoutMs } = this.database
     const sinceMs = this.context.scheduler.now() - timeoutMs
+    const reason = `the store is so slow that calls wait for over ${timeoutMs} ms before they begin`
     for (const slot of this.#waiting) {
       const expired = slot.jobs.filter((job) => job.sinceMs < sinceMs)
+      if (expired.length === 0) continue
+      this.context.reports.warn('entities-store', reason, 'queue')
       slot.jobs = slot.jobs.filter((job) => job.sinceMs >= sinceMs)
-      if (slot.jobs.length === 0) this.#waiting.delete(slot)
-      for (const job of expired)
-        job.respond(notSaved(`the store is so slow that it has waited ${timeoutMs} ms for a turn`))
-      if (slot.jobs.length === 0) this.listener.released(slot)
+      const isEmpty = slot.jobs.length === 0
+      if (isEmpty) this.#waiting.delete(slot)
+      for (const job of expired) job.respond(notSaved(reason))
+      if (isEmpty) this.listener.released(slot)
     }
   }
 
@@ -75,12 +80,10 @@ export class TurnQueue {
 
   #begin(): Turn {
     const slots: Slot[] = []
-    let length = 0
     for (const slot of this.#waiting) {
       this.#waiting.delete(slot)
       slots.push(slot)
-      length += slot.row?.state?.length ?? 0
-      if (slots.length === this.limits.maxSlots || length >= maxTurnLength) break
+      if (slots.length === this.limits.maxSlots) break
     }
     this.#turns += 1
     return new Turn(slots, this.database, this.listener, this.context)

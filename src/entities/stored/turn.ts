@@ -12,6 +12,8 @@ import type { Job, JobResponse, Slot } from './slot.js'
 
 /** A job is given back to its caller after this many conflicts. */
 const maxConflicts = 8
+/** A turn runs no further entity when its states have this many characters. */
+const maxLength = 4 * 1024 * 1024
 
 /** Takes the entities of a turn back. */
 export interface TurnListener {
@@ -37,7 +39,9 @@ interface Work {
 export class Turn {
   readonly #jobs = new Map<Slot, readonly Job[]>()
   readonly #toSave: Work[] = []
+  /** The sums over its drafts. */
   #timerWork = 0
+  #length = 0
 
   constructor(
     slots: readonly Slot[],
@@ -59,9 +63,9 @@ export class Turn {
     )
   }
 
-  /** Timers that catch up take long. The other entities then wait for the next turn, so the process stays responsive. */
+  /** Large states, and timers that catch up, take long. The other entities then wait for the next turn, so the process stays responsive. */
   get #isFull(): boolean {
-    return this.#timerWork >= maxTimerWork
+    return this.#timerWork >= maxTimerWork || this.#length >= maxLength
   }
 
   #load$(): Observable<never> {
@@ -79,7 +83,7 @@ export class Turn {
     const slots = [...toLoad.keys()]
     return this.database.load$(slots.map(({ id }) => id)).pipe(
       perform((reply) => {
-        if (reply.kind === 'store-failed') this.#fail(slots, reply)
+        if (reply.kind === 'store-failed') this.#fail(slots, 'load', reply)
         else for (const [slot, work] of toLoad) this.#takeLoaded(slot, reply.value.get(slot.id), work)
       }),
     )
@@ -109,7 +113,7 @@ export class Turn {
 
   #takeSaved(reply: Reply<ReadonlySet<string>>): void {
     const slots = this.#toSave.map(({ slot }) => slot)
-    if (reply.kind === 'store-failed') return this.#fail(slots, reply)
+    if (reply.kind === 'store-failed') return this.#fail(slots, 'save', reply)
     for (const work of this.#toSave) {
       if (reply.value.has(work.slot.id)) this.#confirm(work)
       else this.#retryAfterConflict(work)
@@ -123,12 +127,13 @@ export class Turn {
       batch === undefined ? { kind: 'seen', wasDue: draft.wasDue } : draft.run(batch),
     )
     this.#timerWork += draft.timerWork
+    this.#length += draft.length
     return { slot, jobs, draft, responses, next: draft.finish() }
   }
 
   #confirm({ slot, jobs, draft, responses, next }: Work): void {
     slot.row = next
-    slot.isSuspect = false
+    if (slot.suspectIn === 'load' || next !== draft.row) slot.suspectIn = undefined
     this.listener.confirmed(slot, next, draft)
     jobs.forEach(({ respond }, i) => respond(responses[i] as JobResponse))
     this.#release(slot, [])
@@ -143,9 +148,9 @@ export class Turn {
   }
 
   /** One row may have caused the failure of a call for several, so each is tried again alone. A batch is sent again by its caller. */
-  #fail(slots: readonly Slot[], failure: StoreFailure): void {
+  #fail(slots: readonly Slot[], method: 'load' | 'save', failure: StoreFailure): void {
     for (const slot of slots) {
-      slot.isSuspect = true
+      if (slot.suspectIn !== 'save') slot.suspectIn = method
       this.#failOrRetry(slot, failure, ({ batch }) => batch === undefined && slots.length > 1)
     }
   }
@@ -172,4 +177,9 @@ export class Turn {
   }
 }
 
-export const notSaved = (reason: string): StoreFailure => ({ kind: 'store-failed', reason, isInDoubt: false })
+export const notSaved = (reason: string): StoreFailure => ({
+  kind: 'store-failed',
+  reason,
+  isInDoubt: false,
+  isSuspect: false,
+})

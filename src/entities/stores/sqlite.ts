@@ -124,6 +124,7 @@ const createTable = `
     PRIMARY KEY (type, id)
   );
   CREATE INDEX IF NOT EXISTS grapevine_entities_due ON grapevine_entities (type, due_ms) WHERE due_ms IS NOT NULL;
+  CREATE INDEX IF NOT EXISTS grapevine_entities_live ON grapevine_entities (type, id) WHERE state IS NOT NULL;
   CREATE TRIGGER IF NOT EXISTS grapevine_entities_raise_version AFTER UPDATE ON grapevine_entities
   WHEN new.version <= old.version BEGIN
     UPDATE grapevine_entities SET version = old.version + 1 WHERE rowid = new.rowid;
@@ -133,7 +134,9 @@ const load = 'SELECT id, version, state, due_ms AS dueMs, meta FROM grapevine_en
 
 const due = 'SELECT id FROM grapevine_entities WHERE type = ? AND due_ms <= ? ORDER BY due_ms LIMIT ?'
 
-const list = 'SELECT id FROM grapevine_entities WHERE type = ? AND id > ? AND state IS NOT NULL ORDER BY id LIMIT ?'
+const list = `
+  SELECT id FROM grapevine_entities INDEXED BY grapevine_entities_live
+  WHERE type = ? AND id > ? AND state IS NOT NULL ORDER BY id LIMIT ?`
 
 const insert = `
   INSERT INTO grapevine_entities (version, state, due_ms, meta, type, id) VALUES (?, ?, ?, ?, ?, ?)

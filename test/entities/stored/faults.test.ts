@@ -178,6 +178,16 @@ describe('one row blocks no other entity', () => {
     }
   })
 
+  test('if its save hangs, although its subscriber makes its loads succeed [slow]', async () => {
+    const games = new StoredGames({ timeoutMs: 6000 }, ['a'])
+    games.fateOf = ({ writes }) => (writes.some(({ id }) => id === 'x') ? 'hangs' : undefined)
+    games.latest.state$('x').subscribe()
+    await games.settle(games.note('a', 'x', 'line'))
+    await games.cluster.advanceByAsync(5000)
+    void games.note('a', 'x', 'line')
+    expect(await games.timed(noteAll(games, 'a'))).toEqual({ result: [1], seconds: 0 })
+  })
+
   test('if each save of it is a conflict, as with a locked row', async () => {
     const games = new StoredGames({ timeoutMs: 3000 })
     games.fateOf = (call) => {

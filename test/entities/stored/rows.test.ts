@@ -49,6 +49,27 @@ test('idleMs only frees memory: the next command loads the row again', async () 
   expect([await games.settle(games.note('a', 'x', 'three')), loads()]).toEqual([3, 2])
 })
 
+test('a read leaves no row in memory', async () => {
+  const games = new StoredGames({}, ['a'])
+  games.database.edit('game', 'x', { state: JSON.stringify(initial) })
+  await games.logOf('x')
+  await games.cluster.advanceByAsync(100)
+  await games.settle(games.note('a', 'x', 'line'))
+  expect(games.calls.filter((call) => call.ids.length > 0).map(({ method }) => method)).toEqual([
+    'load',
+    'load',
+    'save',
+  ])
+})
+
+test('a save has a bounded size [slow]', async () => {
+  const games = new StoredGames({}, ['a'])
+  for (const id of ids)
+    games.database.edit('game', id, { state: JSON.stringify({ ...initial, log: ['x'.repeat(900_000)] }) })
+  const replies = await games.cluster.settle(Promise.all(ids.map((id) => games.note('a', id, 'line'))))
+  expect([new Set(replies), games.saves.map((save) => save.ids.length)]).toEqual([new Set([2]), [5, 5, 2]])
+})
+
 test('a row keeps a bounded part of large replies, and each command is applied once', async () => {
   const note = (game: Game, line: string) => ({ ...commands.note(game, line), reply: 'x'.repeat(50_000) as never })
   const games = new StoredGames({ commands: { ...commands, note } }, ['a'])

@@ -4,7 +4,8 @@ import pg from 'pg'
 import { usePostgres } from '../../support/postgres.js'
 
 const { connectionString, admin } = usePostgres()
-const pool = new pg.Pool({ connectionString })
+// With this setting, the server would round a version that is read as a float.
+const pool = new pg.Pool({ connectionString, options: '-c extra_float_digits=0' })
 const store = postgresStore(pool)
 
 afterAll(() => pool.end())
@@ -38,6 +39,7 @@ test('an open transaction blocks no other row, and an insert soon stops waiting 
   await store.save('locked', [write('a'), write('b')])
   await admin.query(`BEGIN; UPDATE grapevine_entities SET state = '7' WHERE type = 'locked' AND id = 'a'`)
   expect(await store.save('locked', [write('a', 1), write('b', 1)])).toEqual(['b'])
+  expect(await store.save('locked', [write('a', 1)])).toEqual([])
   await expect(store.save('locked', [write('a')])).rejects.toThrow(NotSavedError)
   await admin.query('ROLLBACK')
 })
@@ -52,6 +54,10 @@ test('a save with a rejected row says that it has written nothing', async () => 
 test('a save that cannot connect says that it has written nothing', async () => {
   const unreachable = postgresStore(new pg.Pool({ host: '/no/such/folder' }))
   await expect(unreachable.save('down', [write('a')])).rejects.toThrow(NotSavedError)
+})
+
+test('a single client is refused, because it may be in a transaction', () => {
+  expect(() => postgresStore(admin)).toThrow('must be a Pool')
 })
 
 test('a save whose connection ends leaves its outcome open', async () => {

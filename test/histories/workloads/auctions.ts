@@ -8,9 +8,10 @@ import { takeUntil, tap, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault } from '../plan.js'
 
-/** Whether a call has found no owner in time. */
+/** Whether a call has found no owner or no store in time. */
 export const isLate = (error: unknown): error is EntityError =>
-  error instanceof EntityError && ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'BACKLOG', 'CLOSED'].includes(error.code)
+  error instanceof EntityError &&
+  ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'STORE_FAILED', 'BACKLOG', 'CLOSED'].includes(error.code)
 
 /** Each bid is a unique token. The first one names the auction. */
 export interface Auction {
@@ -52,7 +53,7 @@ export const auctionCommands = {
   remove: ({ bids }) => ({ delete: true, events: [stepOf('remove', bids)] }),
 } satisfies Commands<Auction>
 
-const ids = Array.from({ length: 4 }, (_, i) => `auction-${i}`)
+export const auctionIds = Array.from({ length: 4 }, (_, i) => `auction-${i}`)
 
 /** What the handlers have seen of one event. */
 interface Delivery {
@@ -91,7 +92,7 @@ export class Auctions {
     const { dice } = this.history
     const states = new Map<string, Auction>()
     this.#lastStates.set(process, states)
-    const watched = dice.one(ids)
+    const watched = dice.one(auctionIds)
     const states$ = auctions.state$(watched).pipe(takeUntil(process.ended$))
     states$.subscribe((auction) => {
       states.set(watched, auction)
@@ -100,7 +101,7 @@ export class Auctions {
     const bid = async (token: number): Promise<void> => {
       try {
         const lastsMs = dice.one([500, 3000, 15_000])
-        const { bids, isOverdue } = await auctions.dispatch(dice.one(ids), 'bid', { token, lastsMs })
+        const { bids, isOverdue } = await auctions.dispatch(dice.one(auctionIds), 'bid', { token, lastsMs })
         if (isOverdue) this.history.violate('a due timer runs before a later command', `bid ${token}`)
         this.#shown.push(bids)
       } catch (error) {

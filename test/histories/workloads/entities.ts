@@ -3,12 +3,12 @@
  * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
  * `Auctions` adds timers, events and deletions.
  */
-import { type Commands, createEntities } from 'grapevine-rx/entities'
+import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
-import type { Workload } from '../workload.js'
+import type { Run, Workload } from '../workload.js'
 import { type Auction, auctionCommands, Auctions, initial, isLate } from './auctions.js'
 
 type List = readonly number[]
@@ -26,7 +26,7 @@ interface Operation {
 }
 
 /** Lists and auctions are entities of one type, because a second type would double the time of a history. A list uses only `bids`. */
-const commands = {
+export const commands = {
   ...auctionCommands,
   append: (list, { token }: { token: number; attachment: string }) => ({
     state: { ...list, bids: [...list.bids, token] },
@@ -48,106 +48,122 @@ export const entities: Workload = {
   settleMs: 90_000,
   // With the default, about one history in a thousand loses both copies: on the slowest links, a fault delays a handover by more.
   leaveTimeoutMs: (latencyMs) => (latencyMs > 80 ? 60_000 : undefined),
-  begin: (history) => {
-    const operations: Operation[] = []
-    const seen = new Map<Process, Map<string, List>>()
-    let events = 0
-    let attachment = ''
-    /** These violations count unless the history has lost both copies of an entity. */
-    const suspicions: Parameters<History['violate']>[] = []
-    const suspect: History['violate'] = (...violation) => suspicions.push(violation)
-    /** Commands that timed out although they began after the fault. Only the wait for a lost process excuses them. */
-    const lateTimeouts: string[] = []
-    const expectLate = (error: unknown): void => {
-      if (!isLate(error)) history.violate('a read is answered or times out', String(error))
-    }
-    const auctions = new Auctions(history, suspect)
-    return {
-      start: (process) => {
-        const lists = createEntities(process.gossip, 'list', { initial, commands, ...auctions.optionsFor(process) })
-        const states = new Map<string, List>()
-        seen.set(process, states)
-        const see = (id: string, list: List): void => {
-          const before = states.get(id) ?? []
-          if (!startsWith(list, before))
-            suspect('state$ never goes back', `${process.id} sees ${id} as ${list.join()} after ${before.join()}`)
-          if (new Set(list).size < list.length) history.violate('a command is applied once', `${id}: ${list.join()}`)
-          states.set(id, list)
-        }
-        for (const id of ids) {
-          const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
-          states$.subscribe(({ bids }) => see(id, bids))
-        }
-        const bid = auctions.start(process, lists)
-        const send = async ({ id, token }: Operation): Promise<number> =>
-          token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', { token, attachment })
-        const readAndList = async (id: string): Promise<void> => {
-          const confirmed = operations.filter(({ length = 0 }) => length > 0)
-          const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
-          const list = (await lists.read(id))?.bids ?? []
-          if (list.length < minLength) suspect('a read has each confirmed command', `${process.id}, ${id}`)
-          history.count('reads')
-          if (!history.dice.chance(0.05)) return
-          const listed: string[] = []
-          for await (const one of lists.ids()) listed.push(one)
-          if (new Set(listed).size < listed.length || confirmed.some((one) => !listed.includes(one.id)))
-            suspect('ids has each entity once', `${process.id}: ${listed.join()}`)
-          history.count('lists of ids')
-        }
-        const act = (): void => {
-          if (history.dice.chance(0.3)) return bid()
-          if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
-          const id = history.dice.one(ids)
-          const token = history.dice.chance(0.75) ? operations.length : null
-          const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
-          const calledMs = history.nowMs
-          operations.push(operation)
-          send(operation).then(
-            (length) => {
-              Object.assign(operation, { length, returnedAt: events++ })
-              history.count('confirmed commands')
-              history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
-            },
-            (error: unknown) => {
-              const detail = `${process.id}, ${id}: ${String(error)}`
-              if (!isLate(error)) return history.violate('each command is confirmed', detail)
-              operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
-              history.count(`commands that failed with ${error.code}`)
-              if (!process.wasKilled && !mayWait(history, calledMs)) lateTimeouts.push(detail)
-            },
-          )
-        }
-        return { ready: lists.ready(), act }
-      },
-      beginPeak: () => {
-        attachment = peakAttachment
-        history.cluster.network.setLinks({ bytesPerSecond: peakBytesPerSecond })
-      },
-      check: () => {
-        for (const id of ids) {
-          const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
-          if (final === undefined || others.some((list) => list?.join() !== final.join()))
-            history.violate('state$ reaches the last state', id)
-          for (const [process, states] of seen)
-            if (!startsWith(final ?? [], states.get(id) ?? []))
-              suspect('all nodes see one order', `${process.id}, ${id}`)
-          checkOrder(
-            suspect,
-            final ?? [],
-            operations.filter((operation) => operation.id === id),
-          )
-        }
-        auctions.check()
-        const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-        if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
-          return history.count('partitions of two processes that outlasted a leave, and reported a loss')
-        if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
-        else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
-        else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
-        for (const violation of suspicions) history.violate(...violation)
-      },
-    }
-  },
+  begin: (history) =>
+    runEntities(history, {
+      create: (process, options) => createEntities<Auction, typeof commands>(process.gossip, 'list', options),
+      mayWait: (_, calledMs) => mayWait(history, calledMs),
+    }),
+}
+
+/** What differs between entities with a backup and entities with a store. */
+export interface Form {
+  readonly create: (
+    process: Process,
+    options: EntitiesOptions<Auction, typeof commands>,
+  ) => Entities<Auction, typeof commands>
+  /** Whether a fault excuses the timeout of a command that this process has sent at this time. */
+  readonly mayWait: (process: Process, calledMs: number) => boolean
+}
+
+/** The application and its checks, for both forms. */
+export const runEntities = (history: History, form: Form): Run => {
+  const operations: Operation[] = []
+  const seen = new Map<Process, Map<string, List>>()
+  let events = 0
+  let attachment = ''
+  /** These violations count unless the history has lost both copies of an entity. */
+  const suspicions: Parameters<History['violate']>[] = []
+  const suspect: History['violate'] = (...violation) => suspicions.push(violation)
+  /** Commands that timed out although they began after the fault. Only the wait for a lost process excuses them. */
+  const lateTimeouts: string[] = []
+  const expectLate = (error: unknown): void => {
+    if (!isLate(error)) history.violate('a read is answered or times out', String(error))
+  }
+  const auctions = new Auctions(history, suspect)
+  return {
+    start: (process) => {
+      const lists = form.create(process, { initial, commands, ...auctions.optionsFor(process) })
+      const states = new Map<string, List>()
+      seen.set(process, states)
+      const see = (id: string, list: List): void => {
+        const before = states.get(id) ?? []
+        if (!startsWith(list, before))
+          suspect('state$ never goes back', `${process.id} sees ${id} as ${list.join()} after ${before.join()}`)
+        if (new Set(list).size < list.length) history.violate('a command is applied once', `${id}: ${list.join()}`)
+        states.set(id, list)
+      }
+      for (const id of ids) {
+        const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
+        states$.subscribe(({ bids }) => see(id, bids))
+      }
+      const bid = auctions.start(process, lists)
+      const send = async ({ id, token }: Operation): Promise<number> =>
+        token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', { token, attachment })
+      const readAndList = async (id: string): Promise<void> => {
+        const confirmed = operations.filter(({ length = 0 }) => length > 0)
+        const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
+        const list = (await lists.read(id))?.bids ?? []
+        if (list.length < minLength) suspect('a read has each confirmed command', `${process.id}, ${id}`)
+        history.count('reads')
+        if (!history.dice.chance(0.05)) return
+        const listed: string[] = []
+        for await (const one of lists.ids()) listed.push(one)
+        if (new Set(listed).size < listed.length || confirmed.some((one) => !listed.includes(one.id)))
+          suspect('ids has each entity once', `${process.id}: ${listed.join()}`)
+        history.count('lists of ids')
+      }
+      const act = (): void => {
+        if (history.dice.chance(0.3)) return bid()
+        if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
+        const id = history.dice.one(ids)
+        const token = history.dice.chance(0.75) ? operations.length : null
+        const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
+        const calledMs = history.nowMs
+        operations.push(operation)
+        send(operation).then(
+          (length) => {
+            Object.assign(operation, { length, returnedAt: events++ })
+            history.count('confirmed commands')
+            history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
+          },
+          (error: unknown) => {
+            const detail = `${process.id}, ${id}: ${String(error)}`
+            if (!isLate(error)) return history.violate('each command is confirmed', detail)
+            operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
+            history.count(`commands that failed with ${error.code}`)
+            if (!process.wasKilled && !form.mayWait(process, calledMs)) lateTimeouts.push(detail)
+          },
+        )
+      }
+      return { ready: lists.ready(), act }
+    },
+    beginPeak: () => {
+      attachment = peakAttachment
+      history.cluster.network.setLinks({ bytesPerSecond: peakBytesPerSecond })
+    },
+    check: () => {
+      for (const id of ids) {
+        const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
+        if (final === undefined || others.some((list) => list?.join() !== final.join()))
+          history.violate('state$ reaches the last state', id)
+        for (const [process, states] of seen)
+          if (!startsWith(final ?? [], states.get(id) ?? [])) suspect('all nodes see one order', `${process.id}, ${id}`)
+        checkOrder(
+          suspect,
+          final ?? [],
+          operations.filter((operation) => operation.id === id),
+        )
+      }
+      auctions.check()
+      const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
+      if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
+        return history.count('partitions of two processes that outlasted a leave, and reported a loss')
+      if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
+      else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
+      else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
+      for (const violation of suspicions) history.violate(...violation)
+    },
+  }
 }
 
 /** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of another fault. */

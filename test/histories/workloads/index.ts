@@ -6,6 +6,17 @@ import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
 import { socketIo } from './socket-io.js'
+import { storedEntities } from './stored-entities.js'
 import { values } from './values.js'
 
-export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo, entities]
+export const workloads: readonly Workload[] = [
+  values,
+  broadcasts,
+  calls,
+  map,
+  jobs,
+  presence,
+  socketIo,
+  entities,
+  storedEntities,
+]

@@ -1,0 +1,133 @@
+/**
+ * The application of `entities` with a store. Beside the fault of its plan, a history may have faults of the database, a second cluster on
+ * that database, and processes of an older release. None of them excuses a loss.
+ */
+import { createEntities } from 'grapevine-rx/entities'
+import { interval, NEVER, takeUntil, takeWhile } from 'rxjs'
+import { type Fate, SimulatedDatabase, type StoreCall } from '../../entities/stored/simulated-database.js'
+import type { History, Process } from '../history.js'
+import { isCpuFault } from '../plan.js'
+import type { Run, Workload } from '../workload.js'
+import { type Auction, auctionIds } from './auctions.js'
+import { type commands, type Form, runEntities } from './entities.js'
+
+const actEveryMs = 500
+
+export const storedEntities: Workload = {
+  name: 'stored-entities',
+  actEveryMs,
+  // A failed event waits for up to a minute.
+  settleMs: 75_000,
+  begin: (history) => {
+    const { dice, plan } = history
+    const isCalm = plan.fault.kind === 'none'
+    const faults = new DatabaseFaults(
+      history,
+      isCalm ? 'sound' : dice.one(['sound', 'flaky', 'flaky', 'failing', 'failing']),
+    )
+    const database = new SimulatedDatabase(history.cluster.scheduler)
+    database.fateOf = (call) => faults.fateOf(call)
+    const hasOldRelease = !isCalm && dice.chance(0.5)
+
+    const create: Form['create'] = (process, options) => {
+      const store = database.storeFor(process.host, () => process.time)
+      const isOld = hasOldRelease && history.processes.slice(0, plan.size).includes(process) && dice.chance(0.7)
+      // The older release lacks a timer and the handler.
+      const release = isOld ? { timers: { close: options.timers!.close! }, onEvent: undefined } : {}
+      const entities = createEntities<Auction, typeof commands>(process.gossip, 'stored-list', {
+        ...options,
+        ...release,
+        store,
+      })
+      // A new timer reaches an idle entity when that is read.
+      if (hasOldRelease && !isOld)
+        for (const id of auctionIds) entities.state$(id).pipe(takeUntil(process.ended$)).subscribe()
+      return entities
+    }
+
+    const run = runEntities(history, {
+      create,
+      mayWait: (process, calledMs) => faults.kind === 'failing' || mayWait(history, process, calledMs),
+    })
+    history.count(`histories with a ${faults.kind} database`)
+    if (hasOldRelease) history.count('histories with two releases')
+    if (dice.chance(0.33)) startSecondCluster(history, run)
+    return run
+  },
+}
+
+/** A process needs no peer to confirm a command. So only its own pause or an overloaded core excuses a timeout, and no partition does. */
+const mayWait = ({ fault }: History, process: Process, calledMs: number): boolean => {
+  if (fault === undefined || calledMs > fault.untilMs) return false
+  return isCpuFault(fault.kind)
+    ? fault.untilMs > fault.fromMs
+    : fault.kind === 'pause' && fault.victims.includes(process)
+}
+
+/** A lone process that never meets the others. The deploy and the fault of the plan leave it alone. */
+const startSecondCluster = (history: History, run: Run): void => {
+  const { cluster } = history
+  const host = 'elsewhere'
+  const gossip = cluster.start(host, { seeds: [] })
+  const process: Process = {
+    id: host,
+    host,
+    name: gossip.name,
+    machine: undefined,
+    gossip,
+    time: cluster.time(host),
+    ended$: NEVER,
+    startMs: history.nowMs,
+    readyMs: history.nowMs,
+    leaveMs: Infinity,
+    endMs: Infinity,
+    wasKilled: false,
+    diagnostics: [],
+    membership: [],
+  }
+  const { act } = run.start(process)
+  const ticks$ = interval(actEveryMs, process.time).pipe(takeWhile(() => history.nowMs < history.quietMs))
+  ticks$.subscribe(act)
+  history.count('histories with two clusters')
+}
+
+/** Decides about each call of the store, from the fault of the plan until the applications stop acting. */
+class DatabaseFaults {
+  #outage:
+    | { readonly fromMs: number; readonly untilMs: number; readonly fate: Fate; readonly host: string | undefined }
+    | undefined
+
+  /**
+   * @param kind With `flaky`, single calls fail or are slow, and each command must still be confirmed. With `failing`, calls also hang or
+   * arrive after their timeout, and the database is down for a while, for one process or for all.
+   */
+  constructor(
+    private readonly history: History,
+    readonly kind: 'sound' | 'flaky' | 'failing',
+  ) {}
+
+  fateOf({ host }: StoreCall): Fate | undefined {
+    const { dice, fault, nowMs, quietMs } = this.history
+    if (this.kind === 'sound' || fault === undefined || nowMs >= quietMs) return undefined
+    if (this.kind === 'failing') {
+      this.#outage ??= this.#drawOutage()
+      const outage = this.#outage
+      if (nowMs >= outage.fromMs && nowMs < outage.untilMs && (outage.host ?? host) === host) return outage.fate
+      if (dice.chance(0.02)) return dice.one<Fate>(['hangs', { requestMs: dice.between(5000, 20_000), replyMs: 1 }])
+    }
+    if (dice.chance(0.1)) return dice.one(['refused', 'reply lost'] as const)
+    return dice.chance(0.2) ? { requestMs: dice.between(1, 100), replyMs: dice.between(1, 100) } : undefined
+  }
+
+  #drawOutage() {
+    const { dice, nowMs, running } = this.history
+    const fromMs = nowMs + dice.between(0, 5000)
+    const untilMs = fromMs + dice.between(2000, 40_000)
+    const fate = dice.one(['refused', 'hangs', 'reply lost'] as const)
+    const host = dice.chance(0.5) ? dice.one(running).host : undefined
+    this.history.note(
+      `FAULT: the calls of ${host ?? 'all processes'} to the database will be "${fate}" from ${fromMs} to ${untilMs} ms`,
+    )
+    return { fromMs, untilMs, fate, host }
+  }
+}
