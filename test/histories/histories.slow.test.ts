@@ -3,8 +3,10 @@ import { describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together } from './workload.js'
 import { workloads } from './workloads/index.js'
+import { storedEntities } from './workloads/stored-entities.js'
 
-const all = together(workloads)
+// Entities with a store run a second cluster, so they have histories of their own.
+const all = together(workloads.filter((workload) => workload !== storedEntities))
 
 // `npm run histories` runs more seeds, and each workload alone.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
@@ -13,6 +15,15 @@ test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
     const history = await runHistory(all, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
     expect([...history.counts.keys()]).toEqual(expect.arrayContaining(['broadcasts received', 'scheduled runs']))
+  },
+)
+
+test.each([1, 4, 8, 9].map(drawPlan))(
+  'entities with a store keep their promises through the fault "$fault.kind"',
+  async ({ seed }) => {
+    const history = await runHistory(storedEntities, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(storedEntities, history)).toBe('')
+    expect(history.counts.get('events')).toBeGreaterThan(0)
   },
 )
 

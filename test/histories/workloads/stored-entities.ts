@@ -7,6 +7,7 @@ import { interval, NEVER, takeUntil, takeWhile } from 'rxjs'
 import { type Fate, SimulatedDatabase, type StoreCall } from '../../entities/stored/simulated-database.js'
 import type { History, Process } from '../history.js'
 import { isCpuFault } from '../plan.js'
+import { recoveryWithinMs } from '../slow-core.js'
 import type { Run, Workload } from '../workload.js'
 import { type Auction, auctionIds } from './auctions.js'
 import { type commands, type Form, runEntities } from './entities.js'
@@ -47,7 +48,7 @@ export const storedEntities: Workload = {
 
     const run = runEntities(history, {
       create,
-      mayWait: (process, calledMs) => faults.kind === 'failing' || mayWait(history, process, calledMs),
+      mayWait: (process, calledMs) => mayWait(history, faults.kind, process, calledMs),
     })
     history.count(`histories with a ${faults.kind} database`)
     if (hasOldRelease) history.count('histories with two releases')
@@ -56,9 +57,19 @@ export const storedEntities: Workload = {
   },
 }
 
-/** A process needs no peer to confirm a command. So only its own pause or an overloaded core excuses a timeout, and no partition does. */
-const mayWait = ({ fault }: History, process: Process, calledMs: number): boolean => {
-  if (fault === undefined || calledMs > fault.untilMs) return false
+/** A process needs no peer to confirm a command. So with a sound database, no partition excuses a timeout. */
+const mayWait = (
+  { fault, plan }: History,
+  database: DatabaseFaults['kind'],
+  process: Process,
+  calledMs: number,
+): boolean => {
+  if (fault === undefined) return false
+  if (database === 'failing') return true
+  // If its own attempt has failed between them, a command can meet two owners that are gone, and is then given up.
+  if (database === 'flaky' && (fault.kind === 'lost machine' || fault.kind === 'partition')) return true
+  if (fault.kind === 'peak' && calledMs <= fault.fromMs + plan.fault.durationMs + recoveryWithinMs) return true
+  if (calledMs > fault.untilMs) return false
   return isCpuFault(fault.kind)
     ? fault.untilMs > fault.fromMs
     : fault.kind === 'pause' && fault.victims.includes(process)
