@@ -14,7 +14,7 @@ import type { Notice, Order } from './ledger-process.js'
 jest.setTimeout(120_000)
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f']
-const notices = new ReplaySubject<Notice>()
+const notices = new ReplaySubject<Notice>(Infinity)
 let ports: { readonly database: number; readonly proxy: number; readonly firstNode: number }
 let server: PostgresServer
 let processes: ChildProcess[] = []

@@ -88,18 +88,15 @@ describe('a batch whose original waits in a paused owner', () => {
     await resume()
     expect(games.storedLogOf('x')).toBe(undefined)
   })
+})
 
-  test('keeps the later commands of its caller waiting', async () => {
-    const games = new StoredGames()
-    const { caller, resume } = await withPausedOwner(games)
-    const replies: Promise<unknown>[] = []
-    for (let i = 0; i < 10; i++) {
-      replies.push(games.note(caller, 'x', String(i)))
-      await games.cluster.advanceByAsync(1000)
-    }
-    await resume()
-    expect(await games.settle(Promise.all(replies))).toEqual([2, 3, 4, 5, 6, 7, 8, 9, 10, 11])
-  })
+test('one batch is in flight for each caller and entity, so a later command waits for the repetitions of an earlier one', async () => {
+  const games = new StoredGames()
+  games.fateOf = ({ writes }) =>
+    writes[0]?.state?.includes('["one"') === true && games.saves.length < 8 ? 'refused' : undefined
+  const first = games.note('a', 'x', 'one')
+  await games.cluster.advanceByAsync(5)
+  expect(await games.settle(Promise.all([first, games.note('a', 'x', 'two')]))).toEqual([1, 2])
 })
 
 test('a caller whose clock is behind the floor takes a higher number', async () => {
@@ -209,10 +206,8 @@ test('after a failed save, each row is saved alone', async () => {
   const games = new StoredGames({}, ['a'])
   games.fateOf = ({ writes }) => (writes.some(({ id }) => id === 'rejected') ? 'refused' : undefined)
   void games.note('a', 'rejected', 'one')
-  expect(await games.timed(Promise.all(['x', 'y'].map((id) => games.note('a', id, 'one'))))).toEqual({
-    result: [1, 1],
-    seconds: 0,
-  })
+  expect(await games.settle(Promise.all(['x', 'y'].map((id) => games.note('a', id, 'one'))))).toEqual([1, 1])
+  expect(games.saves.map(({ ids }) => ids).filter((ids) => ids.includes('x'))).toEqual([['rejected', 'x', 'y'], ['x']])
 })
 
 test('a watched row is read again each second, so subscribers see a manual change', async () => {

@@ -3,7 +3,7 @@
  * that database, and processes of an older release. None of them excuses a loss.
  */
 import { createEntities } from 'grapevine-rx/entities'
-import { interval, NEVER, takeUntil, takeWhile } from 'rxjs'
+import { interval, map, NEVER, takeUntil, takeWhile } from 'rxjs'
 import { type Fate, SimulatedDatabase, type StoreCall } from '../../entities/stored/simulated-database.js'
 import type { History, Process } from '../history.js'
 import { isCpuFault } from '../plan.js'
@@ -97,7 +97,10 @@ const startSecondCluster = (history: History, run: Run): void => {
     membership: [],
   }
   const { act } = run.start(process)
-  const ticks$ = interval(actEveryMs, process.time).pipe(takeWhile(() => history.nowMs < history.quietMs))
+  const ticks$ = interval(actEveryMs, process.time).pipe(
+    map(() => history.nowMs),
+    takeWhile((nowMs) => nowMs < history.quietMs),
+  )
   ticks$.subscribe(act)
   history.count('histories with two clusters')
 }
