@@ -205,14 +205,13 @@ export class Placement {
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
     this.isSelfLive = this.live.includes(this.self)
-    this.hasHeardPeers = unheard.length === 0
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasMarker)
     this.missing = [...unheard, ...missing.map(({ name }) => name)]
     // The update that reports the last peer as heard is the first one that has all of its members.
-    if (this.#olderMembers.size === 0 || this.#unheard.length > 0)
-      this.#olderMembers = new Set(this.gossip.members.keys())
+    if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
+    this.hasHeardPeers = unheard.length === 0
     this.#unheard = unheard
     // Half of the patience is enough, because the other side may have noticed the partition sooner.
     const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.patienceMs / 2)

@@ -24,18 +24,17 @@ export class Patience {
   get wait(): Wait | undefined {
     const nowMs = this.scheduler.now()
     if (this.#wait === undefined || nowMs - this.#wait.lastSignMs > maxBreakMs) return undefined
-    return { epoch: this.#wait.epoch, forMs: Math.floor(nowMs - this.#wait.sinceMs) }
+    return { epoch: this.#wait.epoch, forMs: Math.round(nowMs - this.#wait.sinceMs) }
   }
 
   /** Takes the wait of another process, if that is about a newer configuration, or is longer. */
   adopt(other: Wait | undefined): void {
     if (other === undefined) return
-    const own = this.wait
-    const isAhead =
-      own === undefined || other.epoch > own.epoch || (other.epoch === own.epoch && other.forMs > own.forMs)
+    const own = this.wait ?? other
+    const isAhead = other.epoch > own.epoch || (other.epoch === own.epoch && other.forMs > own.forMs)
+    const { epoch, forMs } = isAhead ? other : own
     const nowMs = this.scheduler.now()
-    if (isAhead) this.#wait = { epoch: other.epoch, sinceMs: nowMs - other.forMs, lastSignMs: nowMs }
-    else this.#wait &&= { ...this.#wait, lastSignMs: nowMs }
+    this.#wait = { epoch, sinceMs: nowMs - forMs, lastSignMs: nowMs }
   }
 
   /**
