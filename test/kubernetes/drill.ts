@@ -95,6 +95,7 @@ for (const [index, event] of chosen.entries()) {
       .join(', '),
   )
   report(event.name, outcome.problems)
+  details.push(...(outcome.excused ?? []).map((failure) => `${event.name} excused: ${failure}\n`))
   rows.set(event, outcome.row)
   writeLog()
 }

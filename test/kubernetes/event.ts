@@ -1,6 +1,16 @@
 import type { SeedSource } from './guides.js'
-import type { Logs } from './logs.js'
+import type { Pod } from './kubectl.js'
+import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
+
+/** What is known about an event after it has ended. */
+export interface Course {
+  readonly startMs: number
+  /** The pods before the event. */
+  readonly pods: readonly Pod[]
+  /** What the pods have printed since its start. */
+  readonly lines: readonly Line[]
+}
 
 /** Something that happens to running pods, while users send requests. */
 export interface KubernetesEvent {
@@ -18,8 +28,8 @@ export interface KubernetesEvent {
    * - `all`: nobody can serve, and all state is gone. So there are no users, and only the result of `run` counts.
    */
   readonly lostPods?: 'some' | 'all'
-  /** The requests that may fail, given the time at which the event began. Default: none. */
-  readonly mayFail?: (request: Request, startMs: number) => boolean
+  /** The reasons for which a request may fail, by their names in the table. Default: none. */
+  readonly excuses?: Readonly<Record<string, (request: Request, course: Course) => boolean>>
   /** The longest time that a command of an entity may take. */
   readonly maxCommandMs?: number
   /** Replaces the pods before the users arrive. */

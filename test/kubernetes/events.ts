@@ -82,7 +82,7 @@ const onePodBlocked: KubernetesEvent = {
   name: 'one-pod-blocked',
   title: 'port 9000 of one pod blocked',
   isFault: true,
-  mayFail: (request, startMs) => request.startMs < startMs + 10_000,
+  excuses: { 'in the first 10 s': (request, { startMs }) => request.startMs < startMs + 10_000 },
   run: async () => {
     const startMs = Date.now()
     const alert = 'GrapevineRelayInUse'

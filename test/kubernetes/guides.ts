@@ -19,9 +19,9 @@ export const allManifests = (): string =>
 
 /** Throws if the guide no longer has the part that the drill changes. */
 export const replace = (code: string, part: string | RegExp, replacement: string): string => {
-  const changed = code.replace(part, replacement)
-  if (changed === code) throw new Error(`the drill expects ${part} in this block of a guide:\n${code}`)
-  return changed
+  const hasPart = typeof part === 'string' ? code.includes(part) : part.test(code)
+  if (!hasPart) throw new Error(`the drill expects ${part} in this block of a guide:\n${code}`)
+  return code.replace(part, replacement)
 }
 
 /** Where the pods get their seeds from. Each source has a project folder of this name, and an image. */

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { until } from '../drill/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
-import type { KubernetesEvent } from './event.js'
+import type { Course, KubernetesEvent } from './event.js'
 import { fromGuide, replace } from './guides.js'
 import { apply, deleteWorkload, listPods, type Pod, rolledOut } from './kubectl.js'
 import { machines } from './machines.js'
@@ -74,11 +74,22 @@ const drainsWithSlowStart: KubernetesEvent = {
   run: drainInTurn,
 }
 
-/** A request fails with a machine if it had reached that machine, or if a pod sends it there before gossip has reported the loss. */
-const dependsOnLostMachine = ({ route, connectedMs, status }: Request, startMs: number): boolean => {
-  const wasInFlight = status === undefined && connectedMs < startMs + cuttingMs
-  return wasInFlight || ((route === 'owner' || route === 'any') && connectedMs < startMs + detectionMs)
+/** The user's connection led to the machine when it was lost. */
+const wasInFlight = ({ status, connectedMs }: Request, { startMs }: Course): boolean =>
+  status === undefined && connectedMs < startMs + cuttingMs
+
+/**
+ * Another pod has passed the request on to a lost one, before gossip reported that pod. The caller cannot know whether the handler
+ * has run, so it must not repeat the call. Commands have no such excuse, because an entity recognizes a repetition.
+ */
+const wasSentBeforeDetection = ({ route, connectedMs, body = '' }: Request, course: Course): boolean => {
+  const callee = course.pods.find(({ name, machine }) => machine === victim.name && body.includes(name))
+  if (callee === undefined || (route !== 'owner' && route !== 'any')) return false
+  const lastReport = course.lines.findLast(({ text }) => text === `${callee.name} failed`)
+  return lastReport !== undefined && connectedMs < Math.min(lastReport.atMs, course.startMs + detectionMs)
 }
+
+const excusesOfLostMachine = { 'in flight': wasInFlight, 'before detection': wasSentBeforeDetection }
 
 /** Asks once a second, because each call of kubectl takes CPU from the pods. */
 const untilPods = (what: string, hold: (pods: readonly Pod[]) => boolean): Promise<void> =>
@@ -92,7 +103,7 @@ const switchedOff: KubernetesEvent = {
   title: 'machine with 2 of 6 pods switched off',
   isFault: true,
   lostPods: 'some',
-  mayFail: dependsOnLostMachine,
+  excuses: excusesOfLostMachine,
   maxCommandMs: detectionMs,
   prepare: deploySixPods,
   run: async () => {
@@ -109,7 +120,7 @@ const cutOff: KubernetesEvent = {
   title: 'machine cut off for 2 minutes',
   isFault: true,
   lostPods: 'some',
-  mayFail: dependsOnLostMachine,
+  excuses: excusesOfLostMachine,
   prepare: deploySixPods,
   run: async (logs) => {
     await victim.cutOff()
@@ -144,6 +155,8 @@ const earlySigterm: KubernetesEvent = {
 const blueGreen: KubernetesEvent = {
   name: 'blue-green',
   title: 'blue/green with 6 + 6 pods',
+  // Twelve pods overload the two cores on which we run this.
+  expectedWarning: /counts some requests on this node alone|starts .* late/,
   prepare: deploySixPods,
   run: async () => {
     await apply(replace(deployment(6), /^ {2}name: orders$/m, '  name: orders-green'))

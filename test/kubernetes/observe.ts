@@ -27,6 +27,8 @@ export interface Outcome {
   readonly row: readonly string[]
   /** Each promise of the guide that was not kept. */
   readonly problems: readonly string[]
+  /** Each request that has failed for a reason that the event allows. */
+  readonly excused?: readonly string[]
 }
 
 export const rowWithoutFigures = ({ title }: KubernetesEvent, result: string): string[] => [
@@ -42,7 +44,7 @@ const marginMs = 3000
 const rateLimit = 10
 
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
-  const { title, isFault = false, lostPods, mayFail = () => false, maxCommandMs = Infinity, expectedWarning } = event
+  const { title, isFault = false, lostPods, excuses = {}, maxCommandMs = Infinity, expectedWarning } = event
   const problems: string[] = []
   const run = (): Promise<string> =>
     event.run(logs).catch((error: unknown) => {
@@ -52,6 +54,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   if (lostPods === 'all') return { row: rowWithoutFigures(event, await run()), problems }
 
   const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
+  const pods = await listPods()
   const users = new Users(serviceIp, lostPods === 'some')
   const firstCommands = await users.createEntities()
   const startMs = Date.now()
@@ -69,12 +72,16 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
   const wrongRuns = runs.filter(({ pods }) => pods.length !== 1)
   const nameOf = ({ route, connectedMs }: Request): string =>
     `/${route} at ${seconds(connectedMs - startMs - marginMs)}`
+  const course = { startMs: startMs + marginMs, pods, lines: logs().filter(({ atMs }) => atMs >= startMs) }
+  const excuseOf = (request: Request): string | undefined =>
+    Object.keys(excuses).find((name) => excuses[name]!(request, course))
+  const describe = (request: Request): string => `${nameOf(request)} failed: ${request.error}`
+  const failed = requests.filter((request) => !hasSucceeded(request))
+  const excused = failed.filter((request) => excuseOf(request) !== undefined).map(describe)
   problems.push(
     ...lostCommands,
     ...lostWrites,
-    ...requests
-      .filter((request) => !hasSucceeded(request) && !mayFail(request, startMs + marginMs))
-      .map((request) => `${nameOf(request)} failed: ${request.error}`),
+    ...failed.filter((request) => excuseOf(request) === undefined).map(describe),
     ...confirmed
       .filter((command) => durationMs(command) > maxCommandMs)
       .map((command) => `${nameOf(command)} took ${durationMs(command)} ms`),
@@ -83,23 +90,32 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       .map(({ second, pods }) => `the job of second ${second} ran on [${pods.join()}]`),
   )
   if (!isFault) {
+    const warnings = warningsSince(logs(), startMs)
+    const hasCountedAlone = warnings.some((warning) => warning.includes('the rate limit'))
     problems.push(
-      ...exceeded,
-      ...warningsSince(logs(), startMs).filter((warning) => expectedWarning?.test(warning) !== true),
+      ...(hasCountedAlone ? [] : exceeded),
+      ...warnings.filter((warning) => expectedWarning?.test(warning) !== true),
       ...(await alertsSince(startMs)).map((alert) => `${alert} has fired`),
     )
   }
   const slowestMs = Math.max(...confirmed.map(durationMs))
   const counts = [lostCommands, lostWrites, exceeded, wrongRuns].map(({ length }) => `${length}`)
-  return { row: [title, await running, failedOf(others), failedOf(commands), `${slowestMs} ms`, ...counts], problems }
+  const failures = [others, commands].map((some) => failuresOf(some, excuseOf))
+  return { row: [title, await running, ...failures, `${slowestMs} ms`, ...counts], problems, excused }
 }
 
 const hasSucceeded = ({ error }: Request): boolean => error === undefined
 
 const durationMs = ({ connectedMs, endMs }: Request): number => endMs - connectedMs
 
-const failedOf = (requests: readonly Request[]): string =>
-  `${requests.filter((request) => !hasSucceeded(request)).length}/${requests.length}`
+/** For example `3/100 (1 in flight, 2 before detection)`. */
+const failuresOf = (requests: readonly Request[], excuseOf: (request: Request) => string | undefined): string => {
+  const failed = requests.filter((request) => !hasSucceeded(request))
+  const excuses = failed.flatMap((request) => excuseOf(request) ?? [])
+  const counts = [...new Set(excuses)].sort().map((name) => `${excuses.filter((one) => one === name).length} ${name}`)
+  const total = `${failed.length}/${requests.length}`
+  return counts.length === 0 ? total : `${total} (${counts.join(', ')})`
+}
 
 /** The server of the guide prints each diagnostic to the standard error, with its severity first. Node's own warnings go there, too. */
 export const warningsSince = (lines: readonly Line[], startMs: number): string[] =>

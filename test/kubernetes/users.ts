@@ -52,7 +52,8 @@ export const fetchText = async (url: string): Promise<string> => {
 
 /** The users of a Service during one event. They never repeat a request, and a slow one holds up no other. */
 export class Users {
-  readonly #agent = new Agent({ keepAlive: true })
+  /** Without a timeout, an agent ignores the server's `Keep-Alive` header, and may use a connection just as the server closes it. */
+  readonly #agent = new Agent({ keepAlive: true, timeout: patienceMs })
   /** Gives each event keys of its own. */
   readonly #prefix = Date.now().toString(36)
 
