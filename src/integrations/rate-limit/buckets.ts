@@ -1,5 +1,5 @@
 // The owner's side of a rate limit: where a counter lives, and what a node sends to it.
-import { createHash } from 'node:crypto'
+import { hash as digestOf } from 'node:crypto'
 import type { Entities } from '../../entities/index.js'
 import { Format } from '../../lib/format.js'
 import { type Command, type Counter, type Kept, readAt, type Reading, type Rules } from './rules.js'
@@ -24,17 +24,23 @@ export interface Place {
 }
 
 export const placeOf = (key: string): Place => {
-  const digest = createHash('sha256').update(key).digest()
+  const digest = digestOf('sha256', key, 'buffer')
   return { bucket: String(digest.readUInt16BE() % bucketCount), hash: digest.toString('base64', 2, 14) }
 }
 
-/** The state of an entity. The counters are kept by their hashes, with the wall clock of the owner. */
-export interface Bucket<S> {
-  readonly format: number
-  readonly counters: Readonly<Record<string, Kept<S>>>
+/** A counter in a bucket. It is kept with the wall clock of the owner. */
+interface Slot<S> extends Kept<S> {
+  readonly hash: string
 }
 
-export const emptyBucket: Bucket<never> = { format: rateLimitFormat.version, counters: {} }
+/** The state of an entity. */
+export interface Bucket<S> {
+  readonly format: number
+  /** A list, because V8 is slow with objects whose keys all differ. */
+  readonly counters: readonly Slot<S>[]
+}
+
+export const emptyBucket: Bucket<never> = { format: rateLimitFormat.version, counters: [] }
 
 /** Hits that a node has counted by itself. A window that began with them would end in `leftMs`. */
 export interface Report {
@@ -48,7 +54,7 @@ export interface Update<C> {
   readonly hash: string
   readonly windowMs: number
   readonly reports: readonly Report[]
-  readonly command?: C
+  readonly command?: C | undefined
 }
 
 interface Updated<S> {
@@ -70,22 +76,11 @@ const checkFormat = (subject: string, version: number): void => {
   throw new Error(rateLimitFormat.explain({ subject, version, consequence: 'its owner does not count the request' }))
 }
 
-/** The counters of a bucket that have ended at most `slackMs` ago, and none of them kept in the future. */
-const recentCounters = <S extends Counter>(
-  { counters }: Bucket<S>,
-  wallMs: number,
-  slackMs: number,
-): Record<string, Kept<S>> => {
-  const recent: Record<string, Kept<S>> = {}
-  for (const [hash, kept] of Object.entries(counters)) {
-    if (kept.counter.endsMs + slackMs <= readAt(kept, wallMs).nowMs) continue
-    recent[hash] = { ...kept, keptAtMs: Math.min(kept.keptAtMs, wallMs) }
-  }
-  return recent
-}
-
-const hasRoom = (counters: object, hash: string): boolean =>
-  hash in counters || Object.keys(counters).length < maxCountersPerBucket
+/** The counters that have ended at most `slackMs` ago, and none of them kept in the future. */
+const recentAmong = <S extends Counter>(slots: readonly Slot<S>[], wallMs: number, slackMs: number): Slot<S>[] =>
+  slots
+    .filter((slot) => readAt(slot, wallMs).nowMs < slot.counter.endsMs + slackMs)
+    .map((slot) => (slot.keptAtMs > wallMs ? { ...slot, keptAtMs: wallMs } : slot))
 
 /** The one command of a bucket. It throws if the bucket is full, or if the bucket or the update has another format. */
 export const applyUpdate = <S extends Counter, C extends Command>(
@@ -97,15 +92,16 @@ export const applyUpdate = <S extends Counter, C extends Command>(
   checkFormat('a bucket of counters', bucket.format)
   checkFormat('the update of a counter', update.format)
   const { hash, command } = update
-  let counters = recentCounters(bucket, wallMs, graceMs)
-  if (!hasRoom(counters, hash)) counters = recentCounters(bucket, wallMs, 0)
-  if (!hasRoom(counters, hash)) throw new Error('the cluster has no room for the counter of another key')
+  const recent = recentAmong(bucket.counters, wallMs, graceMs)
+  const kept = recent.find((slot) => slot.hash === hash)
+  let others = recent.filter((slot) => slot !== kept)
+  if (others.length >= maxCountersPerBucket) others = recentAmong(others, wallMs, 0)
+  if (others.length >= maxCountersPerBucket) throw new Error('the cluster has no room for the counter of another key')
 
-  const kept = counters[hash]
   const before = kept === undefined ? { counter: rules.empty, nowMs: 0 } : readAt(kept, wallMs)
   const { nowMs } = before
   const reported = withReports(rules, before, update)
   const counter = command === undefined ? reported : rules.step(reported, command, nowMs)
-  counters[hash] = { counter, nowMs, keptAtMs: wallMs }
+  const counters = [...others, { hash, counter, nowMs, keptAtMs: wallMs }]
   return { state: { format: bucket.format, counters }, reply: { counter, nowMs } }
 }

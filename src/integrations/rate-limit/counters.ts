@@ -176,7 +176,7 @@ export class Counters<S extends Counter, C extends Command> {
     const owner = this.#buckets.owner(place.bucket)
     const batch = local.takeBatch()
     const reports = reportsOf(batch.groups, this.#clockMs())
-    const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, ...(command && { command }) }
+    const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, command }
     this.#due.delete(local)
     try {
       const answer = await this.#buckets.dispatch(place.bucket, 'update', update)
