@@ -69,6 +69,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/guides/entity-stores.md',
     load: () => import('./entity-store/main.js'),
   },
+  'rate-limit': {
+    description: 'Express with a rate limit, beside rate-limit-redis (Linux, needs redis-server)',
+    page: 'docs/guides/rate-limit.md',
+    load: () => import('./rate-limit/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/guides/security.md',

@@ -7,7 +7,13 @@ import { setTimeout } from 'node:timers/promises'
 import { sum } from '../lib/report.js'
 import { track } from './processes.js'
 
-const clients = { ioredis: '6.2.0', redis: '6.4.0', '@socket.io/redis-adapter': '8.3.0', nats: '2.29.3' }
+const clients = {
+  ioredis: '6.2.0',
+  redis: '6.4.0',
+  '@socket.io/redis-adapter': '8.3.0',
+  'rate-limit-redis': '6.0.1',
+  nats: '2.29.3',
+}
 const clientsFolder = resolve('node_modules/.cache/grapevine-rx-bench/clients')
 
 const flags = {

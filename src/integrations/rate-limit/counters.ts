@@ -76,7 +76,7 @@ export class Counters<S extends Counter, C extends Command> {
     const update = (bucket: Bucket<S>, input: Update<C>, { nowMs }: CommandContext) =>
       applyUpdate(rules, bucket, input, nowMs)
     this.#buckets = createLossyEntities(gossip, `${rules.prefix}.${name}`, {
-      initial: emptyBucket as Bucket<S>,
+      initial: emptyBucket,
       commands: { update },
       timeoutMs: this.#timeoutMs,
       waitForBackup: false,

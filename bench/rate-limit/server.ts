@@ -1,0 +1,71 @@
+// One Express process of the benchmark in main.ts. Its parent calls the commands below.
+import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import express from 'express'
+import { MemoryStore, rateLimit, type Store } from 'express-rate-limit'
+import { createGossip } from '../../src/index.js'
+import { createRateLimitStore, type RateLimitOptions } from '../../src/integrations/rate-limit/index.js'
+import { cpuMs } from '../lib/usage.js'
+import { loadClient } from '../messages/brokers.js'
+import { serve } from '../messages/processes.js'
+
+export type System = 'redis' | 'exact' | 'tolerant' | 'memory'
+
+type Redis = new (port: number, host: string) => { call(...command: string[]): Promise<unknown> }
+type RedisStore = new (options: { sendCommand: (...command: string[]) => Promise<unknown> }) => Store
+
+const host = '127.0.0.1'
+const encryptionKeys = [Buffer.alloc(32, 1).toString('base64')]
+const body = { sku: 'tea-4711', quantity: 3 }
+
+/** A store, and the seeds that the next process needs in addition. */
+interface OpenStore {
+  readonly store: Store
+  readonly seeds: readonly string[]
+}
+
+const openRedisStore = (port: number): OpenStore => {
+  const client = new (loadClient('ioredis') as Redis)(port, host)
+  const { RedisStore } = loadClient('rate-limit-redis') as { RedisStore: RedisStore }
+  return { store: new RedisStore({ sendCommand: (...command) => client.call(...command) }), seeds: [] }
+}
+
+const openClusterStore = async (seeds: readonly string[], options: RateLimitOptions): Promise<OpenStore> => {
+  const gossip = createGossip({ cluster: 'bench', host, port: 0, seeds, encryptionKeys })
+  // After a timeout the store would count by itself, which is faster.
+  const store = createRateLimitStore(gossip, 'api', { ...options, timeoutMs: 60_000 })
+  await gossip.start()
+  await store.ready()
+  return { store, seeds: [`${host}:${gossip.address.port}`] }
+}
+
+const commands = {
+  /** Resolves to the HTTP port, and to the seeds for the next process. */
+  async start(system: System, seeds: readonly string[], redisPort: number) {
+    const opened = await {
+      redis: () => openRedisStore(redisPort),
+      exact: () => openClusterStore(seeds, {}),
+      tolerant: () => openClusterStore(seeds, { tolerance: 0.1 }),
+      memory: () => ({ store: new MemoryStore(), seeds: [] }),
+    }[system]()
+    const limiter = rateLimit({
+      limit: 100,
+      windowMs: 60_000,
+      keyGenerator: (request) => request.get('user')!,
+      store: opened.store,
+      validate: false,
+    })
+    const server = express()
+      .use(limiter)
+      .get('/', (_, response) => response.json(body))
+      .listen(0, host)
+    server.keepAliveTimeout = 0 // the connections of the client stay open during the turns of the other systems
+    await once(server, 'listening')
+    return { port: (server.address() as AddressInfo).port, seeds: [...seeds, ...opened.seeds] }
+  },
+  cpuMs,
+}
+
+export type Commands = typeof commands
+
+serve(commands)
