@@ -3,6 +3,9 @@ import type { Pod } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
 
+/** Five or more pods that start at once overload a computer with two cores, and say so. */
+export const overloadWarnings = [/the rate limit .* on this node alone/, /starts .* late/]
+
 /** What is known about an event after it has ended. */
 export interface Course {
   readonly startMs: number
@@ -22,7 +25,7 @@ export interface KubernetesEvent {
   /** Whether something is broken, so that pods may log warnings, alerts may fire, and a pod may count a rate limit alone. */
   readonly isFault?: boolean
   /** What pods may log although nothing is broken. */
-  readonly expectedWarning?: RegExp
+  readonly expectedWarnings?: readonly RegExp[]
   /**
    * - `some`: the Service goes on sending to silent pods, so the users come through an ingress. A run of the job may be repeated.
    * - `all`: nobody can serve, and all state is gone. So there are no users, and only the result of `run` counts.

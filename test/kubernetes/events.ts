@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { until, within } from '../drill/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
-import type { KubernetesEvent } from './event.js'
+import { type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'
 import { apply, deleteWorkload, listPods, type Pod, restart, rolledOut, whileDropping } from './kubectl.js'
 import type { Logs } from './logs.js'
@@ -23,7 +23,7 @@ const rollout: KubernetesEvent = {
 const scaling: KubernetesEvent = {
   name: 'scaling',
   title: 'scaling to 8, 1 and 3 pods',
-  expectedWarning: /no backup|zone/,
+  expectedWarnings: [/no backup|zone/, ...overloadWarnings],
   run: async () => {
     for (const replicas of [8, 1, 3]) {
       progress(`${replicas} replicas`)

@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { until } from '../drill/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
-import type { Course, KubernetesEvent } from './event.js'
+import { type Course, type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'
 import { apply, deleteWorkload, listPods, type Pod, rolledOut } from './kubectl.js'
 import { machines } from './machines.js'
@@ -69,7 +69,7 @@ const drainsWithSlowStart: KubernetesEvent = {
   name: 'slow-drains',
   title: 'all machines drained in turn, 3 pods that start in 25 s',
   // Two pods remain, and they may share a machine.
-  expectedWarning: /zone/,
+  expectedWarnings: [/zone/],
   prepare: deploySlowPods,
   run: drainInTurn,
 }
@@ -155,8 +155,7 @@ const earlySigterm: KubernetesEvent = {
 const blueGreen: KubernetesEvent = {
   name: 'blue-green',
   title: 'blue/green with 6 + 6 pods',
-  // Twelve pods overload the two cores on which we run this.
-  expectedWarning: /counts some requests on this node alone|starts .* late/,
+  expectedWarnings: overloadWarnings,
   prepare: deploySixPods,
   run: async () => {
     await apply(replace(deployment(6), /^ {2}name: orders$/m, '  name: orders-green'))

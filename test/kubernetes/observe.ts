@@ -44,7 +44,7 @@ const marginMs = 3000
 const rateLimit = 10
 
 export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outcome> => {
-  const { title, isFault = false, lostPods, excuses = {}, maxCommandMs = Infinity, expectedWarning } = event
+  const { title, isFault = false, lostPods, excuses = {}, maxCommandMs = Infinity, expectedWarnings = [] } = event
   const problems: string[] = []
   const run = (): Promise<string> =>
     event.run(logs).catch((error: unknown) => {
@@ -94,7 +94,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
     const hasCountedAlone = warnings.some((warning) => warning.includes('the rate limit'))
     problems.push(
       ...(hasCountedAlone ? [] : exceeded),
-      ...warnings.filter((warning) => expectedWarning?.test(warning) !== true),
+      ...warnings.filter((warning) => !expectedWarnings.some((pattern) => pattern.test(warning))),
       ...(await alertsSince(startMs)).map((alert) => `${alert} has fired`),
     )
   }
