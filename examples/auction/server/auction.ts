@@ -29,7 +29,7 @@ const commands = {
     return { state: { ...auction, price, leader: user, bids, round: 1, roundEndsAtMs: nowMs + auction.roundMs } }
   },
 
-  endRound: (auction, _: void, { nowMs }) => {
+  endRound: (auction, _: undefined, { nowMs }) => {
     const { item, price, leader, round, roundMs } = auction
     if (round < lastRound) return { state: { ...auction, round: round + 1, roundEndsAtMs: nowMs + roundMs } }
     return { delete: true, events: leader === null ? [] : [{ kind: 'sold' as const, item, price, winner: leader }] }

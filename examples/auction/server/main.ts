@@ -1,10 +1,12 @@
+import { Logger } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import type { NestExpressApplication } from '@nestjs/platform-express'
 import { join } from 'node:path'
 import { AppModule } from './app.module.js'
 import { ErrorsFilter } from './errors.filter.js'
 
-const app = await NestFactory.create<NestExpressApplication>(AppModule, { logger: ['warn', 'error'] })
+Logger.overrideLogger(['warn', 'error'])
+const app = await NestFactory.create<NestExpressApplication>(AppModule)
 app.useStaticAssets(join(import.meta.dirname, '../page'))
 app.useGlobalFilters(new ErrorsFilter(app.getHttpAdapter()))
 app.enableShutdownHooks()

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
-import { firstValueFrom, type Observable, takeUntil, tap } from 'rxjs'
+import { type Observable, takeUntil, tap } from 'rxjs'
 import { registryOf } from '../../entities/inspection/registry.js'
 import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
@@ -80,10 +80,11 @@ const entity: Handler = async ({ gossip }, response) => {
     const known = [...lookUps.keys()].map(show).join(', ') || 'none'
     throw new RequestError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
   }
-  const report = await firstValueFrom(lookUp.report$(id)).catch((cause: unknown) => {
+  try {
+    await lookUp.report$(id).forEach((report) => sendJson(response, 200, report))
+  } catch (cause) {
     throw cause instanceof GossipError ? new RequestError(400, cause.message) : cause
-  })
-  sendJson(response, 200, report)
+  }
 }
 
 const leave: Handler = async ({ gossip }, response) => {
