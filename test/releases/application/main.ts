@@ -1,0 +1,53 @@
+// One process of an application that uses every feature, through the public API only. The test calls its actions.
+import 'reflect-metadata'
+import { Module } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { GossipModule, GossipService, JobsService, MessagesService, PresenceService } from 'grapevine-rx/nestjs'
+import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { NestHandlers, useGraphQl, useNest, useNext, useRateLimits, useSocketIo } from './adapters.js'
+import { useEntities } from './entities.js'
+import { useJobs, useMaps, useMessages, usePresence, useValues } from './features.js'
+import { type Call, nodeOptions, note, type Setting, tell } from './setting.js'
+
+const start = async (setting: Setting) => {
+  const imports = [GossipModule.forRoot(nodeOptions(setting, 'gossip'))]
+  @Module({ imports, controllers: [NestHandlers], providers: [GossipClient] })
+  class AppModule {}
+
+  const app = await NestFactory.createMicroservice(AppModule, { ...gossipTransport(), logger: false })
+  const gossip = app.get(GossipService)
+  gossip.diagnostics$.subscribe(({ severity, kind, message }) => note(severity, `${kind}: ${message}`))
+  const features = {
+    ...useValues(gossip),
+    ...(await useMessages(gossip, app.get(MessagesService))),
+    ...usePresence(gossip, app.get(PresenceService)),
+    ...(await useMaps(gossip, setting)),
+    ...useJobs(app.get(JobsService)),
+    ...(await useEntities(gossip, setting)),
+    ...(await useRateLimits(gossip)),
+    ...(await useSocketIo(gossip, setting)),
+    ...useNest(app.get(GossipClient)),
+    ...(await useGraphQl(gossip)),
+    ...(await useNext(setting)),
+  }
+  await app.listen()
+  return { ...features, ready: () => undefined, leave: () => app.close() }
+}
+
+export type Actions = Awaited<ReturnType<typeof start>>
+
+const started = start(JSON.parse(process.argv[2]!) as Setting)
+
+const answer = async ({ id, action, args }: Call): Promise<void> => {
+  try {
+    const run = (await started)[action as keyof Actions] as (...args: readonly unknown[]) => unknown
+    tell({ kind: 'result', id, value: await run(...args) })
+  } catch (error) {
+    tell({ kind: 'error', id, message: String(error) })
+  }
+}
+
+process.on('message', (call: Call) => void answer(call))
+process.on('disconnect', () => process.exit())
+// The node of Next.js has no other way to report.
+process.on('warning', ({ message }) => note(message.includes('of the format') ? 'error' : 'warning', message))

@@ -1,0 +1,74 @@
+import type { Edit } from './builds.js'
+
+/** A change of today's sources that breaks a deploy. */
+interface BreakingChange {
+  readonly change: string
+  readonly edits: readonly Edit[]
+  /** Where the test must notice it: see `Breakage`. */
+  readonly stage: string
+  readonly feature: string
+}
+
+export const breakingChanges: readonly BreakingChange[] = [
+  {
+    change: 'other messages and maps under the same version',
+    edits: [
+      { file: 'messages/delivery/listing.ts', before: "listingKey = 'endpoint'", after: "listingKey = 'listing'" },
+      { file: 'shared-map/format.ts', before: "announcementKey = 'holder'", after: "announcementKey = 'replica'" },
+    ],
+    stage: 'upgrade of a',
+    feature: 'shared map',
+  },
+  {
+    change: 'one more step in a takeover',
+    edits: [
+      {
+        file: 'entities/takeover/takeover.ts',
+        before: 'this.#install$({ config, branch, sources }),',
+        after: `merge(...holdersIn(team).map((holder) => bundles.ask$(holder, 'prepare', config))),
+          this.#install$({ config, branch, sources }),`,
+      },
+      {
+        file: 'entities/holder/holder.ts',
+        before: 'bundles.answer({',
+        after: "bundles.answer({ prepare: (_, respond) => respond({ kind: 'done' }),",
+      },
+    ],
+    stage: 'upgrade of a',
+    feature: 'entities with a backup',
+  },
+  {
+    change: 'other bits of the hash in shardOf',
+    edits: [
+      { file: 'entities/protocol/teams.ts', before: 'mixed(fnv(id)) % shardCount', after: 'mixed(fnv(id)) >>> 26' },
+    ],
+    stage: 'upgrade of a',
+    feature: 'entities with a backup',
+  },
+  {
+    change: 'one more state of the record of a job',
+    edits: [
+      { file: 'jobs/records.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
+      { file: 'jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
+      { file: 'jobs/create-jobs.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
+    ],
+    stage: 'upgrade of a',
+    feature: 'jobs',
+  },
+  {
+    change: 'the next version of the file of a map',
+    edits: [
+      { file: 'shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
+      // The changed build still reads version 1, so only the rollback meets a file that it cannot read.
+      { file: 'shared-map/map-file.ts', before: 't.literal(fileFormat.version)', after: 't.number' },
+      {
+        file: 'shared-map/map-file.ts',
+        before: 'version !== fileFormat.version',
+        after: 'version > fileFormat.version',
+      },
+      { file: 'shared-map/map-file.ts', before: 'const appends = ', after: 'const appends = false && ' },
+    ],
+    stage: 'rollback of a',
+    feature: 'start',
+  },
+]

@@ -1,0 +1,278 @@
+// What each feature promises during a deploy. Each check remembers what it has done, so a later stage finds what a deploy has lost.
+import { setTimeout as delay } from 'node:timers/promises'
+import { io, type Socket } from 'socket.io-client'
+import type { CounterType } from './application/entities.js'
+import { watchedId } from './application/setting.js'
+import { type Fleet, names } from './fleet.js'
+import type { Replica } from './replica.js'
+
+/** Uses one feature. Its functions reject if the feature breaks a promise. */
+export interface Check {
+  /** Runs while the process of this name leaves. */
+  duringLeave?(name: string): Promise<unknown>
+  /** Runs when all three processes run. `stage` is a new text each time. */
+  atRest(stage: string): Promise<unknown>
+  close?(): void
+}
+
+/** Repeats an assertion until it holds. A broken promise fails with its last difference, and not only with a timeout. */
+const eventually = async (assert: () => unknown): Promise<void> => {
+  const deadlineMs = performance.now() + 30_000
+  for (;;) {
+    try {
+      await assert()
+      return
+    } catch (error) {
+      if (performance.now() > deadlineMs) throw error
+      await delay(100)
+    }
+  }
+}
+
+const expectSameItems = (actual: readonly unknown[], expected: readonly unknown[]): void =>
+  expect(actual.toSorted()).toEqual(expected.toSorted())
+
+/** One text for each process. */
+const textsOf = (stage: string): string[] => names.map((name) => textOf(stage, { name }))
+const textOf = (stage: string, { name }: { readonly name: string }): string => `${stage}/${name}`
+const inStage = (stage: string, texts: readonly string[]): string[] =>
+  texts.filter((text) => text.startsWith(`${stage}/`))
+
+/** Enough keys for each process to own some of them. */
+const keys = Array.from({ length: 30 }, (_, i) => `key-${i}`)
+
+/** Each process sends a text, and each must then have each text once. */
+const spreading = (
+  fleet: Fleet,
+  send: (replica: Replica, text: string) => Promise<unknown>,
+  read: (replica: Replica) => readonly unknown[] | Promise<readonly unknown[]>,
+): Check => ({
+  async atRest(stage) {
+    await fleet.each((replica) => send(replica, textOf(stage, replica)))
+    await fleet.each((replica) =>
+      eventually(async () => expectSameItems(inStage(stage, (await read(replica)).map(String)), textsOf(stage))),
+    )
+  },
+})
+
+const owners = (fleet: Fleet): Check => ({
+  atRest: () =>
+    eventually(async () => {
+      const [first, ...others] = await fleet.each((replica) => replica.call('owners', keys))
+      expect(others).toEqual([first, first])
+    }),
+})
+
+const requests = (fleet: Fleet): Check => ({
+  atRest: () =>
+    fleet.each(async (replica) => {
+      for (const peer of names) {
+        expect(await replica.call('askName', peer)).toBe(peer)
+        expect(await replica.call('askLetters', peer, 'hi')).toEqual(['h', 'i'])
+      }
+    }),
+})
+
+const sharedMap = (fleet: Fleet): Check => {
+  const expected = new Set<string>()
+  return {
+    async atRest(stage) {
+      const [oldest] = expected
+      if (oldest !== undefined) {
+        expected.delete(oldest)
+        await fleet.running.at(-1)!.call('deleteInMap', oldest)
+      }
+      for (const text of textsOf(stage)) expected.add(text)
+      await fleet.each((replica) => replica.call('setInMap', textOf(stage, replica)))
+      await fleet.each((replica) =>
+        eventually(async () => expectSameItems(await replica.call('mapKeys'), [...expected])),
+      )
+    },
+  }
+}
+
+const mapFile = (fleet: Fleet): Check => {
+  const stages: string[] = []
+  return {
+    async atRest(stage) {
+      await fleet.each(async (replica) => {
+        expectSameItems(await replica.call('fileKeys'), stages)
+        await replica.call('setInFile', stage)
+      })
+      stages.push(stage)
+    },
+  }
+}
+
+const jobs = (fleet: Fleet): Check => {
+  const singles: string[] = []
+  return {
+    async atRest(stage) {
+      // The newest process goes first, so that each build writes records which the other one reads.
+      singles.push(stage)
+      await fleet.running.at(-1)!.call('runOnce', stage)
+      await fleet.each((replica) => Promise.all(singles.map((name) => replica.call('runOnce', name))))
+      expectSameItems(fleet.noted('single run'), singles)
+      const before = fleet.noted('scheduled run').length
+      await eventually(() => expect(fleet.noted('scheduled run').length).toBeGreaterThan(before))
+      expectSameItems(fleet.noted('scheduled run'), [...new Set(fleet.noted('scheduled run'))])
+    },
+  }
+}
+
+const entities = (fleet: Fleet, type: CounterType): Check => {
+  const ids = [...keys, watchedId]
+  const alarmIds = keys.slice(0, 6)
+  const alarms: string[] = []
+  let count = 0
+
+  /** If an entity existed twice or lost a command, its replies would not be the next numbers. */
+  const addEverywhere = async (): Promise<void> => {
+    const replies = await fleet.each((replica) => replica.call('dispatch', type, ids, 'add'))
+    const next = replies.map((_, i) => count + i + 1)
+    count += replies.length
+    const isWrong = (_: string, i: number): boolean => !next.every((one) => replies.some((own) => own[i] === one))
+    expect({ wrongEntities: ids.filter(isWrong).length }).toEqual({ wrongEntities: 0 })
+  }
+
+  /** An event may arrive again, but a timer that fired twice would give it a second key. */
+  const rungAlarms = (): string[] => {
+    const events = fleet.noted<Record<'id' | 'label' | 'key', string>>(`event of ${type}`)
+    return [...new Map(events.map(({ id, label, key }) => [`${id} ${key}`, `${id} ${label}`])).values()]
+  }
+
+  return {
+    async duringLeave() {
+      const label = String(count)
+      alarms.push(...alarmIds.map((id) => `${id} ${label}`))
+      await Promise.all([fleet.running[0]!.call('dispatch', type, alarmIds, 'arm', label), addEverywhere()])
+    },
+    async atRest() {
+      const newest = fleet.running.at(-1)!
+      await newest.call('dispatch', type, [watchedId, 'removed'], 'enlarge')
+      await newest.call('dispatch', type, ['removed'], 'remove')
+      await addEverywhere()
+      await fleet.each(async (replica) => {
+        expect(await replica.call('dispatch', type, alarmIds, 'refuse')).toEqual(alarmIds.map(() => 'REFUSED'))
+        expect(await replica.call('readCounts', type, alarmIds)).toEqual(alarmIds.map(() => count))
+        await eventually(() => expect(replica.noted(`state of ${type}`).at(-1)).toBe(count))
+      })
+      expectSameItems(await newest.call('entityIds', type), ids)
+      await eventually(() => expectSameItems(rungAlarms(), alarms))
+    },
+  }
+}
+
+const rateLimits = (fleet: Fleet): Check => {
+  const clients = keys.slice(0, 10)
+  let hits = 0
+  return {
+    async atRest() {
+      for (const replica of fleet.running) {
+        hits += 1
+        expect(await replica.call('hit', clients)).toEqual(clients.map(() => ({ fixed: hits, sliding: hits })))
+      }
+    },
+  }
+}
+
+/** Each process has one client, which returns to its successor and must then get what it has missed. */
+const socketIo = (fleet: Fleet): Check => {
+  const clients = new Map<string, { readonly socket: Socket; readonly news: string[] }>()
+  const sent: string[] = []
+
+  const connect = async (name: string): Promise<void> => {
+    const url = `http://127.0.0.1:${fleet.portsOf(name).http}`
+    const client = clients.get(name) ?? {
+      socket: io(url, { transports: ['websocket'], reconnection: false, autoConnect: false, forceNew: true }),
+      news: [] as string[],
+    }
+    const { socket, news } = client
+    if (socket.connected) return
+    const isReturning = clients.has(name)
+    clients.set(name, client)
+    socket.off().on('news', (text: string) => news.push(text))
+    socket.on('name', (answer: (name: string) => void) => answer(name))
+    await new Promise((resolve, reject) => socket.once('welcome', resolve).once('connect_error', reject).connect())
+    expect({ name, isRecovered: socket.recovered }).toEqual({ name, isRecovered: isReturning })
+  }
+
+  const emitEverywhere = (stage: string): Promise<unknown> =>
+    fleet.each((replica) => {
+      sent.push(textOf(stage, replica))
+      return replica.call('emitToClients', textOf(stage, replica))
+    })
+
+  return {
+    async duringLeave(name) {
+      await eventually(() => expect(clients.get(name)!.socket.connected).toBe(false))
+      await emitEverywhere(`missed-${sent.length}`)
+    },
+    async atRest(stage) {
+      await Promise.all(names.map(connect))
+      await emitEverywhere(stage)
+      for (const { news } of clients.values()) await eventually(() => expectSameItems(news, sent))
+      await fleet.each(async (replica) => {
+        expect(await replica.call('countSockets')).toBe(names.length)
+        expectSameItems((await replica.call('askClients')) as string[], names)
+      })
+    },
+    close() {
+      for (const { socket } of clients.values()) socket.disconnect()
+    },
+  }
+}
+
+const nestCalls = (fleet: Fleet): Check => ({
+  async atRest(stage) {
+    await fleet.each(async (replica) => {
+      for (const text of keys.slice(0, 6)) expect(await replica.call('callNest', text)).toBe(text.toUpperCase())
+      await replica.call('emitInNest', 'task', textOf(stage, replica))
+    })
+    await eventually(() => expectSameItems(inStage(stage, fleet.noted('Nest task')), textsOf(stage)))
+  },
+})
+
+/** By the names of their features. */
+export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
+  values: spreading(
+    fleet,
+    (replica, text) => replica.call('setValue', text),
+    (replica) => replica.call('values'),
+  ),
+  owners: owners(fleet),
+  broadcasts: spreading(
+    fleet,
+    (replica, text) => replica.call('broadcast', text),
+    (replica) => replica.noted('message'),
+  ),
+  requests: requests(fleet),
+  presence: spreading(
+    fleet,
+    (replica, text) => replica.call('setPresence', text),
+    (replica) => replica.call('presence'),
+  ),
+  'shared map': sharedMap(fleet),
+  'file of a map': mapFile(fleet),
+  jobs: jobs(fleet),
+  'entities with a backup': entities(fleet, 'backed-up'),
+  'entities with a store': entities(fleet, 'stored'),
+  'rate limits': rateLimits(fleet),
+  'Socket.IO': socketIo(fleet),
+  'NestJS calls': nestCalls(fleet),
+  'NestJS events': spreading(
+    fleet,
+    (replica, text) => replica.call('emitInNest', 'news', text),
+    (replica) => replica.noted('Nest event'),
+  ),
+  GraphQL: spreading(
+    fleet,
+    (replica, text) => replica.call('publish', text),
+    (replica) => replica.noted('GraphQL event'),
+  ),
+  'Next.js': spreading(
+    fleet,
+    (replica, text) => replica.call('revalidate', text),
+    (replica) => replica.noted('Next tag'),
+  ),
+})
