@@ -49,7 +49,10 @@ class Table {
 }
 
 const listOf = async <T>(factory: () => Awaitable<readonly T[]>): Promise<T[]> => {
-  const result = await firstValueFrom(awaited$(factory), { defaultValue: undefined })
+  const result = await firstValueFrom(
+    awaited$(factory, (thrown) => assert.ifError(thrown)),
+    { defaultValue: undefined },
+  )
   assert.ok(result, 'the method has given no list')
   return [...result]
 }

@@ -1,5 +1,17 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { Observable, repeat, retry, Subscription, switchMap, tap, throwError, timeout, timer } from 'rxjs'
+import {
+  endWith,
+  ignoreElements,
+  Observable,
+  repeat,
+  retry,
+  Subscription,
+  switchMap,
+  tap,
+  throwError,
+  timeout,
+  timer,
+} from 'rxjs'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { awaited$ } from '../../lib/awaited.js'
 import { show } from '../../lib/show.js'
@@ -91,27 +103,15 @@ export class Outbox {
     const { key, text } = events[0] as WaitingEvent
     const event = JSON.parse(text) as EntityEvent
     const culprit = `the handler of the event ${show(event.kind)}`
-    const result$ = awaited$(() => {
+    const report = (thrown: unknown): void => reports.noteFailure('entities-event-failed', culprit, id, thrown)
+    const callHandler = (): unknown => {
       const handler = handlers.get(event.kind)
       if (handler === undefined) throw new Error('this release has no such handler')
       return handler(event, { id, key })
-    })
-    const report = (thrown: unknown): void => reports.noteFailure('entities-event-failed', culprit, id, thrown)
-    // The subscription stays apart from ours, because the teardown of the application's Observable may throw.
-    const handled$ = new Observable<void>((subscriber) => {
-      const succeed = (): void => {
-        subscriber.next()
-        subscriber.complete()
-      }
-      const start = () => result$.subscribe({ error: (thrown: unknown) => subscriber.error(thrown), complete: succeed })
-      const handling = inEmptyContext(() => (length < maxEventsLength / 2 ? start() : crowded.run(true, start)))
-      return () => {
-        try {
-          handling.unsubscribe()
-        } catch (thrown) {
-          report(thrown)
-        }
-      }
+    }
+    const handled$ = new Observable((subscriber) => {
+      const start = () => awaited$(callHandler, report).pipe(ignoreElements(), endWith(undefined)).subscribe(subscriber)
+      return inEmptyContext(() => (length < maxEventsLength / 2 ? start() : crowded.run(true, start)))
     })
     const tooLate$ = throwError(() => new Error(`it has not ended within ${timeoutMs} ms`))
     return handled$.pipe(timeout({ first: timeoutMs, with: () => tooLate$, scheduler }), tap({ error: report }))

@@ -52,7 +52,7 @@ export class Database {
   ): Observable<Reply<T>> {
     const { timeoutMs, context } = this
     const tooLate$ = throwError(() => new Error(`it has not answered within ${timeoutMs} ms`))
-    return awaited$(factory).pipe(
+    return awaited$(factory, (thrown) => this.#fail(method, thrown)).pipe(
       take(1),
       throwIfEmpty(() => new Error('its Observable has completed without a value')),
       timeout({ first: timeoutMs, with: () => tooLate$, scheduler: context.scheduler }),
