@@ -1,5 +1,5 @@
 import type { Namespace } from '../index.js'
-import type { Placement } from './placement.js'
+import type { Placement } from './placement/placement.js'
 import type { Bundles } from './protocol/bundles.js'
 import type { TypeMessages } from './protocol/type-messages.js'
 import type { Reports } from './reports.js'

@@ -1,4 +1,4 @@
-import { Copy } from '../../src/entities/holder/copy.js'
+import { Copy } from '../../src/entities/backup/holder/copy.js'
 
 const write = (copy: Copy, text: string, nowMs: number): void =>
   copy.apply({ written: [{ id: 'x', state: text }] }, nowMs)

@@ -1,5 +1,5 @@
 import type { Vote } from '../../src/entities/protocol/steps.js'
-import { Poll } from '../../src/entities/takeover/poll.js'
+import { Poll } from '../../src/entities/backup/takeover/poll.js'
 
 const a = 'id a'
 const b = 'id b'

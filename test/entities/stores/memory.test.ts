@@ -1,7 +1,10 @@
+import { ifError } from 'node:assert'
 import { type EntityStore, memoryStore, postgresStore, sqliteStore } from 'grapevine-rx/entities'
 import { checkEntityStore } from 'grapevine-rx/testing'
 import { map, mergeMap, type Observable } from 'rxjs'
 import { type Awaitable, awaited$ } from '../../../src/lib/awaited.js'
+
+const resultOf$ = <T>(factory: () => Awaitable<T>): Observable<T> => awaited$(factory, ifError)
 
 test('the memory store keeps the rules of a store', () =>
   expect(checkEntityStore(memoryStore())).resolves.toBe(undefined))
@@ -12,10 +15,10 @@ test.each<[string, <T>(result$: Observable<T>) => Awaitable<T>]>([
 ])('the methods of a store may return %s', async (_, wrap) => {
   const store = memoryStore()
   const wrapped: EntityStore = {
-    load: (...input) => wrap(awaited$(() => store.load(...input))),
-    save: (...input) => wrap(awaited$(() => store.save(...input))),
-    due: (...input) => wrap(awaited$(() => store.due(...input))),
-    list: (...input) => wrap(awaited$(() => store.list(...input))),
+    load: (...input) => wrap(resultOf$(() => store.load(...input))),
+    save: (...input) => wrap(resultOf$(() => store.save(...input))),
+    due: (...input) => wrap(resultOf$(() => store.due(...input))),
+    list: (...input) => wrap(resultOf$(() => store.list(...input))),
   }
   await expect(checkEntityStore(wrapped)).resolves.toBe(undefined)
 })
@@ -26,7 +29,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
       rule: 'save writes only the rows that have the expected version',
       change: (store) => ({
         save: (type, writes) =>
-          awaited$(() =>
+          resultOf$(() =>
             store.load(
               type,
               writes.map(({ id }) => id),
@@ -34,7 +37,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
           ).pipe(
             map((rows) => new Map(rows.map(({ id, version }) => [id, version]))),
             map((versions) => writes.map((write) => ({ ...write, expectedVersion: versions.get(write.id) ?? 0 }))),
-            mergeMap((forced) => awaited$(() => store.save(type, forced))),
+            mergeMap((forced) => resultOf$(() => store.save(type, forced))),
           ),
       }),
     },
@@ -42,7 +45,7 @@ describe('checkEntityStore names the rule that is broken by a store that', () =>
       rule: 'version and dueMs are numbers',
       change: (store) => ({
         load: (type, ids) =>
-          awaited$(() => store.load(type, ids)).pipe(
+          resultOf$(() => store.load(type, ids)).pipe(
             map((rows) => rows.map((row) => ({ ...row, dueMs: row.dueMs?.toString() as never }))),
           ),
       }),

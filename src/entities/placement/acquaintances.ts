@@ -1,7 +1,7 @@
-import { BoundedMap } from '../core/lib/bounded-map.js'
-import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
-import type { Farewell } from './protocol/marker.js'
-import { nameOf, type Process } from './protocol/teams.js'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
+import type { Farewell } from '../protocol/marker.js'
+import { nameOf, type Process } from '../protocol/teams.js'
 
 /** The last process that this node has met under a name. */
 interface Acquaintance {

@@ -1,6 +1,6 @@
-import { type Answer, type Config, type Head, type PromiseResponse, teamsOf, type Vote } from '../protocol/steps.js'
-import { holdersIn, nameOf, type Process, type Team } from '../protocol/teams.js'
-import type { PeerName } from '../../index.js'
+import { type Answer, type Config, type Head, type PromiseResponse, teamsOf, type Vote } from '../../protocol/steps.js'
+import { holdersIn, nameOf, type Process, type Team } from '../../protocol/teams.js'
+import type { PeerName } from '../../../index.js'
 
 /** What a poll does next. */
 export type Move =

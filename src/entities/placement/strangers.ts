@@ -1,11 +1,11 @@
 import type { Observable } from 'rxjs'
-import type { Report } from '../api/diagnostic.js'
-import type { Gossip, Namespace, PeerName } from '../index.js'
-import type { Format } from '../lib/format.js'
-import { show } from '../lib/show.js'
-import { listingKey, messagesFormat, readListing } from '../messages/delivery/listing.js'
-import { type Announcement, entitiesFormat } from './protocol/marker.js'
-import { messagesNamespace } from './protocol/type-messages.js'
+import type { Report } from '../../api/diagnostic.js'
+import type { Gossip, Namespace, PeerName } from '../../index.js'
+import type { Format } from '../../lib/format.js'
+import { show } from '../../lib/show.js'
+import { listingKey, messagesFormat, readListing } from '../../messages/delivery/listing.js'
+import { type Announcement, entitiesFormat } from '../protocol/marker.js'
+import { messagesNamespace } from '../protocol/type-messages.js'
 
 /**
  * Recognizes the members that may hold entities of a type, and with which this process cannot share them. Taking such a member for

@@ -13,9 +13,9 @@ import {
   takeWhile,
   tap,
 } from 'rxjs'
-import { type Emit, handle, perform } from '../../core/lib/operators.js'
-import type { PeerName } from '../../index.js'
-import type { EntitiesContext } from '../context.js'
+import { type Emit, handle, perform } from '../../../core/lib/operators.js'
+import type { PeerName } from '../../../index.js'
+import type { EntitiesContext } from '../../context.js'
 import {
   type Answer,
   type Config,
@@ -30,8 +30,8 @@ import {
   type Steps,
   teamsOf,
   type Vote,
-} from '../protocol/steps.js'
-import { backupIn, holdersIn, nameOf, type Team } from '../protocol/teams.js'
+} from '../../protocol/steps.js'
+import { backupIn, holdersIn, nameOf, type Team } from '../../protocol/teams.js'
 import { Copy } from './copy.js'
 import { Owner } from './owner.js'
 import { Patience } from './patience.js'

@@ -1,7 +1,7 @@
 /** What an owner removes from its copy as time passes. */
-import type { EntitiesContext } from '../context.js'
-import type { Change } from '../protocol/steps.js'
-import type { Process } from '../protocol/teams.js'
+import type { EntitiesContext } from '../../context.js'
+import type { Change } from '../../protocol/steps.js'
+import type { Process } from '../../protocol/teams.js'
 import type { Copy } from './copy.js'
 
 /** Twice the longest time for which a caller may repeat a batch. */

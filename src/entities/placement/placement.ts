@@ -14,12 +14,12 @@ import {
   switchMap,
   take,
 } from 'rxjs'
-import type { Report } from '../api/diagnostic.js'
-import { toolRole } from '../api/members.js'
-import { written$ } from '../api/own-values.js'
-import { perform } from '../core/lib/operators.js'
-import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
-import { rankedByScore } from '../lib/hash.js'
+import type { Report } from '../../api/diagnostic.js'
+import { toolRole } from '../../api/members.js'
+import { written$ } from '../../api/own-values.js'
+import { perform } from '../../core/lib/operators.js'
+import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
+import { rankedByScore } from '../../lib/hash.js'
 import { Acquaintances } from './acquaintances.js'
 import {
   type Announcement,
@@ -28,7 +28,7 @@ import {
   type Farewell,
   markerPrefix,
   mayHold,
-} from './protocol/marker.js'
+} from '../protocol/marker.js'
 import {
   isSameTeam,
   nameOf,
@@ -38,8 +38,8 @@ import {
   shardCount,
   type Team,
   teamSize,
-} from './protocol/teams.js'
-import type { Settings } from './settings.js'
+} from '../protocol/teams.js'
+import type { Settings } from '../settings.js'
 import { Strangers } from './strangers.js'
 
 /** A live process that may hold shards. */

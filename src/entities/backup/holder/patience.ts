@@ -1,5 +1,5 @@
 import type { SchedulerLike } from 'rxjs'
-import type { Wait } from '../protocol/steps.js'
+import type { Wait } from '../../protocol/steps.js'
 
 /** After this long without a sign of a blocked takeover, the wait has ended, even if this process was not told. */
 const maxBreakMs = 20_000

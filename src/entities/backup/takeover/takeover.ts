@@ -24,9 +24,9 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { type Emit, handle } from '../../core/lib/operators.js'
-import type { PeerName } from '../../index.js'
-import type { EntitiesContext } from '../context.js'
+import { type Emit, handle } from '../../../core/lib/operators.js'
+import type { PeerName } from '../../../index.js'
+import type { EntitiesContext } from '../../context.js'
 import type { Shard } from '../holder/shard.js'
 import {
   type Answer,
@@ -38,8 +38,8 @@ import {
   type PromiseResponse,
   refused,
   teamsOf,
-} from '../protocol/steps.js'
-import { backupIn, holdersIn, isSameTeam, nameOf, type Process, type Team } from '../protocol/teams.js'
+} from '../../protocol/steps.js'
+import { backupIn, holdersIn, isSameTeam, nameOf, type Process, type Team } from '../../protocol/teams.js'
 import { type Move, Poll } from './poll.js'
 
 export const firstRetryMs = 20

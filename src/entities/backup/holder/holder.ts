@@ -1,8 +1,8 @@
 import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
-import type { EntitiesContext } from '../context.js'
-import type { Farewell } from '../protocol/marker.js'
-import { refused, type Topics } from '../protocol/steps.js'
-import { backupIn, shardCount, shardOf } from '../protocol/teams.js'
+import type { EntitiesContext } from '../../context.js'
+import type { Farewell } from '../../protocol/marker.js'
+import { refused, type Topics } from '../../protocol/steps.js'
+import { backupIn, shardCount, shardOf } from '../../protocol/teams.js'
 import type { Owner } from './owner.js'
 import { Shard } from './shard.js'
 

@@ -19,10 +19,10 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { perform } from '../../core/lib/operators.js'
-import type { EntitiesContext } from '../context.js'
+import { perform } from '../../../core/lib/operators.js'
+import type { EntitiesContext } from '../../context.js'
 import type { Shard } from '../holder/shard.js'
-import { isSameTeam, ownerIn, type Team } from '../protocol/teams.js'
+import { isSameTeam, ownerIn, type Team } from '../../protocol/teams.js'
 import { firstRetryMs, Takeover } from './takeover.js'
 
 const tickMs = 2000

@@ -17,13 +17,13 @@ import {
   switchMap,
   takeWhile,
 } from 'rxjs'
-import { KeyedSubject } from '../../core/lib/keyed-subject.js'
-import type { EntitiesContext } from '../context.js'
-import { Alarms } from '../life/alarms.js'
-import { Outbox } from '../life/outbox.js'
-import { firstTimerMs, lengthOfEvents } from '../protocol/record.js'
-import type { Respond } from '../protocol/bundles.js'
-import type { StateUpdate } from '../protocol/patches.js'
+import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
+import type { EntitiesContext } from '../../context.js'
+import { Alarms } from '../../life/alarms.js'
+import { Outbox } from '../../life/outbox.js'
+import { firstTimerMs, lengthOfEvents } from '../../protocol/record.js'
+import type { Respond } from '../../protocol/bundles.js'
+import type { StateUpdate } from '../../protocol/patches.js'
 import {
   type Answer,
   type Batch,
@@ -34,8 +34,8 @@ import {
   type Sighting,
   type IdsPage,
   unconfirmed,
-} from '../protocol/steps.js'
-import type { Process } from '../protocol/teams.js'
+} from '../../protocol/steps.js'
+import type { Process } from '../../protocol/teams.js'
 import type { Copy } from './copy.js'
 import { sweepOf } from './sweep.js'
 import { Turn } from './turn.js'

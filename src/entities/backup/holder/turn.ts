@@ -1,8 +1,8 @@
-import type { EntitiesContext } from '../context.js'
-import { Life, maxTimerWork } from '../life/life.js'
-import { absent } from '../protocol/record.js'
-import { decodeCall } from '../protocol/commands.js'
-import { type Change, fullLength, type Written } from '../protocol/steps.js'
+import type { EntitiesContext } from '../../context.js'
+import { Life, maxTimerWork } from '../../life/life.js'
+import { absent } from '../../protocol/record.js'
+import { decodeCall } from '../../protocol/commands.js'
+import { type Change, fullLength, type Written } from '../../protocol/steps.js'
 import type { Copy } from './copy.js'
 
 /** The owner leaves the rest of a batch to the next one when its commands have produced this much text. */

@@ -1,7 +1,7 @@
-import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../protocol/record.js'
-import { applyUpdate, type StateUpdate, updateBetween } from '../protocol/patches.js'
-import type { Branch, Change, EntityRow, Page, Receipt, IdsPage, Written } from '../protocol/steps.js'
-import type { Process } from '../protocol/teams.js'
+import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../../protocol/record.js'
+import { applyUpdate, type StateUpdate, updateBetween } from '../../protocol/patches.js'
+import type { Branch, Change, EntityRow, Page, Receipt, IdsPage, Written } from '../../protocol/steps.js'
+import type { Process } from '../../protocol/teams.js'
 
 /** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
 export interface Entity extends EntityRecord {

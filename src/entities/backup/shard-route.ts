@@ -5,7 +5,7 @@ import type { IdList } from '../form.js'
 import { applyUpdate } from '../protocol/patches.js'
 import type { Answer, Sighting, IdsPage } from '../protocol/steps.js'
 import { backupIn, nameOf, ownerIn, type Process } from '../protocol/teams.js'
-import type { OpenBatch, Route } from './lane.js'
+import type { OpenBatch, Route } from '../caller/lane.js'
 
 const firstRetryMs = 4
 const maxRetryMs = 512
