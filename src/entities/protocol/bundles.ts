@@ -62,11 +62,13 @@ export class Bundles {
   /** The response to the last bundle with each key, while it is in flight. */
   readonly #inFlight = new Map<string, Observable<unknown>>()
 
+  /** @param timeoutMs Steps without an answer count as `unconfirmed` after this time. */
   constructor(
     private readonly messages: TypeMessages,
     private readonly scheduler: SchedulerLike,
     private readonly self: () => Process,
     private readonly reports: { noteUnknownStep(peer: PeerName, kind: string): void },
+    private readonly timeoutMs?: number,
   ) {}
 
   /** Sends a step. Steps with the same receiver, kind and group keep their order. */
@@ -124,7 +126,7 @@ export class Bundles {
       waiting.forEach((respond, i) => respond((answers[i] ?? unconfirmed) as Answer<never>))
     })
     this.messages
-      .request$(nameOf(to), 'steps', { to, kind, steps })
+      .request$(nameOf(to), 'steps', { to, kind, steps }, this.timeoutMs)
       .pipe(catchError((error: unknown) => of(steps.map(() => answerFor(error)))))
       .subscribe(answered)
   }

@@ -14,7 +14,7 @@ type ResponseOf<T extends Topic> = Topics[T]['response']
  * A slow peer has not failed, so a request waits until gossip or the connection gives its peer up. A repetition would only queue behind
  * the original, and add load when load is the problem.
  */
-const untilFailure = { timeoutMs: maxTimerMs }
+const untilFailureMs = maxTimerMs
 
 export const messagesNamespace = 'entities'
 
@@ -62,8 +62,13 @@ export class TypeMessages {
     return this.#shared.messages.ready()
   }
 
-  request$<T extends Topic>(peer: PeerName, topic: T, request: RequestOf<T>): Observable<ResponseOf<T>> {
-    return this.#shared.messages.request(peer, this.#fullNameOf(topic), request, untilFailure)
+  request$<T extends Topic>(
+    peer: PeerName,
+    topic: T,
+    request: RequestOf<T>,
+    timeoutMs = untilFailureMs,
+  ): Observable<ResponseOf<T>> {
+    return this.#shared.messages.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
   }
 
   stream$<T extends Topic>(peer: PeerName, topic: T, request: RequestOf<T>): Observable<ResponseOf<T>> {

@@ -12,6 +12,14 @@ export const pageSize = 500
 const timeoutShare = 1 / 6
 const minTimeoutMs = 1000
 
+const callTimeoutMsOf = (timeoutMs: number): number => Math.max(minTimeoutMs, Math.round(timeoutShare * timeoutMs))
+
+/**
+ * A process answers within this time, whatever its store does: it gives up the wait for a turn, the load and the save. A caller that has
+ * no answer by then cannot reach that process, even if gossip has not noticed it yet.
+ */
+export const answerWithinMsOf = (timeoutMs: number): number => 3 * callTimeoutMsOf(timeoutMs)
+
 /** How a call of the store has ended. */
 export type Reply<T> = { readonly kind: 'value'; readonly value: T } | StoreFailure
 
@@ -24,7 +32,7 @@ export class Database {
     private readonly type: string,
     private readonly context: EntitiesContext,
   ) {
-    this.timeoutMs = Math.max(minTimeoutMs, Math.round(timeoutShare * context.timeoutMs))
+    this.timeoutMs = callTimeoutMsOf(context.timeoutMs)
   }
 
   load$(ids: readonly string[]): Observable<Reply<ReadonlyMap<string, StoreRow>>> {
