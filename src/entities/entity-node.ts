@@ -29,6 +29,7 @@ import { Bundles } from './protocol/bundles.js'
 import { TypeMessages } from './protocol/type-messages.js'
 import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
+import { answerWithinMsOf } from './stored/database.js'
 import { StoredForm } from './stored/stored-form.js'
 
 /** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
@@ -63,7 +64,10 @@ export class EntityNode {
     this.#start()
   }
 
-  /** Resolves when the node has joined. The messages are shared with other types, so they do not end with these entities. */
+  /**
+   * Resolves when the node has joined, and its peers have its marker. A deploy then stops the predecessor, and peers that did not know
+   * this process yet would put two voters into one zone.
+   */
   async ready(): Promise<void> {
     const refuse = (): never => {
       const cause = this.gossip.status.reason
@@ -72,7 +76,13 @@ export class EntityNode {
         new LifecycleError(`the entities ${show(this.type)} were closed before they were ready`, { cause })
       )
     }
-    await Promise.race([this.context.messages.ready(), this.closed$.forEach(refuse)])
+    const { messages, placement } = this.context
+    const known$ = placement.changed$.pipe(
+      startWith(undefined),
+      first(() => placement.hasHeardPeers),
+    )
+    // The messages are shared with other types, so they do not end with these entities.
+    await Promise.race([Promise.all([messages.ready(), known$.forEach(() => undefined)]), this.closed$.forEach(refuse)])
     if (this.#refusal !== undefined) throw this.#refusal
   }
 
@@ -157,7 +167,8 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
     if (!settings.isLossy || problem.kind === 'unknown-format') keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
-  const bundles = new Bundles(messages, scheduler, () => placement.self, reports)
+  const stepTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
+  const bundles = new Bundles(messages, scheduler, () => placement.self, reports, stepTimeoutMs)
   return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
 }
 

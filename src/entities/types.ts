@@ -164,7 +164,7 @@ export interface Entities<S, C> extends AsyncDisposable {
   ids(): AsyncIterable<string>
   /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. Throws for an invalid id. */
   owner(id: string): PeerName | undefined
-  /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
+  /** Resolves when the node has joined, and its peers know that it has these entities. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>
   /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */
   close(): Promise<void>

@@ -1,4 +1,5 @@
 import { createEntities } from 'grapevine-rx/entities'
+import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 describe('with holders on three machines', () => {
@@ -24,6 +25,32 @@ describe('with holders on three machines', () => {
       expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[2], []])
     },
   )
+
+  test('a process that is not ready yet votes for its machine when the last ready one there leaves [slow]', async () => {
+    const fleet = new CounterFleet([])
+    fleet.startOnMachines(['m1', 'm2', 'm3'])
+    await fleet.addToAll('m1a')
+    fleet.cluster.prepare('m3c', { seeds: ['m1a'], machine: 'm3' }).delayReady('application', NEVER)
+    fleet.create('m3c')
+    fleet.cluster.run('m3c')
+    for (const host of ['m3a', 'm3b']) await fleet.leave(host)
+    await fleet.cluster.advanceByAsync(2000)
+    fleet.switchOff('m2')
+    expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[2], []])
+  })
+})
+
+test('the peers of a process know that it can vote before they could see its predecessor drain [slow]', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c', 'd'], {}, { link: { latencyMs: 300 } })
+  fleet.cluster.prepare('new', { seeds: ['a'] })
+  const ready = fleet.create('new').ready()
+  fleet.cluster.run('new')
+  await fleet.cluster.settle(ready)
+  await fleet.cluster.advanceByAsync(300)
+  const owner = fleet.cluster.gossip('new').name
+  const knowsIt = (host: string): boolean =>
+    fleet.cluster.gossip(host).namespace('entities').value(owner, 'process/counter') !== undefined
+  expect(['a', 'b', 'c', 'd'].filter(knowsIt)).toEqual(['a', 'b', 'c', 'd'])
 })
 
 test('holders that were all given the same zone report that', async () => {

@@ -271,7 +271,11 @@ const candidatesAmong = (live: readonly Live[]): readonly Live[] => {
   const staying = live.filter(({ isEnding }) => !isEnding)
   if (staying.length === 0) return live.slice(0, 1)
   const ready = staying.filter(({ isReady }) => isReady)
-  return ready.length >= 2 ? ready : staying
+  if (ready.length < 2) return staying
+  // It is also better than two voters in one zone. This node may see a process drain before it sees that the successor is ready.
+  const zones = new Set(ready.map(({ zone }) => zone))
+  const lacksZone = zones.size < teamSize && zones.size < ready.length
+  return lacksZone ? staying.filter(({ isReady, zone }) => isReady || !zones.has(zone)) : ready
 }
 
 /** The first process of each zone comes before all others. So the voters are in different zones where there are enough. */
