@@ -1,7 +1,7 @@
 // What one small change of a large entity costs, with and without subscribers.
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
-import { filter, firstValueFrom, Subject, take, toArray } from 'rxjs'
+import { filter, Subject, take } from 'rxjs'
 import { createEntities } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
 import { digits, kilobytes, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
@@ -97,7 +97,7 @@ const meterOf = async (system: System, id: string, room: Room, subscribers: numb
     for (let i = 0; i < commands; i++) {
       count += 1
       const isCurrent = (state: Room): boolean => state.count === count
-      await Promise.all([firstValueFrom(seen.pipe(filter(isCurrent), take(subscribers), toArray())), send(1e6 + count)])
+      await Promise.all([seen.pipe(filter(isCurrent), take(subscribers)).forEach(() => undefined), send(1e6 + count)])
     }
     return { cpuMs: (system.cpuMs() - before.cpuMs) / commands, bytes: (system.sentBytes() - before.bytes) / commands }
   }
@@ -115,9 +115,7 @@ const startEntities = async (): Promise<System> => {
     fill: (_: Room, room: Room) => ({ state: room }),
     say: (room: Room, n: number) => ({ state: say(room, n) }),
   }
-  const rooms = nodes.map((node) =>
-    createEntities(node, 'room', { initial: { count: 0, lines: [] } as Room, commands }),
-  )
+  const rooms = nodes.map((node) => createEntities(node, 'room', { initial: { count: 0, lines: [] }, commands }))
   const backedUpBy = (node: Gossip): number =>
     (node.namespace('entities').get('shards') as { room?: { backedUp: number } } | undefined)?.room?.backedUp ?? 0
   while (sum(nodes.map(backedUpBy)) < 64) await setTimeout(100)

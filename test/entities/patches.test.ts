@@ -5,7 +5,7 @@ import { forms, Games } from './games.js'
 /** Lines repeat, and have characters that take two code units, so that matches are ambiguous and may split a pair. */
 const line = fc
   .tuple(fc.constantFrom('ab', '😀', 'c"\\'), fc.nat(80), fc.nat(9))
-  .map(([part, count, n]) => part.repeat(count) + n)
+  .map(([part, count, n]) => `${part.repeat(count)}${n}`)
 const edit = fc.record({ at: fc.nat(40), removed: fc.nat(3), added: fc.array(line, { maxLength: 3 }) })
 
 /** The texts of a state, before and after each edit. */

@@ -17,7 +17,7 @@ export const games = createEntities(gossip, 'game', {
   initial,
   commands: {
     join: (game, player: string) => ({ state: { ...game, players: [...game.players, player] }, reply: 1 }),
-    start: (game, _: void, { nowMs }) => ({ state: { ...game, endsAtMs: nowMs }, events: [{ kind: 'started' }] }),
+    start: (game, _: undefined, { nowMs }) => ({ state: { ...game, endsAtMs: nowMs }, events: [{ kind: 'started' }] }),
     finish: (game) => ({ state: { ...game, endsAtMs: null }, events: [{ kind: 'won', player: game.players[0] }] }),
     remove: () => ({ delete: true }),
   },

@@ -85,6 +85,7 @@ export class Reader {
   #firstInTime<T>(answer$: Observable<T>, call: string, id: string | undefined): Promise<T> {
     const { context } = this
     const tooLate$ = throwError(() => errorOf(this.form.outage ?? unavailable(context), call, id))
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
     return firstValueFrom(
       answer$.pipe(
         timeout({ first: context.timeoutMs, with: () => tooLate$, scheduler: context.scheduler }),

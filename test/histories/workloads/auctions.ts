@@ -46,7 +46,7 @@ export const auctionCommands = {
     const reply = { bids, isOverdue: closesAtMs <= Math.floor(nowMs) - 1 }
     return { state: { ...auction, bids, closesAtMs }, reply, events: [stepOf('bid', bids)] }
   },
-  close: (auction, _: void, { nowMs }) => ({
+  close: (auction, _: undefined, { nowMs }) => ({
     state: { ...auction, closesAtMs: null, removedAtMs: nowMs + 1000 },
     events: [stepOf('close', auction.bids)],
   }),

@@ -62,7 +62,7 @@ export class NestHandlers {
 
 export const useNest = (client: GossipClient) => ({
   callNest: (text: string) => firstValueFrom(client.send<string>('shout', text)),
-  emitInNest: (pattern: 'news' | 'task', text: string) => firstValueFrom(client.emit<void>(pattern, text)),
+  emitInNest: (pattern: 'news' | 'task', text: string) => firstValueFrom(client.emit<undefined>(pattern, text)),
 })
 
 export const useGraphQl = async (gossip: Gossip) => {

@@ -16,7 +16,7 @@ export const useValues = (gossip: Gossip) => ({
 export const useMessages = async (gossip: Gossip, messages: Messages) => {
   messages.of$<Buffer>('news').subscribe(({ value }) => note('message', String(value)))
   messages.answer('name', () => gossip.name)
-  messages.answerStream('letters', (word: string) => of(...word))
+  messages.answerStream('letters', (word: string) => of(...word.split('')))
   await messages.ready()
   return {
     broadcast: (text: string) => messages.broadcast('news', Buffer.from(text), { includeSelf: true }),

@@ -14,6 +14,7 @@ const start = async (setting: Setting) => {
   @Module({ imports, controllers: [NestHandlers], providers: [GossipClient] })
   class AppModule {}
 
+  // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- Nest declares its options as a class
   const app = await NestFactory.createMicroservice(AppModule, { ...gossipTransport(), logger: false })
   const gossip = app.get(GossipService)
   gossip.diagnostics$.subscribe(({ severity, kind, message }) => note(severity, `${kind}: ${message}`))
