@@ -164,7 +164,9 @@ export class Platform {
     gossip.diagnostics$.pipe(takeUntil(ended$)).subscribe((diagnostic) => {
       diagnostics.push({ ...diagnostic, atMs: history.nowMs })
       // The text after the semicolon is advice.
-      history.note(`${id} reports ${diagnostic.kind}: ${diagnostic.message.split(';')[0]}`)
+      // The rest is advice, or a stack that differs between runs.
+      const [problem] = diagnostic.message.split(/[;\n]/)
+      history.note(`${id} reports ${diagnostic.kind}: ${problem}`)
     })
     gossip.membership$.subscribe((event) => membership.push({ ...event, atMs: history.nowMs }))
     gossip.membership$
