@@ -1,5 +1,5 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { Observable, Subscription, tap } from 'rxjs'
+import { type Observable, Subscription, tap } from 'rxjs'
 import type { Command, Input } from '../core/inputs.js'
 import { hostOf } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
@@ -159,21 +159,3 @@ const advice = {
   credentials: 'correct what the option "tls" emits',
   'socket-error': 'check the network',
 }
-
-/** A stream of the application whose teardown cannot stop the node: `failed` gets the error. */
-export const withSafeTeardown$ = <T>(source$: Observable<T>, failed: (cause: unknown) => void): Observable<T> =>
-  new Observable((subscriber) => {
-    // A subscriber of its own, so that the error arrives here.
-    const subscription = source$.subscribe({
-      next: (value) => subscriber.next(value),
-      error: (cause: unknown) => subscriber.error(cause),
-      complete: () => subscriber.complete(),
-    })
-    return () => {
-      try {
-        subscription.unsubscribe()
-      } catch (cause) {
-        failed(cause)
-      }
-    }
-  })

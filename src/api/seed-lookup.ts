@@ -29,7 +29,8 @@ import {
 import { type Address, formatAddress, isDialable, type SeedAddress } from '../core/lib/address.js'
 import { handle } from '../core/lib/operators.js'
 import { reasonOf } from '../lib/show.js'
-import { type Driver, withSafeTeardown$ } from './driver.js'
+import { type Driver } from './driver.js'
+import { withSafeTeardown$ } from '../lib/safe-teardown.js'
 import { describeSeeds, type Place, refuseLoopbackOnNetwork } from './local-address.js'
 import { parseSeeds, type SeedSource, type SrvName } from './options/addresses.js'
 

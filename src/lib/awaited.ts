@@ -1,6 +1,7 @@
 /* eslint-disable rxjs-x/finnish -- a result is usually not a stream */
-import { defer, from, isObservable, Observable, of, switchMap } from 'rxjs'
+import { defer, from, isObservable, type Observable, of, switchMap } from 'rxjs'
 import { isThenable } from './arguments.js'
+import { withSafeTeardown$ } from './safe-teardown.js'
 
 /** What a function of the application may return: a value, a promise, an Observable, or a promise of an Observable. */
 export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
@@ -12,24 +13,12 @@ export type Awaitable<T> = T | Observable<T> | PromiseLike<T | Observable<T>>
  * unsubscribes.
  */
 export const awaited$ = <T>(call: () => Awaitable<T>, teardownFailed: (thrown: unknown) => void): Observable<T> =>
-  new Observable((subscriber) => {
-    const values$ = defer(() => {
+  withSafeTeardown$(
+    defer(() => {
       const result = call()
       return isThenable(result) ? from(result).pipe(switchMap(valuesOf$<T>)) : valuesOf$(result)
-    })
-    // An observer of its own keeps the two subscriptions apart.
-    const subscription = values$.subscribe({
-      next: (value) => subscriber.next(value),
-      error: (thrown: unknown) => subscriber.error(thrown),
-      complete: () => subscriber.complete(),
-    })
-    return () => {
-      try {
-        subscription.unsubscribe()
-      } catch (thrown) {
-        teardownFailed(thrown)
-      }
-    }
-  })
+    }),
+    teardownFailed,
+  )
 
 const valuesOf$ = <T>(result: T | Observable<T>): Observable<T> => (isObservable(result) ? result : of(result))
