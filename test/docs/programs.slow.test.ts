@@ -1,58 +1,22 @@
 // Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
-import { execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { execFile } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { promisify, stripVTControlCharacters } from 'node:util'
-import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
+import { promisify } from 'node:util'
+import { filter, firstValueFrom } from 'rxjs'
 import { createGossip, type Peer } from '../../src/index.js'
 import { generateKey } from '../../src/network/security/keyring.js'
-import { cleanUp, closeAll } from '../network/transport/sockets.js'
+import { closeAll } from '../network/transport/sockets.js'
 import { startLoad } from '../support/http-load.js'
 import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { record } from '../support/virtual-cluster.js'
+import { start } from './program.js'
 import { blockWith, read, root } from './support.js'
 
 afterEach(closeAll)
-
-const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}) => {
-  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
-  const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
-  writeFileSync(file, code)
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  const child = spawn(process.execPath, [...sourceFlags, file, ...args], {
-    cwd: root,
-    env: { ...process.env, ...env },
-  })
-  cleanUp(() => rmSync(folder, { recursive: true }))
-  cleanUp(() => child.kill('SIGKILL'))
-  const output$ = new BehaviorSubject('')
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.on('data', (text: Buffer) => output$.next(output$.value + stripVTControlCharacters(text.toString())))
-  }
-  const exited = once(child, 'exit')
-  return {
-    pid: child.pid,
-    output: () => output$.value,
-    prints: (text: string | RegExp) =>
-      firstValueFrom(
-        output$.pipe(
-          filter((output) => (typeof text === 'string' ? output.includes(text) : text.test(output))),
-          timeout(90_000),
-        ),
-      ).catch(() => {
-        throw new Error(`the program has not printed "${String(text)}", but:\n${output$.value}`)
-      }),
-    /** Resolves with the exit code and the signal that ended the process. */
-    end(signal: NodeJS.Signals) {
-      child.kill(signal)
-      return exited
-    },
-  }
-}
 
 test('two processes of the README see each other and their values, its command lists them, and one reports the end of the other', async () => {
   const port = await reservePorts()

@@ -1,0 +1,47 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { stripVTControlCharacters } from 'node:util'
+import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
+import { cleanUp } from '../network/transport/sockets.js'
+import { sourceFlags } from '../support/node-flags.js'
+import { root } from './support.js'
+
+/** Runs the code of a page in a process of its own, which `closeAll` ends. */
+export const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}) => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
+  const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
+  writeFileSync(file, code)
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
+  const child = spawn(process.execPath, [...sourceFlags, file, ...args], {
+    cwd: root,
+    env: { ...process.env, ...env },
+  })
+  cleanUp(() => rmSync(folder, { recursive: true }))
+  cleanUp(() => child.kill('SIGKILL'))
+  const output$ = new BehaviorSubject('')
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', (text: Buffer) => output$.next(output$.value + stripVTControlCharacters(text.toString())))
+  }
+  const exited = once(child, 'exit')
+  return {
+    pid: child.pid,
+    output: () => output$.value,
+    prints: (text: string | RegExp) =>
+      firstValueFrom(
+        output$.pipe(
+          filter((output) => (typeof text === 'string' ? output.includes(text) : text.test(output))),
+          timeout(90_000),
+        ),
+      ).catch(() => {
+        throw new Error(`the program has not printed "${String(text)}", but:\n${output$.value}`)
+      }),
+    /** Resolves with the exit code and the signal that ended the process. */
+    end(signal: NodeJS.Signals) {
+      child.kill(signal)
+      return exited
+    },
+  }
+}
