@@ -123,8 +123,8 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./charts/main.js'),
   },
   streams: {
-    description: 'the picture of the README (simulated)',
-    page: 'README.md',
+    description: 'a marble diagram of the streams of a node (simulated)',
+    page: 'docs/concepts/gossip-and-phi.md',
     load: () => import('./streams/main.js'),
   },
 }

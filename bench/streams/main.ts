@@ -5,7 +5,7 @@ import { colors } from '../charts/chart.js'
 import { drawing, element, line, type Svg, text } from '../charts/svg.js'
 import type { Run } from '../lib/report.js'
 
-const figure = 'docs/images/streams.svg'
+const figure = 'images/streams.svg'
 const title = 'What the streams of a node emit while its peers write, join, crash and leave'
 const durationMs = 10_000
 const width = 860
@@ -25,11 +25,13 @@ interface Row {
   readonly marks: readonly Mark[]
 }
 
-/** The picture of the README: a marble diagram of a simulated run. */
+/** Draws a marble diagram of a simulated run. */
 export const run: Run = ({ write }) => {
   const svg = draw(simulate())
-  if (write) writeFileSync(figure, svg)
-  return Promise.resolve(`![${title}](${figure})\n\nThree simulated nodes, with default options and a latency of 1 ms.`)
+  if (write) writeFileSync(`docs/${figure}`, svg)
+  return Promise.resolve(
+    `![${title}](../${figure})\n\nThree simulated nodes, with default options and a latency of 1 ms.`,
+  )
 }
 
 const simulate = (): Row[] => {
