@@ -61,12 +61,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   rooms: {
     description: 'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server)',
-    page: 'docs/guides/entities.md',
+    page: 'docs/reference/benchmarks.md',
     load: () => import('./rooms/main.js'),
   },
   'entity-store': {
     description: 'entities with a store, beside a transaction for each command (needs postgresql)',
-    page: 'docs/guides/entity-stores.md',
+    page: 'docs/reference/benchmarks.md',
     load: () => import('./entity-store/main.js'),
   },
   'rate-limit': {
@@ -92,7 +92,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   nestjs: {
     description: "the microservice transport, beside Nest's NATS and TCP transports (needs nats-server)",
-    page: 'docs/guides/nestjs.md',
+    page: 'docs/reference/benchmarks.md',
     load: () => import('./messages/nestjs.js'),
   },
   'socket-io-rooms': {

@@ -9,6 +9,9 @@ import type { Commands, Entities, EntitiesOptions } from './types.js'
 /**
  * Entities of one type. Create them on each node that holds or uses them, with the same options.
  *
+ * **Entities without a `store` are experimental** until they have a record in production. Give a `store` to state that you cannot
+ * afford to lose.
+ *
  * @param type 1 to 64 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid option; `LifecycleError` if the node has stopped, or has this type already.
  * @see docs/guides/entities.md

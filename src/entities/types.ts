@@ -10,7 +10,10 @@ export interface EntityEvent {
   readonly kind: '' | (string & {})
 }
 
-/** What a command does, all of it or nothing. The state, the reply and the list of events are JSON of at most 1 MiB each. */
+/**
+ * What a command does, all of it or nothing. The state, the reply and the list of events are JSON of at most 1 MiB each. An entity
+ * begins to exist when a command returns `state`, or changes the state that it got. A command that does nothing returns `{}`.
+ */
 export interface Outcome<S> {
   /** The new state. Without it, the entity keeps the state that the command got, with any changes that the command has made to it. */
   readonly state?: S | undefined
@@ -94,6 +97,9 @@ export interface EntitiesOptions<S, C = Commands<S>> {
   /**
    * Each event reaches the handler of its kind at least once, after its command is confirmed. The events of an entity start in their
    * order, each after the one before has succeeded. A handler that fails or outlasts `timeoutMs` is reported and called again.
+   *
+   * A handler may return a value, a promise, an Observable that completes, or a promise of one. It may dispatch commands, also to its
+   * own entity.
    */
   readonly onEvent?: EventHandlers<EventOf<C>> | undefined
   /**
@@ -110,7 +116,10 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    * @see docs/guides/entity-stores.md
    */
   readonly store?: EntityStore | undefined
-  /** This node holds entities only if it has this role. It can dispatch in any case. By default, all nodes except tools hold them. */
+  /**
+   * This node holds entities only if it has this role. It can dispatch and subscribe in any case. By default, all nodes except tools
+   * hold them. A deploy may change this option.
+   */
   readonly role?: string | undefined
   /**
    * An entity without a command for this long is deleted, unless it has a subscriber, a timer or an undelivered event. By default,
@@ -124,7 +133,10 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    * longer can cause a conflict. Default `60_000`.
    */
   readonly patienceMs?: number | undefined
-  /** With `false`, `dispatch` resolves before the backup has the result, so a fault can lose the last commands. Default `true`. */
+  /**
+   * With `false`, `dispatch` resolves before the backup has the result. A crash, a pause or a partition can then lose the last commands
+   * without a report. For a crash, those are the commands of about 100 ms. Default `true`.
+   */
   readonly waitForBackup?: boolean | undefined
   /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
   readonly showStates?: boolean | undefined
