@@ -31,7 +31,7 @@ export interface Setup {
 interface Behaviour {
   readonly observe: (setup: Setup) => Promise<unknown>
   readonly expected: unknown
-  /** What single transports do instead. `null` if the transport lacks the feature. docs/guides/nestjs.md lists those of gossip. */
+  /** What single transports do instead. `null` if the transport lacks the feature. docs/guides/nestjs-microservices.md lists ours. */
   readonly except?: Partial<Record<TransportName, unknown>>
 }
 

@@ -1,0 +1,45 @@
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { closeAll } from '../../network/transport/sockets.js'
+import { sourceFlags } from '../../support/node-flags.js'
+import { reservePorts } from '../../support/ports.js'
+import { start } from '../program.js'
+import { blockWith, root } from '../support.js'
+
+const page = 'docs/guides/entities.md'
+
+afterEach(closeAll)
+
+test('the servers of the entities guide sell each seat once, although the owner of the show is killed', async () => {
+  const port = await reservePorts()
+  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('9000-9009', `${port}-${port + 9}`)
+  const httpPorts = { ada: port + 10, bob: port + 11, cem: port + 12 }
+  type Name = keyof typeof httpPorts
+  const startServer = async (name: Name) => {
+    const server = start(onOwnPorts('// tickets.mjs'), [name, `${httpPorts[name]}`])
+    await server.prints(`${name} is ready\n`)
+    return server
+  }
+  const buyFrom = async (name: Name) => {
+    const response = await fetch(`http://127.0.0.1:${httpPorts[name]}/hamlet`, { method: 'POST' })
+    return response.text()
+  }
+
+  const ada = await startServer('ada')
+  expect(ada.output()).toContain(blockWith(page, 'ada is ready'))
+  const bob = await startServer('bob')
+  const cem = await startServer('cem')
+  expect(await buyFrom('ada')).toBe(blockWith(page, 'seat 1'))
+
+  const [, , ...args] = onOwnPorts('npx grapevine-rx entity').trim().split(' ')
+  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  expect(stdout).toContain(blockWith(page, 'Owner'))
+
+  await cem.end('SIGKILL')
+  const answers = await Promise.all([buyFrom('ada'), buyFrom('bob'), buyFrom('ada'), buyFrom('bob')])
+  expect(answers.sort().join('')).toBe(blockWith(page, 'seat 3'))
+
+  const restarted = await startServer('cem')
+  for (const server of [ada, bob, restarted]) expect(await server.end('SIGINT')).toEqual([0, null])
+}, 120_000)
