@@ -23,13 +23,13 @@ export const breakingChanges: readonly BreakingChange[] = [
     change: 'one more step in a takeover',
     edits: [
       {
-        file: 'entities/takeover/takeover.ts',
+        file: 'entities/backup/takeover/takeover.ts',
         before: 'this.#install$({ config, branch, sources }),',
         after: `merge(...holdersIn(team).map((holder) => bundles.ask$(holder, 'prepare', config))),
           this.#install$({ config, branch, sources }),`,
       },
       {
-        file: 'entities/holder/holder.ts',
+        file: 'entities/backup/holder/holder.ts',
         before: 'bundles.answer({',
         after: "bundles.answer({ prepare: (_, respond) => respond({ kind: 'done' }),",
       },
