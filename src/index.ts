@@ -13,6 +13,7 @@ export type {
   GossipLifecycle,
   LeaveOptions,
   NodeStatus,
+  StatusDetails,
   Work,
 } from './api/lifecycle-types.js'
 export type {

@@ -41,7 +41,7 @@ const ownersOf = (cluster: SimulatedCluster): string[][] => {
 const viewsOf = (cluster: SimulatedCluster): string =>
   cluster.names
     .map((name) => cluster.gossip(name))
-    .map(({ status, peers }) => status.kind + [...peers.values()].map((peer) => peer.name + peer.status).join())
+    .map(({ status, peers }) => status + [...peers.values()].map((peer) => peer.name + peer.status).join())
     .join()
 
 const measure = (size: number, seed: number, disturb: Disturb): Disagreement => {

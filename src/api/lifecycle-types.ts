@@ -1,18 +1,20 @@
 import type { Observable, Subscribable, Unsubscribable } from 'rxjs'
 
-/** The lifecycle state of a node. */
-export interface NodeStatus {
-  /**
-   * A node may skip a status, but never returns to one.
-   *
-   * - `idle`: `start` has not been called.
-   * - `joining`: the node looks for the cluster.
-   * - `starting`: the node has joined, and waits for the work that was given to `delayReady`. It communicates, but takes no work.
-   * - `ready`: the node has joined, and takes work.
-   * - `draining`: the node takes no new work, and still communicates.
-   * - `stopped`: the application stopped the node, the start failed, or the node stopped on its own.
-   */
-  readonly kind: 'idle' | 'joining' | 'starting' | 'ready' | 'draining' | 'stopped'
+/**
+ * The lifecycle state of a node. A node may skip a status, but never returns to one.
+ *
+ * - `idle`: `start` has not been called.
+ * - `joining`: the node looks for the cluster.
+ * - `starting`: the node has joined, and waits for the work that was given to `delayReady`. It communicates, but takes no work.
+ * - `ready`: the node has joined, and takes work.
+ * - `draining`: the node takes no new work, and still communicates.
+ * - `stopped`: the application stopped the node, the start failed, or the node stopped on its own.
+ */
+export type NodeStatus = 'idle' | 'joining' | 'starting' | 'ready' | 'draining' | 'stopped'
+
+/** The status of a node, and why the node is not ready. */
+export interface StatusDetails {
+  readonly status: NodeStatus
   /** The names of the work from `delayReady` that has not succeeded yet. Absent if there is none, and from `draining` on. */
   readonly waitsFor?: readonly string[]
   /** Why the node could not start, cannot become ready, or stopped on its own. Absent if the application stopped it. */
@@ -61,6 +63,10 @@ export interface GossipLifecycle {
   readonly status: NodeStatus
   /** Emits the current `status`, and then each change up to `stopped`. The end of `joining` follows the events of the join. */
   readonly status$: Observable<NodeStatus>
+  /** The status, with the work that the node waits for and the error that has stopped it. */
+  readonly statusDetails: StatusDetails
+  /** Emits the current `statusDetails`, and then each change up to `stopped`. */
+  readonly statusDetails$: Observable<StatusDetails>
 
   /**
    * Binds the port and begins to gossip. If no seed answers, it resolves anyway, and the node goes on looking. Idempotent.
@@ -88,7 +94,7 @@ export interface GossipLifecycle {
    *
    * If the work fails, the node never becomes ready, and reports `start-failed`. After a wait of 15 s it reports `not-ready`.
    *
-   * @param name Names the work in the status and in diagnostics.
+   * @param name Names the work in `statusDetails` and in diagnostics.
    * @throws `LifecycleError` if the node runs already and waits for no other work, because its peers may have given it keys.
    * @example gossip.delayReady('HTTP server', once(server, 'listening'))
    */

@@ -26,7 +26,7 @@ import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { Driver } from './driver.js'
 import { Encryption } from './encryption.js'
 import type { GossipEnvironment } from './environment.js'
-import type { DrainOptions, GossipLifecycle, LeaveOptions, NodeStatus } from './lifecycle-types.js'
+import type { DrainOptions, GossipLifecycle, LeaveOptions, NodeStatus, StatusDetails } from './lifecycle-types.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { followSeeds } from './seed-lookup.js'
@@ -73,6 +73,7 @@ export abstract class Lifecycle implements GossipLifecycle {
   readonly #tracker: StatusTracker
   readonly #draining: Draining
   readonly status$: GossipLifecycle['status$']
+  readonly statusDetails$: GossipLifecycle['statusDetails$']
   readonly joined: GossipLifecycle['joined'] = () => this.#tracker.joined()
   readonly ready: GossipLifecycle['ready'] = () => this.#tracker.ready()
   readonly delayReady: GossipLifecycle['delayReady'] = (name, work) => this.#tracker.delayReady(name, work)
@@ -101,10 +102,15 @@ export abstract class Lifecycle implements GossipLifecycle {
     this.encryption = new Encryption(driver, streams)
     this.#draining = new Draining(driver, tracker.stopped$)
     this.status$ = this.#tracker.status$
+    this.statusDetails$ = this.#tracker.details$
   }
 
   get status(): NodeStatus {
     return this.#tracker.status
+  }
+
+  get statusDetails(): StatusDetails {
+    return this.#tracker.details
   }
 
   /** The core of the node, for simulations and dashboards; `undefined` before `start`. */
@@ -156,7 +162,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     // Each part is a task of its own, so that an error in one does not keep the port open.
     this.#queue.runNow(() => {
       this.#queue.run(() => this.driver.close())
-      this.#queue.run(() => this.#tracker.reach({ kind: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
+      this.#queue.run(() => this.#tracker.reach({ status: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
       this.#queue.run(() => this.streams.complete())
       this.#queue.run(() => this.#close?.())
     })
@@ -188,8 +194,8 @@ export abstract class Lifecycle implements GossipLifecycle {
       if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
       if (zone !== undefined) driver.command({ kind: 'set', key: zoneKey, value: zone, expiresInMs: Infinity })
       if (this.#tracker.isDraining) driver.command({ kind: 'drain' })
-      const kind = node.hasJoined ? 'starting' : 'joining'
-      this.#queue.run(() => this.#tracker.reach({ kind }))
+      const status = node.hasJoined ? 'starting' : 'joining'
+      this.#queue.run(() => this.#tracker.reach({ status }))
       this.encryption.publish()
       this.parts.own.start(now)
     })
@@ -205,7 +211,7 @@ export abstract class Lifecycle implements GossipLifecycle {
 
   async #startOnce(): Promise<void> {
     const { config, environment } = this
-    this.#queue.run(() => this.#tracker.reach({ kind: 'joining' }))
+    this.#queue.run(() => this.#tracker.reach({ status: 'joining' }))
     if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
     await this.#unlessStopped(() => this.encryption.open())
     const sessions = this.sessions()
@@ -215,7 +221,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     if (this.driver.isStopping) throw stoppedWhileStarting()
     this.run(bound)
     const timeout$ = interval(nameCheckMs, environment.scheduler).pipe(filter(() => !this.node?.isNameContested))
-    const settled$ = this.status$.pipe(filter(({ kind }) => isAtLeast(kind, 'starting')))
+    const settled$ = this.status$.pipe(filter((status) => isAtLeast(status, 'starting')))
     await firstValueFrom(merge(settled$, timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
@@ -241,11 +247,11 @@ export abstract class Lifecycle implements GossipLifecycle {
   #stepped(effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'own-update' && !effect.isSet) this.parts.own.changed(effect.key)
-      else if (effect.kind === 'draining') this.#tracker.note({ kind: 'draining' })
+      else if (effect.kind === 'draining') this.#tracker.note({ status: 'draining' })
     }
     this.streams.emit(effects)
     for (const effect of effects) {
-      if (effect.kind === 'joined') this.#tracker.reach({ kind: 'starting' })
+      if (effect.kind === 'joined') this.#tracker.reach({ status: 'starting' })
       else if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
     }
   }

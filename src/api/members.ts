@@ -70,7 +70,7 @@ export const ownership = ({ driver, streams, tracker }: NodeParts): Pick<Gossip,
       lists = { peers, all: serves(node.own, role) ? [...peers, node.name] : peers }
       byRole.set(role, lists)
     }
-    const takesWork = tracker.status.kind === 'ready' && !tracker.isDraining && !node.isObserver
+    const takesWork = tracker.status === 'ready' && !tracker.isDraining && !node.isObserver
     return takesWork && !node.isViewStale(driver.environment.clock()) ? lists.all : lists.peers
   }
 

@@ -2,6 +2,7 @@ import {
   distinctUntilChanged,
   filter,
   firstValueFrom,
+  map,
   type Observable,
   switchMap,
   take,
@@ -15,25 +16,26 @@ import { LifecycleError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import { endOf$ } from './draining.js'
 import type { Driver } from './driver.js'
-import type { NodeStatus, Work } from './lifecycle-types.js'
+import type { NodeStatus, StatusDetails, Work } from './lifecycle-types.js'
 import { changes, type Streams } from './streams.js'
 
 /** Counted from the join, because the work may wait for that, and a healthy first start behind a DNS cache takes longer. */
 const firstReportMs = 15_000
 
 /** A node may skip a status, but never returns to one. */
-const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']
+const statusOrder: readonly NodeStatus[] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']
 
-export const isAtLeast = (kind: NodeStatus['kind'], other: NodeStatus['kind']): boolean =>
-  statusOrder.indexOf(kind) >= statusOrder.indexOf(other)
+export const isAtLeast = (status: NodeStatus, other: NodeStatus): boolean =>
+  statusOrder.indexOf(status) >= statusOrder.indexOf(other)
 
 /** The status of a node, and the work that keeps the node from becoming ready. `GossipLifecycle` documents the rules. */
 export class StatusTracker {
-  status: NodeStatus = { kind: 'idle' }
+  details: StatusDetails = { status: 'idle' }
   /** Unlike the status, this also shows that a node has joined while it drains. */
   hasJoined = false
   /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
   isDraining = false
+  readonly details$: Observable<StatusDetails>
   readonly status$: Observable<NodeStatus>
   readonly stopped$: Observable<unknown>
   /** Emits once, also to later subscribers. */
@@ -46,39 +48,49 @@ export class StatusTracker {
     private readonly driver: Driver,
     private readonly streams: Streams,
   ) {
-    this.status$ = streams.state$([changes.status], () => this.status).pipe(distinctUntilChanged())
-    this.stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+    this.details$ = streams.state$([changes.status], () => this.details).pipe(distinctUntilChanged())
+    this.status$ = this.details$.pipe(
+      map(({ status }) => status),
+      distinctUntilChanged(),
+    )
+    this.stopped$ = this.status$.pipe(filter((status) => status === 'stopped'))
     this.joined$ = streams.state$([changes.status], () => this.hasJoined).pipe(filter(Boolean), take(1))
   }
 
+  get status(): NodeStatus {
+    return this.details.status
+  }
+
   /** Changes the status for the next emission of the streams. `starting` becomes `ready` unless the node waits for work. */
-  note(status: NodeStatus): void {
-    const { kind, waitsFor } = this.status
-    if (!isAtLeast(kind, status.kind)) {
-      this.status = isAtLeast(status.kind, 'ready') ? status : { ...this.status, ...status }
+  note(next: StatusDetails): void {
+    const { status, waitsFor } = this.details
+    if (!isAtLeast(status, next.status)) {
+      this.details = isAtLeast(next.status, 'ready') ? next : { ...this.details, ...next }
     }
-    if (this.status.kind === 'starting' && waitsFor === undefined) this.status = { kind: 'ready' }
-    this.hasJoined ||= status.kind === 'starting'
+    if (this.status === 'starting' && waitsFor === undefined) this.details = { status: 'ready' }
+    this.hasJoined ||= next.status === 'starting'
     this.streams.change(changes.status)
   }
 
   /** Changes the status and emits it. Call it from a task of the node's queue. */
-  reach(status: NodeStatus): void {
-    this.note(status)
+  reach(next: StatusDetails): void {
+    this.note(next)
     this.streams.emit()
   }
 
   async joined(): Promise<void> {
     await firstValueFrom(this.joined$, { defaultValue: undefined })
-    const { kind, reason } = this.status
-    if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+    const { status, reason } = this.details
+    if (status === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
   }
 
   async ready(): Promise<void> {
-    const isDecided = ({ kind, reason }: NodeStatus): boolean => reason !== undefined || isAtLeast(kind, 'ready')
-    const { kind, reason } = await firstValueFrom(this.status$.pipe(filter(isDecided)), { defaultValue: this.status })
-    if (kind === 'ready') return
-    throw reason ?? new LifecycleError(`this node ${kind === 'draining' ? 'drains' : 'has been stopped'}`)
+    const decided$ = this.details$.pipe(
+      filter(({ status, reason }) => reason !== undefined || isAtLeast(status, 'ready')),
+    )
+    const { status, reason } = await firstValueFrom(decided$, { defaultValue: this.details })
+    if (status === 'ready') return
+    throw reason ?? new LifecycleError(`this node ${status === 'draining' ? 'drains' : 'has been stopped'}`)
   }
 
   delayReady(name: string, work: Work): void {
@@ -86,7 +98,8 @@ export class StatusTracker {
     const end$ = endOf$('delayReady', name, work)
     if (driver.node !== undefined && this.#pending.size === 0) {
       throw new LifecycleError(
-        `delayReady(${show(name)}) comes too late, because the node runs: call it before start()`,
+        `delayReady(${show(name)}) comes too late, because the node runs: call it before start(), ` +
+          'or in a SimulatedCluster between cluster.prepare(name) and cluster.run(name)',
       )
     }
     const piece = { name }
@@ -111,7 +124,7 @@ export class StatusTracker {
   drain(): void {
     if (this.isDraining || this.driver.isStopping) return
     this.isDraining = true
-    if (this.driver.node === undefined) this.driver.queue.run(() => this.reach({ kind: 'draining' }))
+    if (this.driver.node === undefined) this.driver.queue.run(() => this.reach({ status: 'draining' }))
     else this.driver.command({ kind: 'drain' })
   }
 
@@ -139,9 +152,9 @@ export class StatusTracker {
   #showPending(): void {
     const pending = this.#pending.size > 0 && { waitsFor: this.#names, ...(this.#failure && { reason: this.#failure }) }
     this.driver.queue.run(() => {
-      if (isAtLeast(this.status.kind, 'ready')) return
-      this.status = { kind: this.status.kind, ...pending }
-      this.reach(this.status)
+      if (isAtLeast(this.status, 'ready')) return
+      this.details = { status: this.status, ...pending }
+      this.reach(this.details)
     })
   }
 }

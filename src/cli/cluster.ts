@@ -67,7 +67,7 @@ export const observe = async (
     const joined = gossip.start().then(() => gossip.joined())
     await firstValueFrom(merge(joined, allSeedsFailed$, silence$, whenAborted(signal)), { defaultValue: undefined })
     if (signal.aborted) return
-    if (gossip.status.kind !== 'ready') {
+    if (gossip.status !== 'ready') {
       throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
     }
     const output$ = project(observer)

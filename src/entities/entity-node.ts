@@ -70,7 +70,7 @@ export class EntityNode {
    */
   async ready(): Promise<void> {
     const refuse = (): never => {
-      const cause = this.gossip.status.reason
+      const cause = this.gossip.statusDetails.reason
       throw (
         this.#refusal ??
         new LifecycleError(`the entities ${show(this.type)} were closed before they were ready`, { cause })
@@ -143,7 +143,7 @@ export class EntityNode {
   /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
   #retire(): void {
     this.#form.retire()
-    if (this.gossip.status.kind !== 'stopped') this.context.placement.withdraw(this.#form.farewell)
+    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#form.farewell)
   }
 
   #end(): void {

@@ -51,7 +51,7 @@ export function clusterFeed<V extends object, M = unknown>(
 ): Observable<ClusterFeedMessage> {
   checkFeed(gossip, options)
   const { keys, maps = {}, presence, endsAt = 'draining' } = options
-  const end$ = gossip.status$.pipe(filter(({ kind }) => kind === endsAt || kind === 'stopped'))
+  const end$ = gossip.status$.pipe(filter((status) => status === endsAt || status === 'stopped'))
   const feed$ = defer(() => {
     const backlog = new Backlog()
     return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(

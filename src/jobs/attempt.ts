@@ -82,7 +82,7 @@ const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observab
     take(1),
     tap((outcome) => {
       if (outcome === timeout) controller.abort(outcome.error)
-      if (gossip.status.kind !== 'stopped') recordEnd(job, claim, outcome, controller.signal)
+      if (gossip.status !== 'stopped') recordEnd(job, claim, outcome, controller.signal)
       emit({ ...facts, ...outcome })
     }),
   )

@@ -58,9 +58,11 @@ export class Job extends Subscription {
   }
 
   get mayRunHere(): boolean {
-    const { kind } = this.context.gossip.status
+    const { status } = this.context.gossip
     return (
-      (kind === 'ready' || (kind === 'starting' && this.options.whileStarting === true)) && this.hasRole && !this.closed
+      (status === 'ready' || (status === 'starting' && this.options.whileStarting === true)) &&
+      this.hasRole &&
+      !this.closed
     )
   }
 

@@ -5,13 +5,16 @@ import { ConfigError, LifecycleError } from './errors.js'
 import { show } from './show.js'
 
 /** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
-export const checkNode = (caller: string, gossip: { readonly status: { kind: string; reason?: Error } }): void => {
+export const checkNode = (
+  caller: string,
+  gossip: { readonly statusDetails: { status: string; reason?: Error } },
+): void => {
   if (!hasMethod(gossip, 'namespace')) {
     const given = types.isPromise(gossip) ? 'a promise' : show(gossip)
     throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${given}`)
   }
-  const { kind, reason } = gossip.status
-  if (kind === 'stopped') throw new LifecycleError(`${caller} needs a node that has not stopped`, { cause: reason })
+  const { status, reason } = gossip.statusDetails
+  if (status === 'stopped') throw new LifecycleError(`${caller} needs a node that has not stopped`, { cause: reason })
 }
 
 export const hasMethod = (value: unknown, name: string): boolean =>

@@ -38,11 +38,11 @@ export const introduce$ = (
       return from(others).pipe(mergeMap((peer) => keys.exchange$(peer).pipe(endWith(peer))))
     }
     const joined$ = gossip.status$.pipe(
-      filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
+      filter((status) => status !== 'idle' && status !== 'joining'),
       take(1),
     )
     return joined$.pipe(
-      expand<unknown, Observable<unknown>>(() => (gossip.status.kind === 'stopped' ? EMPTY : askOthers$())),
+      expand<unknown, Observable<unknown>>(() => (gossip.status === 'stopped' ? EMPTY : askOthers$())),
       ignoreElements(),
       takeUntil(timer(startTimeoutMs, keys.scheduler)),
     )

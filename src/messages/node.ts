@@ -108,12 +108,14 @@ export class MessageNode {
     const { gossip, directory } = this.context
     const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
     const joined$ = gossip.status$.pipe(
-      filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && this.#connector.hasListened),
+      filter(
+        (status) => status !== 'idle' && status !== 'joining' && status !== 'stopped' && this.#connector.hasListened,
+      ),
     )
     this.#subscriptions.add(
       gossip.status$.subscribe({
         next: () => directory.publish(this.outbox.broadcasts),
-        complete: () => this.close(gossip.status.reason),
+        complete: () => this.close(gossip.statusDetails.reason),
       }),
     )
     this.#subscriptions.add(started$.pipe(take(1)).subscribe(() => this.#listen()))

@@ -112,14 +112,14 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     mergeMap(() => inSlices$(context, ownKeys, listOwn)),
   )
   const ready$ = gossip.status$.pipe(
-    filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
+    filter((status) => status !== 'idle' && status !== 'joining'),
     take(1),
     mergeMap(() => new Peers(gossip, context, graceMs).followAll$()),
     tap(() => topics.releaseLists()),
   )
   // A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward.
   const gone$ = graceBegins.pipe(delay(graceMs, keys.scheduler), tap(remove))
-  const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+  const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   const end = (): void => {
     ownKeys.clear()
     void close()

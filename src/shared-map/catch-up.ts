@@ -87,7 +87,7 @@ export class CatchUp {
   #publishWhileAlone$(): Observable<unknown> {
     const { gossip } = this.context
     return gossip.status$.pipe(
-      filter(({ kind }) => (kind === 'starting' || kind === 'ready') && gossip.peers.size === 0),
+      filter((status) => (status === 'starting' || status === 'ready') && gossip.peers.size === 0),
       exhaustMap(() => this.holders.publish$()),
     )
   }

@@ -127,7 +127,8 @@ export class Replica implements MapContext {
 
   /** The first value of a stream. Rejects if the map closes before. */
   firstOf<T>(source$: Observable<T>): Promise<T> {
-    const closed = () => this.gossip.status.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
+    const closed = () =>
+      this.gossip.statusDetails.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
     return firstValueFrom(source$.pipe(takeUntil(this.closed$), throwIfEmpty(closed)))
   }
@@ -187,9 +188,9 @@ export class Replica implements MapContext {
     const handover = this.gossip.delayLeave(`the shared map "${this.name}"`, this.#handOver$(), { isHandover: true })
     this.closed$.subscribe(() => handover.unsubscribe())
     let hasDrained = false
-    this.gossip.status$.pipe(takeUntil(this.closed$)).subscribe(({ kind }) => {
-      if (kind === 'draining') hasDrained = true
-      if (kind === 'stopped') this.#end({ isOrderly: hasDrained })
+    this.gossip.status$.pipe(takeUntil(this.closed$)).subscribe((status) => {
+      if (status === 'draining') hasDrained = true
+      if (status === 'stopped') this.#end({ isOrderly: hasDrained })
     })
   }
 

@@ -7,7 +7,7 @@ import type { Random } from '../core/lib/random.js'
 import { ConfigError, GossipError } from '../lib/errors.js'
 import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
-import type { NodeStatus } from '../api/lifecycle-types.js'
+import type { StatusDetails } from '../api/lifecycle-types.js'
 import { seededRandom } from '../lib/random.js'
 import { NodeTime, SimulatedCore } from './node-time.js'
 import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
@@ -129,7 +129,7 @@ export class SimulatedCluster<S extends object = Schema> {
     // the node may also stop through its own API, or after a name conflict
     const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
-    gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
+    gossip.statusDetails$.subscribe({ next: rethrowInternalError, error: ended })
     return gossip
   }
 
@@ -338,6 +338,6 @@ export class SimulatedCluster<S extends object = Schema> {
 }
 
 /** A real node only reports an unexpected error. In a simulation RxJS rethrows it as uncaught, so that the test fails. */
-const rethrowInternalError = ({ reason }: NodeStatus): void => {
+const rethrowInternalError = ({ reason }: StatusDetails): void => {
   if (reason !== undefined && !(reason instanceof GossipError)) throw reason
 }

@@ -65,7 +65,7 @@ test('a subscriber gets the current state in its own context, and the others get
   )
 
   expect(request.run('mine', () => storesOf(write$))).toEqual(new Set(['mine']))
-  expect(ada.status.kind).toBe('draining')
+  expect(ada.status).toBe('draining')
   expect(others).toEqual(none)
 })
 

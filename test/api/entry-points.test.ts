@@ -38,7 +38,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     const { cluster, gossip } = prepare()
     const ready = create(gossip).ready()
     await expect(cluster.settle(ready, 1000)).rejects.toThrow('has not settled')
-    expect(gossip.status.kind).toBe('idle')
+    expect(gossip.status).toBe('idle')
     cluster.run('a')
     await cluster.settle(ready)
   })
@@ -52,7 +52,7 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     await cluster.settle(first[Symbol.asyncDispose]())
     await cluster.settle(first.close())
     await cluster.settle(create(gossip).ready())
-    expect(gossip.status.kind).toBe('ready')
+    expect(gossip.status).toBe('ready')
   })
 
   it.each(['is closed', 'loses its node'])('rejects ready() if it %s before', async (how) => {

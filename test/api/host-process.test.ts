@@ -39,7 +39,7 @@ describe.each<[string, unknown]>([
     const a = cluster.make('a', { seeds: ['b:9000'] }, { transport: { ...memoryTransport(), ...defect } })
     const diagnostics = record(a.diagnostics$)
     await expectNothingUncaught(() => expect(cluster.until(a.start())).rejects.toBeInstanceOf(Error))
-    expect(a.status).toEqual({ kind: 'stopped', reason: expect.any(Error) as Error })
+    expect(a.statusDetails).toEqual({ status: 'stopped', reason: expect.any(Error) as Error })
     expect(diagnostics).toMatchObject([{ kind: 'internal-error', severity: 'error' }])
     await cluster.start('a')
   })
@@ -117,7 +117,7 @@ describe('start rejects with a LifecycleError if the node stops', () => {
   test('in a subscriber of status$, before it has subscribed to its keys', async () => {
     const keys = new Subject<string[]>()
     const a = cluster.make('a', { encryptionKeys: keys })
-    a.status$.subscribe(({ kind }) => kind === 'joining' && void a.stop())
+    a.status$.subscribe((status) => status === 'joining' && void a.stop())
     await expect(a.start()).rejects.toThrow(LifecycleError)
     expect(keys.observed).toBe(false)
   })

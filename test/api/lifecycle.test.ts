@@ -54,7 +54,7 @@ describe('start', () => {
     await holder.stop()
     expect(refusal).toBeInstanceOf(BindError)
     expect(String(refusal)).toMatch(new RegExp(`127.0.0.1:${port}: the port is in use; .*port 0`))
-    expect(second.status).toEqual({ kind: 'stopped', reason: refusal })
+    expect(second.statusDetails).toEqual({ status: 'stopped', reason: refusal })
   })
 
   test('frees the port if an option turns out to be invalid after binding', async () => {
@@ -184,7 +184,7 @@ describe('stop', () => {
       leaving.set('last', 1)
     }
     cluster.run(1000)
-    expect([a.status.kind, b.peers.get('a')?.status, b.value('a', 'last')]).toEqual(['stopped', 'left', 1])
+    expect([a.status, b.peers.get('a')?.status, b.value('a', 'last')]).toEqual(['stopped', 'left', 1])
     await expect(cluster.start('a')).resolves.toBeDefined()
   })
 })
@@ -215,7 +215,7 @@ describe('a step that throws because of a bug', () => {
     const unhandled = await unhandledDuring(() => node.set('fatal', 1))
     expect(unhandled).toEqual([])
     expect(ends.sort()).toEqual(Object.keys(streamsOf(node)).sort())
-    expect(node.status).toEqual({ kind: 'stopped', reason: broken })
+    expect(node.statusDetails).toEqual({ status: 'stopped', reason: broken })
     await expect(node.stop()).resolves.toBeUndefined()
     await expect(node.leave()).resolves.toBeUndefined()
     await expect(cluster.start('a')).resolves.toBeDefined() // the port is free
@@ -282,7 +282,7 @@ describe('a transport that cannot close', () => {
     const unhandled = await unhandledDuring(async () => {
       await expect(twins.until(second.start())).rejects.toThrow(NameConflictError)
     })
-    expect([unhandled, first.status.kind]).toEqual([[], 'ready'])
+    expect([unhandled, first.status]).toEqual([[], 'ready'])
     await expect(second.stop()).rejects.toBe(stuck)
   })
 })

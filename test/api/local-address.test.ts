@@ -115,7 +115,7 @@ describe('while the process has no file descriptor to list its interfaces', () =
     const diagnostics = record(node.diagnostics$)
     exhaustDescriptors()
     cluster.run(20_000)
-    expect([node.status.kind, node.address.host]).toEqual(['ready', '10.0.0.7'])
+    expect([node.status, node.address.host]).toEqual(['ready', '10.0.0.7'])
     expect(diagnostics).toMatchObject([{ kind: 'transport', message: expect.stringContaining('EMFILE') as string }])
     machineHas('10.0.0.8')
     cluster.run(6000)

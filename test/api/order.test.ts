@@ -24,14 +24,14 @@ describe('the state streams emit before the events of the same step', () => {
   test('a node that joins lists each peer before its values, and reaches "ready" and an owner after them', () =>
     withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const node = cluster.prepare('new', { seeds: ['a'] })
-      const joined$ = node.status$.pipe(filter(({ kind }) => kind === 'ready'))
+      const joined$ = node.status$.pipe(filter((status) => status === 'ready'))
       const discovered$ = node.updates$.pipe(
         withLatestFrom(node.peers$),
         filter(([{ peer }, peers]) => peers.get(peer)?.status === 'alive'),
         map(([{ value }]) => value),
       )
-      const owned$ = node.owner$('job').pipe(withLatestFrom(node.status$, (_, { kind }) => `owner while ${kind}`))
-      const values = { u: 'http://a', j: { kind: 'ready' }, o: 'owner while ready' }
+      const owned$ = node.owner$('job').pipe(withLatestFrom(node.status$, (_, status) => `owner while ${status}`))
+      const values = { u: 'http://a', j: 'ready', o: 'owner while ready' }
       timeline('                                            s-r------', {
         s: () => cluster.gossip('a').set('url', 'http://a'),
         r: () => cluster.run('new'),
@@ -86,6 +86,7 @@ const checkOrder = (node: Gossip, faults: string[]): (() => number) => {
   const entries = map((values: ReadonlyMap<string, unknown>) => [...values])
   const states: [name: string, stream$: Observable<unknown>, read: () => unknown][] = [
     ['status$', node.status$, () => node.status],
+    ['statusDetails$', node.statusDetails$, () => node.statusDetails],
     ['peers$', node.peers$.pipe(map(listed)), () => listed(node.peers)],
     ['members$', node.members$.pipe(map(listed)), () => listed(node.members)],
     ['owner$', node.owner$('job'), () => node.owner('job')],

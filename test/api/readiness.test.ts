@@ -20,7 +20,7 @@ describe('delayReady', () => {
       'server',
       server.forEach(() => undefined),
     )
-    const statuses = record(b.status$, ({ kind, waitsFor = [] }) => [kind, ...waitsFor].join(' '))
+    const statuses = record(b.statusDetails$, ({ status, waitsFor = [] }) => [status, ...waitsFor].join(' '))
     a.set('load', 1)
     await cluster.until(b.start())
     await b.joined()
@@ -68,7 +68,7 @@ describe('delayReady', () => {
     await a.start()
     await expect(a.ready()).rejects.toMatchObject({ name: 'LifecycleError', cause })
     cluster.run(45_000)
-    expect([a.status.kind, a.owner('key')]).toEqual(['starting', undefined])
+    expect([a.status, a.owner('key')]).toEqual(['starting', undefined])
     expect(diagnostics).toEqual([
       expect.stringMatching(/^start-failed: the start of "database" failed: .*no database; /),
       expect.stringMatching(/^not-ready: .* after 15 s: the start of "database" failed/),
@@ -83,7 +83,7 @@ describe('delayReady', () => {
     a.delayReady('map', a.namespace('test').membersKnown$)
     simulation.run('a')
     simulation.advanceBy(30_000)
-    expect([a.status.kind, kinds.includes('not-ready')]).toEqual(['joining', false])
+    expect([a.status, kinds.includes('not-ready')]).toEqual(['joining', false])
   })
 
   test('names the work after 15 s and then each minute, until the node is ready', async () => {
@@ -103,7 +103,7 @@ describe('delayReady', () => {
     expect(() => a.delayReady('cache', (() => Promise.resolve()) as never)).toThrow(ValueError)
     await a.start()
     expect(() => a.delayReady('cache', NEVER)).toThrow(LifecycleError)
-    expect(a.status).toEqual({ kind: 'ready' })
+    expect(a.statusDetails).toEqual({ status: 'ready' })
   })
 
   test.each(['drain', 'stop'] as const)('makes ready() reject after %s', async (end) => {
@@ -113,7 +113,7 @@ describe('delayReady', () => {
     const ready = a.ready()
     void a[end]()
     await expect(ready).rejects.toThrow(LifecycleError)
-    expect(a.status.waitsFor).toBeUndefined()
+    expect(a.statusDetails.waitsFor).toBeUndefined()
   })
 })
 
@@ -127,7 +127,7 @@ describe('delayLeave', () => {
         log.push(`${name} begins at ${simulation.scheduler.now()}`)
         return timer(durationMs, simulation.scheduler)
       })
-    const untilStoppedMs = () => simulation.runUntil(() => gossip.status.kind === 'stopped', 20_000, 10)
+    const untilStoppedMs = () => simulation.runUntil(() => gossip.status === 'stopped', 20_000, 10)
     return { simulation, gossip, log, work$, untilStoppedMs }
   }
 
@@ -162,7 +162,7 @@ describe('delayLeave', () => {
     const left = gossip.leave({ timeoutMs: Infinity })
     withdrawn.unsubscribe()
     await simulation.advanceByAsync(60_000)
-    expect(gossip.status.kind).toBe('draining')
+    expect(gossip.status).toBe('draining')
     upload.complete()
     await left
   })

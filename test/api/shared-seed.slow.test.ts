@@ -66,8 +66,8 @@ describe('behind one DNS name', () => {
   /** The members that a node knows at the moment at which it joins. */
   const membersAtJoin = async (node: Gossip): Promise<string[]> => {
     let members: string[] = []
-    node.status$.subscribe(({ kind }) => {
-      if (kind === 'ready') members = [...node.members.keys()]
+    node.status$.subscribe((status) => {
+      if (status === 'ready') members = [...node.members.keys()]
     })
     await Promise.all([node.start(), node.joined()])
     return members
@@ -105,6 +105,6 @@ describe('behind one DNS name', () => {
     )
     cleanUp(() => wrong.stop())
     await Promise.all([wrong.start(), next(wrong.heartbeats$, ({ heartbeat }) => heartbeat === 5)])
-    expect([wrong.status.kind, wrong.owner('job')]).toEqual(['joining', undefined])
+    expect([wrong.status, wrong.owner('job')]).toEqual(['joining', undefined])
   })
 })

@@ -11,19 +11,28 @@ afterEach(() => cluster.stop())
 describe('status$', () => {
   test('emits ready at once for a node without seeds', async () => {
     const a = cluster.make('a')
-    const kinds = record(a.status$, ({ kind }) => kind)
-    expect(a.status).toEqual({ kind: 'idle' })
+    const statuses = record(a.status$)
+    expect(a.status).toBe('idle')
     await a.start()
-    expect(a.status).toEqual({ kind: 'ready' })
+    expect(a.status).toBe('ready')
     await a.leave()
-    expect(kinds).toEqual(['idle', 'joining', 'ready', 'draining', 'stopped', 'end'])
+    expect(statuses).toEqual(['idle', 'joining', 'ready', 'draining', 'stopped', 'end'])
+  })
+
+  test('does not emit if only the details change', () => {
+    const a = cluster.make('a')
+    const statuses = record(a.status$)
+    const waits = record(a.statusDetails$, ({ waitsFor }) => waitsFor)
+    a.delayReady('cache', NEVER)
+    expect(statuses).toEqual(['idle'])
+    expect(waits).toEqual([undefined, ['cache']])
   })
 
   test('replays the last status, also after the end', async () => {
     const a = await cluster.start('a')
-    expect(record(a.status$)).toEqual([{ kind: 'ready' }])
+    expect(record(a.status$)).toEqual(['ready'])
     await a.stop()
-    expect(record(a.status$)).toEqual([{ kind: 'stopped' }, 'end'])
+    expect(record(a.status$)).toEqual(['stopped', 'end'])
   })
 })
 
@@ -35,7 +44,7 @@ describe('ready', () => {
     const late = cluster.make('late', { seeds: ['n7:9000'] })
     const known = late.joined().then(() => late.peers.size)
     void late.start()
-    expect(late.status).toEqual({ kind: 'joining' })
+    expect(late.status).toBe('joining')
     expect(await cluster.until(known)).toBe(20)
   })
 
@@ -58,7 +67,7 @@ describe('drain', () => {
     a.set('load', 1)
     b.set('load', 2)
     cluster.run(100)
-    expect([b.status.kind, b.members.get('b')?.isDraining, seen]).toEqual(['draining', true, [false, true]])
+    expect([b.status, b.members.get('b')?.isDraining, seen]).toEqual(['draining', true, [false, true]])
     expect([b.value('a', 'load'), a.value('b', 'load')]).toEqual([1, 2])
   })
 
@@ -75,11 +84,11 @@ describe('drain', () => {
   test('before the start lets the node join without ever owning a key', async () => {
     const a = await cluster.start('a')
     const b = cluster.make('b', { seeds: ['a:9000'] })
-    const kinds = record(b.status$, ({ kind }) => kind)
+    const statuses = record(b.status$)
     await b.drain()
     await cluster.until(Promise.all([b.start(), b.joined()]))
     cluster.run(100)
-    expect([kinds, a.owners('job'), b.owners('job')]).toEqual([['idle', 'draining'], ['a'], ['a']])
+    expect([statuses, a.owners('job'), b.owners('job')]).toEqual([['idle', 'draining'], ['a'], ['a']])
   })
 })
 
@@ -110,9 +119,9 @@ describe('leave', () => {
     void a.leave()
     void a.leave({ timeoutMs: 500 })
     cluster.run(490)
-    expect(a.status.kind).toBe('draining')
+    expect(a.status).toBe('draining')
     cluster.run(10)
-    expect(a.status.kind).toBe('stopped')
+    expect(a.status).toBe('stopped')
     expect(diagnostics).toEqual([
       expect.stringMatching(/^handler-failed: .*"broken"/),
       expect.stringMatching(/^leave-timeout: .* 500 ms .*: uploads;/),
@@ -122,7 +131,7 @@ describe('leave', () => {
   test('rejects an invalid timeout, and the node keeps running', async () => {
     const a = await cluster.start('a')
     await expect(a.leave({ timeoutMs: NaN })).rejects.toThrow('"timeoutMs" must be 0 or more milliseconds, not NaN')
-    expect(a.status.kind).toBe('ready')
+    expect(a.status).toBe('ready')
   })
 })
 

@@ -49,7 +49,7 @@ export class RecordedNode {
   }
 
   get isRunning(): boolean {
-    return this.gossip.status.kind !== 'stopped'
+    return this.gossip.status !== 'stopped'
   }
 
   /** The sender in this node's messages. */

@@ -40,7 +40,7 @@ test('leave waits 25 s for work that never ends, and reports it', () => {
   gossip.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
   gossip.delayLeave('uploads', NEVER)
   void gossip.leave()
-  expect(cluster.runUntil(() => gossip.status.kind === 'stopped', 30_000, 100)).toBe(25_000)
+  expect(cluster.runUntil(() => gossip.status === 'stopped', 30_000, 100)).toBe(25_000)
   expect(kinds).toEqual(['leave-timeout'])
 })
 

@@ -79,7 +79,7 @@ test('a node that leaves without a marker does not publish one when it has room 
   fleet.cluster.advanceBy(5000)
   free()
   fleet.cluster.advanceBy(5000)
-  expect(gossip.status.kind).toBe('draining')
+  expect(gossip.status).toBe('draining')
   expect(gossip.namespace('entities').get('process/counter')).toBeUndefined()
 })
 

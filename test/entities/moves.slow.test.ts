@@ -28,7 +28,7 @@ test('a rolling deploy loses none of the edits that all processes make meanwhile
   const edits: Promise<number>[] = []
   const edit = async (): Promise<void> => {
     for (let step = 0; step < 30; step++) {
-      const hosts = fleet.cluster.names.filter((host) => fleet.cluster.gossip(host).status.kind === 'ready')
+      const hosts = fleet.cluster.names.filter((host) => fleet.cluster.gossip(host).status === 'ready')
       edits.push(...docs.map((id, i) => fleet.on(hosts[(step + i) % hosts.length]!).dispatch(id, 'add', 1)))
       await fleet.cluster.advanceByAsync(10)
     }

@@ -62,7 +62,7 @@ describe('a process that was cut off before it has heard of any shard', () => {
     cluster.start('bystander')
     await fleet.addToAll('a')
     fleet.start('d')
-    cluster.runUntil(() => cluster.gossip('d').status.kind === 'ready', 5000, 1)
+    cluster.runUntil(() => cluster.gossip('d').status === 'ready', 5000, 1)
     cluster.network.partition(side)
     await cluster.advanceByAsync(10_000)
     return fleet

@@ -86,7 +86,7 @@ export class Platform {
       process.endMs = history.nowMs
       history.note(`${process.id} ${process.wasKilled ? 'is killed' : 'ends'}`)
       if (!process.wasKilled && process.leaveMs === Infinity)
-        history.violate('no node stops by itself', `${process.id}: ${String(gossip.status.reason)}`)
+        history.violate('no node stops by itself', `${process.id}: ${String(gossip.statusDetails.reason)}`)
       cluster.network.setDns(
         service,
         history.running.map((other) => other.host),

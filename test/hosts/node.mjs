@@ -18,7 +18,7 @@ gossip.diagnostics$.subscribe(({ kind, message }) => {
   if (['other-key', 'refused-message', 'refused-by-peer'].includes(kind)) print({ problem: message })
   if (kind === 'seeds') print({ state: { lacksSeeds: true } })
 })
-gossip.status$.subscribe(({ kind }) => print({ state: { hasJoined: kind === 'ready' } }))
+gossip.status$.subscribe((status) => print({ state: { hasJoined: status === 'ready' } }))
 gossip.otherKeys$.subscribe(({ size }) => print({ state: { peersWithOtherKeys: size } }))
 gossip.peers$.subscribe((peers) => {
   const alive = [...peers.values()].filter(({ status }) => status === 'alive')

@@ -27,7 +27,7 @@ test('a repeated signal changes nothing, and the listeners are removed at the en
   process.emit('SIGUSR2')
   expect(process.emit('SIGUSR2')).toBe(true)
   await ended
-  expect([gossip.status.kind, close.mock.calls.length, process.listenerCount('SIGUSR2')]).toEqual(['stopped', 1, 0])
+  expect([gossip.status, close.mock.calls.length, process.listenerCount('SIGUSR2')]).toEqual(['stopped', 1, 0])
 })
 
 test('a request that outlasts the timeout is reported and cut off', async () => {

@@ -12,7 +12,7 @@ describe('a node that has just started', () => {
     a.of$('hello').subscribe(({ peer }) => a.send(peer, 'x', 'welcome'))
     const host = how === 'start' ? 'd' : 'c'
     const gossip = cluster[how](host)
-    cluster.runUntil(() => gossip.status.kind === 'ready', 5000, 1)
+    cluster.runUntil(() => gossip.status === 'ready', 5000, 1)
     jest.spyOn(gossip, 'set').mockReturnValue() // the endpoint stays unpublished
     const newcomer = attach(cluster, host)
     const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
@@ -108,7 +108,7 @@ describe('a node that drains or leaves', () => {
     expect(drained).not.toHaveBeenCalled()
     await advanceAsync(cluster, 200)
     expect(drained).toHaveBeenCalled()
-    expect(cluster.gossip('b').status.kind).toBe('draining')
+    expect(cluster.gossip('b').status).toBe('draining')
     await expect(cluster.gossip('b').drain({ timeoutMs: -1 })).rejects.toThrow(ValueError)
   })
 
@@ -248,7 +248,7 @@ describe('createMessages', () => {
     messages.send(b.name, 'x', 2)
     const outcome = outcomeOf(messages.requestAny('ping'))
     cluster.advanceBy(5000)
-    expect(gossip.status.kind).toBe('idle')
+    expect(gossip.status).toBe('idle')
     cluster.run('d')
     cluster.advanceBy(1000)
     await messages.ready()
@@ -401,7 +401,7 @@ test('a node that leaves answers the request of a peer that it has not heard of 
   cluster.advanceBy(3000)
   const gossip = cluster.start('d')
   const d = attach(cluster, 'd')
-  cluster.runUntil(() => gossip.status.kind === 'ready', 5000, 1)
+  cluster.runUntil(() => gossip.status === 'ready', 5000, 1)
   const outcome = outcomeOf(d.request(b.name, 'ping'))
   expect(cluster.gossip('b').peers.has(d.name)).toBe(false)
   cluster.leave('b')

@@ -123,7 +123,7 @@ describe('a simulated node', () => {
     cluster.crash('c')
     expect(cluster.names).toEqual(['a', 'b', 'd'])
     expect(() => cluster.gossip('c')).toThrow('c does not run; running: a, b, d')
-    expect(nodes[2].status.kind).toBe('stopped')
+    expect(nodes[2].status).toBe('stopped')
     cluster.advanceBy(20_000)
     expect(events).toEqual(['failed c:7000'])
     expect(differences(cluster)).toEqual([])

@@ -44,7 +44,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
       await events
       if (flags.stdin) stdin?.destroy()
       await gossip.leave()
-      if (gossip.status.reason !== undefined) throw gossip.status.reason
+      if (gossip.statusDetails.reason !== undefined) throw gossip.statusDetails.reason
     })
 
 const publish = (gossip: Gossip, assignment: string): void => {

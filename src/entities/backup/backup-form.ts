@@ -83,7 +83,7 @@ export class BackupForm implements Form {
       const detail = 'this process ends, and no other process has taken all of them'
       this.context.reports.warn('entities-not-handed-over', detail)
     }
-    if (this.gossip.status.kind !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
+    if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
   }
 
   /** One key holds the counts of all types. `undefined` removes those of this type. */

@@ -158,7 +158,7 @@ export class History {
       recordedSince: this.#startedAt,
       cluster,
       name: node?.own.name ?? config.name,
-      status: gossip.status.kind,
+      status: gossip.status,
       suspectPhi,
       phi: rounded([...this.#phi], 2),
       lagMs: rounded([...lagMsByPeer], 0),
@@ -230,7 +230,7 @@ export const announce = (gossip: Gossip, { host, port }: Address): (() => void) 
   const keys = gossip.namespace('inspector')
   keys.set('address', { host, port })
   return () => {
-    if (gossip.status.kind !== 'stopped') keys.delete('address')
+    if (gossip.status !== 'stopped') keys.delete('address')
   }
 }
 

@@ -28,8 +28,8 @@ export class EventLog {
     this.#set({ id: `${at} ${kind} ${peer}`, at, kind, peer, ...evidence }, maxPerMembershipKind)
   }
 
-  addStatus({ kind }: NodeStatus, at: number): void {
-    this.#set({ id: kind, at, kind: 'status', text: kind }, maxPerMembershipKind)
+  addStatus(status: NodeStatus, at: number): void {
+    this.#set({ id: status, at, kind: 'status', text: status }, maxPerMembershipKind)
   }
 
   addDiagnostic(diagnostic: Diagnostic, at: number): void {

@@ -36,7 +36,7 @@ type Handler = (inspected: Inspected, response: ServerResponse, ...parts: string
 const page: Handler = (_, response, file) => sendDashboard(response, file || 'index.html')
 
 const health: Handler = ({ gossip: { status } }, response, probe) =>
-  sendJson(response, probe === 'live' || status.kind === 'ready' ? 200 : 503, { status: status.kind })
+  sendJson(response, probe === 'live' || status === 'ready' ? 200 : 503, { status })
 
 const metrics: Handler = async ({ registry }, response) => {
   const text = await registry.metrics()

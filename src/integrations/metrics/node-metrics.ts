@@ -66,11 +66,11 @@ const gaugesOf = (gossip: Gossip, tally: Tally): Definitions => ({
   },
   ready: {
     description: '1 while this node is ready, otherwise 0.',
-    ...one(() => Number(gossip.status.kind === 'ready')),
+    ...one(() => Number(gossip.status === 'ready')),
   },
   draining: {
     description: '1 while this node drains, otherwise 0.',
-    ...one(() => Number(gossip.status.kind === 'draining')),
+    ...one(() => Number(gossip.status === 'draining')),
   },
   relayed_peers: {
     description: 'Live peers that this node cannot dial, so that its messages take another way.',

@@ -22,7 +22,7 @@ export class GossipHealthIndicator {
   isHealthy<K extends string = 'gossip'>(key = 'gossip' as K): GossipHealth<K> {
     const { status, peers } = this.gossip
     const livePeers = [...peers.values()].filter((peer) => peer.status === 'alive').length
-    const health = { status: status.kind === 'ready' ? 'up' : 'down', node: status.kind, livePeers } as const
+    const health = { status: status === 'ready' ? 'up' : 'down', node: status, livePeers } as const
     return { [key]: health } as GossipHealth<K>
   }
 }

@@ -15,8 +15,8 @@ const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
 
 /** `delayReady`, unless it is too late: a test may have provided a node that runs already. */
 export const delayStart = (gossip: Gossip, name: string, work: Work): void => {
-  const { kind, waitsFor } = gossip.status
-  if (kind === 'idle' || waitsFor !== undefined) gossip.delayReady(name, work)
+  const { status, waitsFor } = gossip.statusDetails
+  if (status === 'idle' || waitsFor !== undefined) gossip.delayReady(name, work)
 }
 
 /**

@@ -106,11 +106,11 @@ export class Answers {
 
   /** While `delayReady` holds the node, the application may still add the handler. */
   #canStart({ topic }: Run): boolean {
-    return this.#handlers.has(topic) || this.context.gossip.status.waitsFor === undefined
+    return this.#handlers.has(topic) || this.context.gossip.statusDetails.waitsFor === undefined
   }
 
   #awaitHandler(run: Run, json: unknown): void {
-    const start$ = merge(this.#added, this.context.gossip.status$).pipe(
+    const start$ = merge(this.#added, this.context.gossip.statusDetails$).pipe(
       filter(() => this.#canStart(run)),
       take(1),
     )

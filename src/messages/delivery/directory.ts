@@ -109,7 +109,7 @@ export class Directory {
 
   /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */
   publish(broadcasts: number): void {
-    const number = broadcasts === 0 || this.gossip.status.kind === 'draining' ? broadcasts : null
+    const number = broadcasts === 0 || this.gossip.status === 'draining' ? broadcasts : null
     if (number === this.#publishedBroadcasts) return
     this.#publishedBroadcasts = number
     this.#updateListing(number, false)
@@ -154,7 +154,7 @@ export class Directory {
     const names = [...this.livePeers].filter(
       (peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady && this.formatFault(peer) === undefined,
     )
-    if ((gossip.status.kind === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
+    if ((gossip.status === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
   }
@@ -164,7 +164,7 @@ export class Directory {
     this.keys.set(topicKey(topic), true)
     this.#answerersByTopic.delete(topic)
     return () => {
-      if (this.gossip.status.kind !== 'stopped') this.keys.delete(topicKey(topic))
+      if (this.gossip.status !== 'stopped') this.keys.delete(topicKey(topic))
       this.#answerersByTopic.delete(topic)
     }
   }
@@ -199,7 +199,7 @@ export class Directory {
 
   #writeListing(broadcasts: number | null, isClosed: boolean): void {
     const listing = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
-    if (this.gossip.status.kind !== 'stopped') this.keys.set(listingKey, listing)
+    if (this.gossip.status !== 'stopped') this.keys.set(listingKey, listing)
   }
 
   #updateAll(): void {

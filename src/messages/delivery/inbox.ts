@@ -79,7 +79,9 @@ export class Inbox {
     private readonly context: MessagesContext,
     private readonly calls: CallReceiver,
   ) {
-    const started$ = context.gossip.status$.pipe(filter(({ kind, waitsFor }) => kind !== 'idle' && !waitsFor))
+    const started$ = context.gossip.statusDetails$.pipe(
+      filter(({ status, waitsFor }) => status !== 'idle' && !waitsFor),
+    )
     started$.pipe(take(1)).subscribe(() => this.#kept.splice(0))
   }
 
@@ -186,7 +188,7 @@ export class Inbox {
   }
 
   #deliver(peer: PeerName, message: Message): void {
-    if (this.context.gossip.status.waitsFor !== undefined) this.#keep(peer, message)
+    if (this.context.gossip.statusDetails.waitsFor !== undefined) this.#keep(peer, message)
     if (!this.subscribers.isObserved(message.topic)) return
     inEmptyContext(() => {
       const received = this.#decode(peer, message)

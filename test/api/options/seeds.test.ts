@@ -43,10 +43,10 @@ describe('an Observable of seeds', () => {
       const seeds = new Subject<string[]>()
       const { node } = await start('b', { seeds, observer })
       cluster.run(30_000)
-      expect(node.status.kind).toBe('joining')
+      expect(node.status).toBe('joining')
       seeds.next(['a:9000'])
       cluster.run(2000)
-      expect([node.status.kind, ...node.peers.keys()]).toEqual(['ready', 'a'])
+      expect([node.status, ...node.peers.keys()]).toEqual(['ready', 'a'])
     },
   )
 
@@ -61,9 +61,9 @@ describe('an Observable of seeds', () => {
   test('a node that is the only entry of the list bootstraps a cluster after 3 s, because more entries may follow', async () => {
     const { node } = await start('a', { seeds: of('a:9000') }) // takes 1 s
     cluster.run(1900)
-    expect(node.status.kind).toBe('joining')
+    expect(node.status).toBe('joining')
     cluster.run(200)
-    expect(node.status.kind).toBe('ready')
+    expect(node.status).toBe('ready')
   })
 
   test('a node whose stream begins with an empty list bootstraps no cluster, and joins the one that the next list names', async () => {
@@ -71,10 +71,10 @@ describe('an Observable of seeds', () => {
     const seeds = new BehaviorSubject<string[]>([])
     const { node } = await start('b', { seeds })
     cluster.run(30_000)
-    expect(node.status.kind).toBe('joining')
+    expect(node.status).toBe('joining')
     seeds.next(['a:9000'])
     cluster.run(2000)
-    expect([node.status.kind, ...node.peers.keys()]).toEqual(['ready', 'a'])
+    expect([node.status, ...node.peers.keys()]).toEqual(['ready', 'a'])
   })
 
   test('the node subscribes again after an error, and joins', async () => {
@@ -82,7 +82,7 @@ describe('an Observable of seeds', () => {
     const attempts = [throwError(() => new Error('no registry')), of('a:9000')]
     const { node, diagnostics } = await start('b', { seeds: defer(() => attempts.shift() ?? EMPTY) })
     cluster.run(2000)
-    expect(node.status.kind).toBe('ready')
+    expect(node.status).toBe('ready')
     expect(diagnostics).toEqual(['seeds: the stream of "seeds" failed: no registry; the node waits for seeds'])
   })
 
@@ -135,7 +135,7 @@ describe('an Observable of seeds', () => {
   ])('a stream that %s is reported, and the node bootstraps no cluster', async (_, seeds, message) => {
     const { node, diagnostics } = await start('a', { seeds, host: '127.0.0.1', bootstrap: { aloneAfterMs: 0 } })
     cluster.run(10_000)
-    expect([node.status.kind, ...diagnostics]).toEqual(['joining', expect.stringMatching(message)])
+    expect([node.status, ...diagnostics]).toEqual(['joining', expect.stringMatching(message)])
   })
 
   test('stop unsubscribes, and reports a teardown that throws', async () => {
@@ -193,21 +193,21 @@ describe('a function as the source of seeds', () => {
       let source = broken
       const { node, problems } = startWith('a', (signal) => source(signal), { bootstrap: { aloneAfterMs: 0 } })
       await simulation.advanceByAsync(50_000)
-      expect(node.status.kind).toBe('joining')
+      expect(node.status).toBe('joining')
       expect(problems).toEqual([
         expect.stringMatching(`^seeds: the function "seeds" ${words}.*waits for seeds$`),
         expect.stringMatching(/^not-joined: .*has given no list/),
       ])
       source = () => 'a:7000'
       await simulation.advanceByAsync(12_000)
-      expect(node.status.kind).toBe('ready')
+      expect(node.status).toBe('ready')
     },
   )
 
   test.each(problems)('if it %s later, the node finds a peer through the last list', async (_, broken, words) => {
     let source: SeedFunction = () => 'a:7000,b:7000'
     const { node, problems } = startWith('a', (signal) => source(signal))
-    await simulation.runUntilAsync(() => node.status.kind === 'ready', 20_000)
+    await simulation.runUntilAsync(() => node.status === 'ready', 20_000)
     source = broken
     await simulation.advanceByAsync(45_000)
     expect(problems).toContainEqual(expect.stringMatching(`^seeds: .*${words}.*keeps its last seeds$`))
@@ -223,12 +223,12 @@ describe('a function as the source of seeds', () => {
       return startWith(name, () => [name, all[(i + 1 + (calls++ % 2)) % 3]].map((host) => `${host}.internal:7000`)).node
     })
     await simulation.advanceByAsync(5000)
-    expect(nodes.map((node) => `${node.status.kind} ${node.peers.size}`)).toEqual(Array(3).fill('ready 2'))
+    expect(nodes.map((node) => `${node.status} ${node.peers.size}`)).toEqual(Array(3).fill('ready 2'))
   })
 
   test('a node with "bootstrap" bootstraps a cluster if the registry lists nobody', async () => {
     const { node } = startWith('a', () => [], { bootstrap: { aloneAfterMs: 5000 } })
-    expect(await simulation.runUntilAsync(() => node.status.kind === 'ready', 10_000)).toBe(5000)
+    expect(await simulation.runUntilAsync(() => node.status === 'ready', 10_000)).toBe(5000)
   })
 
   test('its signal aborts after 10 s without an answer, and when the node stops', async () => {

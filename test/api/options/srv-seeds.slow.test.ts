@@ -109,7 +109,7 @@ test('nodes that start before their records exist report that, and then bootstra
   const started = await Promise.all(ports.map((port) => start(port)))
   for (const { node, problem } of started) {
     expect(await problem).toBe('the SRV lookup of orders.test lists no address; the node waits for seeds')
-    expect(node.status.kind).toBe('joining')
+    expect(node.status).toBe('joining')
   }
   await serve(ports.map((port) => srv(port)))
   const peersAtJoin = started.map(({ node }) => node.joined().then(() => node.peers.size))

@@ -409,7 +409,7 @@ test('set and leave change a node through its inspector', async () => {
   expect(ada.get('commit')).toBeUndefined()
   await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'does not accept the token')
   expect((await run(['leave', ...flags])).status).toBe(0)
-  expect(ada.status.kind).toBe('stopped')
+  expect(ada.status).toBe('stopped')
 })
 
 describe('set and delete with --map', () => {

@@ -150,7 +150,7 @@ describe('on links of 50 kB/s', () => {
     cluster.advanceBy(1000)
     cluster.network.setLinks(slow)
     const newcomer = cluster.start('c')
-    cluster.runUntil(() => newcomer.status.kind === 'ready', 15_000)
+    cluster.runUntil(() => newcomer.status === 'ready', 15_000)
     expect([newcomer.entries(a.name).size, ...troubles]).toEqual([3000])
   })
 })

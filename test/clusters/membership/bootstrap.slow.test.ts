@@ -30,7 +30,7 @@ const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs
     scheduler.schedule(() => offline.delete(host) && connect(), below(cluster, 5000))
     scheduler.schedule(() => listed.push(host) && network.setDns('pods', listed), below(cluster, 2000))
     const pod = cluster.start(host, { seeds: ['pods'] })
-    pod.status$.subscribe(({ kind }) => kind === 'ready' && judge(host, pod))
+    pod.status$.subscribe((status) => status === 'ready' && judge(host, pod))
   }
   network.setDns('pods', listed)
   const size = listed.length + hosts.length
@@ -69,9 +69,9 @@ test('a node joins only with all old values of busy peers, and its peers give it
   for (const name of ['d', 'e', 'f', 'g', 'h']) {
     const node = cluster.start(name, { seeds: ['a'] })
     let atJoin: unknown
-    node.status$.subscribe(({ kind }) => {
+    node.status$.subscribe((status) => {
       const values = old.flatMap((peer) => [...node.entries(peer.name).keys()]).filter((key) => key !== 'load').length
-      if (kind === 'ready') atJoin = { values, knownTo: old.filter(({ peers }) => peers.has(node.name)).length }
+      if (status === 'ready') atJoin = { values, knownTo: old.filter(({ peers }) => peers.has(node.name)).length }
     })
     for (let i = 0; i < 300; i++) {
       old[i % 3]!.set('load', i)
@@ -89,7 +89,7 @@ test.each([
   const cluster = new SimulatedCluster()
   cluster.start('other', { options })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
-  const tookMs = cluster.runUntil(() => a.status.kind === 'ready', 600_000)
+  const tookMs = cluster.runUntil(() => a.status === 'ready', 600_000)
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
@@ -110,7 +110,7 @@ test('a node bootstraps a cluster at once beside another cluster in its range of
   const kinds: string[] = []
   a.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
   cluster.advanceBy(500)
-  expect([a.status.kind, kinds]).toEqual(['ready', ['refused-by-peer']])
+  expect([a.status, kinds]).toEqual(['ready', ['refused-by-peer']])
 })
 
 test.each([
@@ -124,7 +124,7 @@ test.each([
   cluster.advanceBy(5000)
   const a = cluster.restart('a')
   const atJoin: number[] = []
-  a.status$.subscribe(({ kind }) => kind === 'ready' && atJoin.push(a.members.size))
+  a.status$.subscribe((status) => status === 'ready' && atJoin.push(a.members.size))
   cluster.advanceBy(15_000)
   expect([atJoin, a.members.size]).toEqual([[members], 3])
 })
@@ -132,7 +132,7 @@ test.each([
 test('a node bootstraps one cluster after 3 s with the nodes that are joining at the other seeds', () => {
   const cluster = new SimulatedCluster()
   const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
-  const states = () => nodes.map(({ status, members }) => `${status.kind} ${members.size}`)
+  const states = () => nodes.map(({ status, members }) => `${status} ${members.size}`)
   cluster.advanceBy(2900)
   expect(states()).toEqual(Array(3).fill('joining 3'))
   cluster.advanceBy(600)

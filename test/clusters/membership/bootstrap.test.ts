@@ -10,8 +10,8 @@ const newCluster = (): SimulatedCluster => new SimulatedCluster({ link: { latenc
 
 /** The time until a node joins, and the members that it knows at that moment. */
 const joinOf = (cluster: SimulatedCluster, node: Gossip, withinMs = 30_000) => {
-  const members = record(node.status$, ({ kind }) => (kind === 'ready' ? node.members.size : 0))
-  const afterMs = cluster.runUntil(() => node.status.kind === 'ready', withinMs, 10)
+  const members = record(node.status$, (status) => (status === 'ready' ? node.members.size : 0))
+  const afterMs = cluster.runUntil(() => node.status === 'ready', withinMs, 10)
   return { afterMs, members: members.at(-1) }
 }
 
@@ -25,7 +25,7 @@ const warningsOf = (node: Gossip): string[] => {
 
 describe('a node that is one of its seeds', () => {
   test('bootstraps a cluster at once if it is its only seed', () => {
-    expect(newCluster().start('a', { seeds: ['a'] }).status.kind).toBe('ready')
+    expect(newCluster().start('a', { seeds: ['a'] }).status).toBe('ready')
   })
 
   test('waits 3 s if DNS shows only its own address, and joins a member that DNS shows meanwhile', () => {
@@ -57,7 +57,7 @@ describe('a node that is one of its seeds', () => {
     begin(cluster)
     const b = cluster.start('b', { seeds: ['a', 'b'] })
     cluster.advanceBy(8000)
-    expect(b.status.kind).toBe('joining')
+    expect(b.status).toBe('joining')
     end(cluster)
     expect(joinOf(cluster, b, 2000).members).toBe(2)
   })
@@ -82,7 +82,7 @@ describe('a node that is one of its seeds', () => {
     cluster.network.partition(['old'])
     const [a, b] = cluster.startMany(['a', 'b'], behindDns)
     cluster.advanceBy(6000)
-    expect([a.peers.size, a.status.kind, b.status.kind]).toEqual([1, 'joining', 'joining'])
+    expect([a.peers.size, a.status, b.status]).toEqual([1, 'joining', 'joining'])
     cluster.network.heal()
     expect([joinOf(cluster, a, 2000).members, joinOf(cluster, b, 2000).members]).toEqual([3, 3])
   })
@@ -213,7 +213,7 @@ describe('a sole seed', () => {
     const seed = cluster.start('a', { seeds: ['a'] })
     const alone = cluster.start('b', { seeds: [] })
     const known = membersWhenKnown(seed)
-    expect([seed.status.kind, membersWhenKnown(alone)]).toEqual(['ready', [1, 'end']])
+    expect([seed.status, membersWhenKnown(alone)]).toEqual(['ready', [1, 'end']])
     expect(cluster.runUntil(() => known.length > 0, 5000, 10)).toBe(3000)
   })
 
@@ -257,7 +257,7 @@ describe('a node that is none of its seeds', () => {
     const worker = cluster.start('worker', { seeds: ['a'] })
     const warnings = warningsOf(worker)
     cluster.advanceBy(45_000)
-    expect([worker.status.kind, worker.owner('job')]).toEqual(['joining', undefined])
+    expect([worker.status, worker.owner('job')]).toEqual(['joining', undefined])
     expect(warnings.at(-1)).toMatch(
       /^not-joined: .* 45 s: it has reached no member at a:7000, .* not one of its own seeds/,
     )
@@ -295,7 +295,7 @@ describe('nodes that a running cluster refuses', () => {
     const { cluster, a, b } = refused(ofOld, ofNew)
     const warnings = warningsOf(a)
     cluster.advanceBy(50_000)
-    expect([a.status.kind, b.status.kind, a.owner('job')]).toEqual(['joining', 'joining', undefined])
+    expect([a.status, b.status, a.owner('job')]).toEqual(['joining', 'joining', undefined])
     expect(warnings).toContainEqual(expect.stringMatching(/^not-joined: .*old:7000 \(pods\) refuses it/))
     cluster.crash('old')
     expect(joinOf(cluster, a, 2000).members).toBe(2)
@@ -357,6 +357,6 @@ describe('a pause', () => {
     cluster.advanceBy(3900)
     cluster.resume('b')
     cluster.advanceBy(15_000)
-    expect([b.status.kind, second.status.kind]).toEqual(['ready', 'stopped'])
+    expect([b.status, second.status]).toEqual(['ready', 'stopped'])
   })
 })

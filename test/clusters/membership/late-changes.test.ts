@@ -17,7 +17,7 @@ test('a node that joins waits for the values of a peer that raises its generatio
   const { generation } = ada.sender
   ada.tell(ada.delta({ generation: generation + generationAt(1000) - generationAt(0) }))
   expect(ada.sender.generation).toBeGreaterThan(generation)
-  cluster.until(() => dan.gossip.status.kind === 'ready', 20_000, 10)
+  cluster.until(() => dan.gossip.status === 'ready', 20_000, 10)
 
   expect(dan.gossip.entries('ada').size).toBe(100)
 })

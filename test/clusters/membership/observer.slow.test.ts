@@ -20,7 +20,7 @@ describe('an observer', () => {
   it.each([1, 5, 40])('knows all %i members and their values after its first exchange, in 100 ms', (size) => {
     const { cluster, observer, names } = watched(size)
     cluster.advanceBy(100)
-    expect(observer.status.kind).toBe('ready')
+    expect(observer.status).toBe('ready')
     expect([...observer.members.values()].map(({ name, status }) => [name, status]).sort()).toEqual(
       names.map((name) => [`${name}:7000`, 'alive']).sort(),
     )
@@ -73,7 +73,7 @@ describe('an observer', () => {
     cluster.advanceBy(100_000)
     const late = cluster.start('late', { seeds: ['n0'], options: { observer: true } })
     cluster.advanceBy(1000)
-    expect(late.status.kind).toBe('ready')
+    expect(late.status).toBe('ready')
     expect([...late.members.values()].map(({ status }) => status)).toEqual(['alive', 'left', 'alive'])
   })
 
@@ -127,7 +127,7 @@ describe('an observer', () => {
     for (let i = 0; i < 20; i++) members[9]?.set(`key-${i}`, 'x'.repeat(200))
     cluster.advanceBy(20_000)
     const late = cluster.start('late', { seeds: ['n0'], options: { observer: true } })
-    expect(cluster.runUntil(() => late.status.kind === 'ready', 500, 1)).toBeDefined()
+    expect(cluster.runUntil(() => late.status === 'ready', 500, 1)).toBeDefined()
     for (const view of [observer, late]) expect([view.members.size, view.entries('n9:7000').size]).toEqual([25, 21])
     expect(cluster.network.traffic.largestBytes).toBeLessThanOrEqual(1400)
   })

@@ -53,7 +53,7 @@ test('an unsolicited refusal does not keep a node from bootstrapping a cluster',
     cluster.advanceBy(1000)
     a.receive({ type: 'refusal', ...from(), reason: 'cluster', expected: 'other', received: 'simulation', exchange: 0 })
   }
-  expect(a.gossip.status.kind).toBe('ready')
+  expect(a.gossip.status).toBe('ready')
 })
 
 test('a node without peers asks all its seeds within 0.5 s, without waiting for replies', () => {

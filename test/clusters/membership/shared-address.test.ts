@@ -14,7 +14,7 @@ const run = (seed: string) => {
   ] as const) {
     const node = cluster.start(name, { seeds, options: { advertise: address } })
     node.diagnostics$.subscribe(({ kind, message }) => reports.push(`${kind}: ${message}`))
-    node.status$.subscribe({ next: ({ reason }) => reason && reasons.push(reason.message) })
+    node.statusDetails$.subscribe({ next: ({ reason }) => reason && reasons.push(reason.message) })
     cluster.advanceBy(4000)
   }
   cluster.advanceBy(60_000)

@@ -23,7 +23,7 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
       collect(cluster, owner)
       const late = cluster.add('late', { options: { observer } })
       const turns = countPerTurn(late.gossip.updates$)
-      expect(await cluster.runUntilAsync(() => late.gossip.status.kind === 'ready', 5000, 1)).toBeLessThan(300)
+      expect(await cluster.runUntilAsync(() => late.gossip.status === 'ready', 5000, 1)).toBeLessThan(300)
       expect(turns).toEqual([1000, 1000, 1000, 500])
     },
   )

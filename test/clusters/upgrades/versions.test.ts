@@ -86,7 +86,7 @@ test('a node bootstraps no cluster beside a seed without a common version', () =
   releases.deploy('a', [2, 3])
   releases.deploy('b', undefined, ['a', 'b'])
   releases.cluster.advanceBy(12_000)
-  expect(releases.cluster.gossip('b').status.kind).toBe('joining')
+  expect(releases.cluster.gossip('b').status).toBe('joining')
 })
 
 test('a node without a common version cannot join, and the diagnostic names both ranges', () => {

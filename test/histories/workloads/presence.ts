@@ -69,7 +69,7 @@ const start = (room: Room, server: Process): Application => {
   const open = (): Connection[] => connections.filter((one) => one.server === server && one.closedMs === Infinity)
   server.gossip.status$
     .pipe(
-      filter(({ kind }) => kind === 'draining'),
+      filter((status) => status === 'draining'),
       take(1),
     )
     .subscribe(() => open().forEach((connection) => void reconnect(room, connection)))
@@ -148,7 +148,7 @@ const checkTruth = (
   const detail = `${observer.id} sees ${user} ${change.kind} on ${server.id} at ${seconds(nowMs)}; closed at ${seconds(goneMs)}`
   if (change.kind === 'joined' && nowMs > goneMs + graceMs + spreadMs + transitMs(history))
     history.violate('nobody is announced who has gone', detail)
-  if (change.kind !== 'left' || observer.gossip.status.kind === 'stopped') return
+  if (change.kind !== 'left' || observer.gossip.status === 'stopped') return
   const servers = connections.filter((other) => other.user === user).map((other) => other.server)
   if (servers.some((other) => other.wasKilled || isDisturbed(history, [observer, other], 0, nowMs))) return
   if (goneMs > nowMs) history.violate('only a fault removes a connected user', detail)

@@ -44,7 +44,7 @@ export const socketIo: Workload = {
           if (socket.recovered) return
           void Promise.resolve(socket.join(user.room)).then(() => socket.emit('welcome', history.nowMs))
         })
-        const closing$ = process.gossip.status$.pipe(filter(({ kind }) => closesFirst && kind === 'draining'))
+        const closing$ = process.gossip.status$.pipe(filter((status) => closesFirst && status === 'draining'))
         closing$.subscribe(() => void io.close())
         process.ended$.subscribe(() => users.forEach((user) => user.lose(process)))
         if (site.servers.size === 1) users.forEach((user, index) => void user.run(index))

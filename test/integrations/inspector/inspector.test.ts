@@ -204,7 +204,7 @@ describe('a client of the inspector', () => {
     expect((await send('GET', 'nothing')).status).toBe(404)
 
     expect((await send('POST', 'leave')).status).toBe(204)
-    expect(gossip.status.kind).toBe('stopped')
+    expect(gossip.status).toBe('stopped')
   })
 
   it.each([

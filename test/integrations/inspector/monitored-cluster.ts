@@ -120,7 +120,7 @@ export class MonitoredCluster {
   #samplesOf(instance: string, { gossip, metrics, isRemoved }: Target): ReadonlyMap<string, number> {
     if (isRemoved) return new Map()
     const labels = `job="shop",instance="${instance}"`
-    const isUp = gossip.status.kind !== 'stopped' && !this.cluster.time(instance).paused
+    const isUp = gossip.status !== 'stopped' && !this.cluster.time(instance).paused
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
     for (const metric of isUp ? metrics : []) {
       for (const { attributes, value } of metric.read()) {

@@ -46,7 +46,7 @@ describe('servers that come and go', () => {
   test.each([0, 5000])('servers that are created together %i ms after the join get their first events', async (ms) => {
     site = new Site()
     const nodes = site.cluster.startMany(['a', 'b', 'c'])
-    await site.until(() => nodes.every(({ status, peers }) => status.kind === 'ready' && peers.size === 2))
+    await site.until(() => nodes.every(({ status, peers }) => status === 'ready' && peers.size === 2))
     await site.advance(ms)
     const servers = ['a', 'b', 'c'].map((name) => site.start(name))
     const heard: string[] = []
@@ -99,7 +99,7 @@ describe('servers that come and go', () => {
     const adapter = createAdapter(gossip)
     await site.settle(adapter.close())
     await expect(adapter.ready()).rejects.toThrow(LifecycleError)
-    expect(gossip.status.kind).toBe('idle')
+    expect(gossip.status).toBe('idle')
   })
 
   test('a node that has closed its adapter is no server', async () => {

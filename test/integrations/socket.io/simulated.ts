@@ -25,7 +25,7 @@ export class Site {
   /** Starts a server, and its node unless that runs. It greets each client, because a client can recover only after its first event. */
   start(name: string, overrides: SiteOptions = {}) {
     const { recovery, seed: _, ...options } = { ...this.options, ...overrides }
-    const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status.kind !== 'draining')
+    const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status !== 'draining')
     const gossip = this.cluster.names.includes(name) ? this.cluster.gossip(name) : this.cluster.start(name, { seeds })
     gossip.diagnostics$.subscribe(
       (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),

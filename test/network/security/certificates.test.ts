@@ -138,7 +138,7 @@ test.each([
   await seed.start()
   const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })
   await Promise.all([firstValueFrom(newcomer.rounds$.pipe(skip(3))), newcomer.start()])
-  expect(newcomer.status.kind).toBe('joining')
+  expect(newcomer.status).toBe('joining')
   await seed.stop()
   await newcomer.joined()
 })

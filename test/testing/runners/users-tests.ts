@@ -70,7 +70,7 @@ const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>>
   'wrong marble': async () => {
     const { cluster, a } = startShop()
     await cluster.settle(a.ready())
-    withCluster({ cluster }, ({ expectStream }) => expectStream(a.status$).toBe('s-', { s: { kind: 'draining' } }))
+    withCluster({ cluster }, ({ expectStream }) => expectStream(a.status$).toBe('s-', { s: 'draining' }))
   },
 })
 

@@ -91,7 +91,7 @@ export class Link {
     this.keys.set(pattern, { format: nestjsFormat.version, ...rest })
     this.#changed(pattern)
     return () => {
-      if (this.gossip.status.kind !== 'stopped') this.keys.delete(pattern)
+      if (this.gossip.status !== 'stopped') this.keys.delete(pattern)
       this.#changed(pattern)
     }
   }

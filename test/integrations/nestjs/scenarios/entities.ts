@@ -13,7 +13,7 @@ import { moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
 const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }: ModuleMetadata) => {
   const app = await NestFactory.create(moduleOf({ ...metadata, imports: [nodeBeside(seed, name), ...imports] }), quiet)
   await app.listen(0, '127.0.0.1')
-  await until(() => app.get(GossipService).status.kind === 'ready')
+  await until(() => app.get(GossipService).status === 'ready')
   return app
 }
 

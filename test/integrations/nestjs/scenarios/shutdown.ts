@@ -60,11 +60,11 @@ const startServer = async (platform: Platform, seed: Gossip, name: string) => {
     }
 
     onModuleDestroy(): void {
-      hooks.push(`onModuleDestroy: ${this.gossip.status.kind}, ${this.health.isHealthy().gossip.status}`)
+      hooks.push(`onModuleDestroy: ${this.gossip.status}, ${this.health.isHealthy().gossip.status}`)
     }
 
     onApplicationShutdown(): void {
-      hooks.push(`onApplicationShutdown: ${this.gossip.status.kind}`)
+      hooks.push(`onApplicationShutdown: ${this.gossip.status}`)
     }
   }
 

@@ -161,11 +161,7 @@ export const readiness = async () => {
     const { name, status } = gossip
     const { isReady } = gossip.members.get(name)!
     await until(() => seed.peers.get(name)?.isReady === isReady)
-    return [
-      status.kind,
-      app.get(GossipHealthIndicator).isHealthy().gossip.status,
-      seed.owners('key').includes(name),
-    ].join()
+    return [status, app.get(GossipHealthIndicator).isHealthy().gossip.status, seed.owners('key').includes(name)].join()
   }
   const metadata = (name: string, options = {}) => ({ imports: [nodeBeside(seed, name, options)] })
   const web = await NestFactory.create(moduleOf(metadata('web')), quiet)

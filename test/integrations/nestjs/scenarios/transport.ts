@@ -208,9 +208,9 @@ export const slowHybridStart = async () => {
   app.connectMicroservice(gossipTransport())
   await app.startAllMicroservices()
   await cluster.advanceByAsync(20_000)
-  const before = { status: gossip.status.kind, logged: logged.filter((line) => line.startsWith('not-ready')) }
+  const before = { status: gossip.status, logged: logged.filter((line) => line.startsWith('not-ready')) }
   await app.listen(0, '127.0.0.1')
-  const after = gossip.status.kind
+  const after = gossip.status
   await app.close()
   return { before, after }
 }
