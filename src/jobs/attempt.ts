@@ -76,7 +76,7 @@ const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observab
   const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<Outcome>({ kind: 'aborted' }))
   const work$ = defer(() => {
     emit({ ...facts, kind: 'started' })
-    return outcome$({ ...facts, signal: controller.signal }, job.work, lock)
+    return outcome$({ ...facts, signal: controller.signal }, job.work, lock, space.scheduler)
   })
   return merge(merge(overtaken$, reminders$).pipe(ignoreElements()), timedOut$, stopped$, work$).pipe(
     take(1),

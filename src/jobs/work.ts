@@ -7,24 +7,33 @@ import {
   fromEvent,
   ignoreElements,
   isObservable,
-  type Observable,
+  merge,
+  Observable,
   of,
+  type SchedulerLike,
   takeUntil,
   tap,
 } from 'rxjs'
 import { isThenable } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
+import { show } from '../lib/show.js'
 import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
 
 /** How an attempt has ended. */
 export type Outcome = Pick<JobEvent, 'kind' | 'error'>
 
 /** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
-export const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
+export const outcome$ = (
+  run: JobRun,
+  work: JobWork,
+  lock: JobLock | undefined,
+  scheduler: SchedulerLike,
+): Observable<Outcome> => {
   const work$ = defer(() => {
     run.signal.throwIfAborted() // the node may have stopped while the lock waited
     const result = inEmptyContext(() => work(run))
-    return endOf$(result, run.signal)
+    const end$ = endOf$(result, run.signal)
+    return isThenable(result) ? merge(refuseStall$(run, scheduler), end$) : end$
   })
   const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
   if (lock === undefined) {
@@ -33,7 +42,7 @@ export const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined):
       catchError((error: unknown) => of(thrown(error))),
     )
   }
-  return defer(async (): Promise<Outcome> => {
+  const locked$ = defer(async (): Promise<Outcome> => {
     const call: { working?: Promise<void> } = {}
     const lockedWork = (): Promise<void> => {
       call.working ??= work$.forEach(() => undefined)
@@ -50,7 +59,23 @@ export const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined):
       return thrown(error)
     }
   })
+  return merge(refuseStall$(run, scheduler), locked$)
 }
+
+/**
+ * Fails a test that advances virtual time synchronously while the job waits for a promise, because the job would stand still in silence.
+ * The error comes from a timer, so the call that advances the time throws it. In real time, a promise always precedes that timer.
+ */
+const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<never> =>
+  new Observable((subscriber) => {
+    void Promise.resolve().then(() => subscriber.complete())
+    return scheduler.schedule(() => {
+      throw new Error(
+        `the work or the lock of the job ${show(name)} returned a promise, which cannot settle while a test advances the time synchronously: ` +
+          'use "await cluster.advanceByAsync(ms)" or "await cluster.runUntilAsync(...)"; in a marble test, let the work return an Observable',
+      )
+    }, 1)
+  })
 
 /** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
 const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {

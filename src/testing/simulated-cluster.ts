@@ -106,7 +106,7 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#process(name).time
   }
 
-  /** Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them. */
+  /** Prepares a node that `run` will start, so that a service can call `delayReady`, or subscribe to its streams before anything happens. */
   prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
     const { machine } = nodeOptions
@@ -158,7 +158,7 @@ export class SimulatedCluster<S extends object = Schema> {
     return gossip
   }
 
-  /** Starts several, the first one being the seed of the others. */
+  /** Starts several nodes. The first is the seed of the others. A service that calls `delayReady` needs `prepare` and `run` instead. */
   startMany<const N extends readonly string[]>(
     names: N,
     nodeOptions: NodeOptions<S> = {},
@@ -220,7 +220,12 @@ export class SimulatedCluster<S extends object = Schema> {
     this.time(name).resume()
   }
 
-  /** Lets virtual time pass. */
+  /**
+   * Lets virtual time pass. No promise settles meanwhile, so code with `await` needs `advanceByAsync`. `Date.now()` and `setTimeout` stay
+   * real: the virtual time in Unix ms is `simulationEpochMs + cluster.scheduler.now()`.
+   *
+   * @throws If the work or the lock of a job returns a promise meanwhile.
+   */
   advanceBy(ms: number): void {
     this.scheduler.advanceBy(ms)
   }

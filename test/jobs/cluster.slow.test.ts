@@ -345,7 +345,7 @@ describe('once', () => {
 
   test('rejects if the lock refuses to repeat an interrupted attempt, because the work may be incomplete', async () => {
     const { fleet, outcomes } = calling({ lock: ({ attempt }, work) => (attempt === 1 ? work() : Promise.resolve()) })
-    fleet.cluster.advanceBy(1000)
+    await fleet.cluster.advanceByAsync(1000)
     fleet.cluster.crash(fleet.calls[0]!.node)
     await fleet.cluster.advanceByAsync(10_000)
     expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'locked'])

@@ -79,6 +79,19 @@ describe('starting', () => {
     expect(() => cluster.run('c')).toThrow('c is not prepared')
   })
 
+  it('in two steps lets a service call delayReady, and startMany says so', async () => {
+    const cluster = new SimulatedCluster()
+    const [a] = cluster.startMany(['a'])
+    expect(() => a.delayReady('cache', Promise.resolve())).toThrow(
+      'in a SimulatedCluster between cluster.prepare(name) and cluster.run(name)',
+    )
+    const b = cluster.prepare('b')
+    b.delayReady('cache', Promise.resolve())
+    cluster.run('b')
+    await cluster.settle(b.ready())
+    expect(b.status).toBe('ready')
+  })
+
   it('applies the options of the cluster and of the node, and refuses invalid ones', () => {
     const cluster = new SimulatedCluster({ options: { tuning: { fanout: 2 }, name: 'twins' } })
     cluster.start('a', { options: { name: 'own name' } })

@@ -239,7 +239,7 @@ describe('the history of the inspector', () => {
   it('shows the attempt of a crashed node as interrupted', () => {
     const { cluster, bob, jobs, history } = inspected()
     createJobs(bob)
-      .once('import', () => new Promise(() => undefined))
+      .once('import', () => NEVER)
       .catch(() => undefined)
     cluster.advanceBy(2000)
     void jobs.once('import', () => undefined)
