@@ -2,7 +2,7 @@
 //
 // Each block is a module. It may use what earlier blocks of its page import or declare, as a reader would. Whatever else it takes
 // for granted, such as `gossip` or the reader's own functions, is declared in context.ts.
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import ts from 'typescript'
 import { type Block, blocksOf, pages, read, root } from './support.js'
 
@@ -39,6 +39,12 @@ const modulesOf = (blocks: readonly Block[]): [file: string, source: string][] =
   })
 }
 
+/** A block that begins with the name of its file, such as `// balancer.mjs`, can also be imported under that name. */
+const namedModulesOf = ({ page, code }: Block): [file: string, source: string][] => {
+  const name = /^\/\/ ([\w.-]+\.mjs)\n/.exec(code)?.[1]
+  return name === undefined ? [] : [[join(root, dirname(page), name), code]]
+}
+
 const compile = (modules: ReadonlyMap<string, string>): ts.Program => {
   const config: unknown = ts.parseConfigFileTextToJson('tsconfig.json', read('tsconfig.json')).config
   const options: ts.CompilerOptions = {
@@ -73,7 +79,9 @@ const wrong: Block = {
 let program: ts.Program
 
 beforeAll(() => {
-  program = compile(new Map([...blocksByPage, [wrong]].flatMap(modulesOf)))
+  program = compile(
+    new Map([...[...blocksByPage, [wrong]].flatMap(modulesOf), ...blocksByPage.flat().flatMap(namedModulesOf)]),
+  )
 }, 180_000)
 
 test('each block of TypeScript or JavaScript compiles', () => {

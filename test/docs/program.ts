@@ -9,11 +9,21 @@ import { cleanUp } from '../network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { root } from './support.js'
 
-/** Runs the code of a page in a process of its own, which `closeAll` ends. */
-export const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}) => {
+/**
+ * Runs the code of a page in a process of its own, which `closeAll` ends.
+ *
+ * @param modules The other files of the program, by name.
+ */
+export const start = (
+  code: string,
+  args: readonly string[] = [],
+  env: NodeJS.ProcessEnv = {},
+  modules: Readonly<Record<string, string>> = {},
+) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
   const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
   writeFileSync(file, code)
+  for (const [name, source] of Object.entries(modules)) writeFileSync(join(folder, name), source)
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   const child = spawn(process.execPath, [...sourceFlags, file, ...args], {
     cwd: root,

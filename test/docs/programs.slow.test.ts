@@ -53,24 +53,6 @@ test('the first cluster prints joined and values, left after Ctrl-C, restarted, 
   await ada.prints('bob failed')
 })
 
-test('the client of the services guide balances over the workers, loses no request when one leaves, and drops one that crashes', async () => {
-  const port = await reservePorts()
-  const codeWith = (text: string) =>
-    blockWith('docs/guides/services.md', text).replaceAll('9000-9009', `${port}-${port + 3}`)
-  const startWorker = (httpPort: number) => start(codeWith('// worker.mjs'), [`${httpPort}`])
-  const first = startWorker(port + 4)
-  const second = startWorker(port + 5)
-  const client = start(codeWith('// client.mjs') + codeWith('all workers together'))
-  const served = (httpPort: number) => `served on port ${httpPort}\n`
-  await client.prints(served(port + 4) + served(port + 5))
-  await client.prints(/all workers together: [1-9]/)
-  expect(await first.end('SIGINT')).toEqual([0, null])
-  await client.prints(new RegExp(`(${served(port + 5)}(all workers.*\n)*){3}$`))
-  expect(client.output()).not.toContain('did not answer')
-  await second.end('SIGKILL')
-  await client.prints(/no worker is ready\n$/)
-})
-
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
