@@ -122,6 +122,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/reference/at-scale.md',
     load: () => import('./charts/main.js'),
   },
+  phi: {
+    description: 'a chart of the phi of a peer that crashes, pauses or hangs (simulated)',
+    page: 'docs/concepts/gossip-and-phi.md',
+    load: () => import('./phi/main.js'),
+  },
   streams: {
     description: 'a marble diagram of the streams of a node (simulated)',
     page: 'docs/concepts/gossip-and-phi.md',

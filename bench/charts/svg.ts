@@ -31,6 +31,8 @@ export const polyline = (points: readonly (readonly [number, number])[], attribu
     ...attributes,
   })
 
+export const titleOf = (title: string): Svg => `<title>${escaped(title)}</title>`
+
 /** A whole document on white, so that it can be read on any page. */
 export const drawing = (width: number, height: number, title: string, ...children: readonly Svg[]): Svg =>
   element(
@@ -44,7 +46,7 @@ export const drawing = (width: number, height: number, title: string, ...childre
       'font-size': 13,
       fill: '#222',
     },
-    `<title>${escaped(title)}</title>`,
+    titleOf(title),
     element('rect', { width, height, fill: '#fff' }),
     ...children,
   ) + '\n'

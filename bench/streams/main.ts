@@ -1,28 +1,37 @@
 import { writeFileSync } from 'node:fs'
 import { distinctUntilChanged, map, type Observable } from 'rxjs'
 import { SimulatedCluster } from '../../src/testing/index.js'
-import { colors } from '../charts/chart.js'
-import { drawing, element, line, type Svg, text } from '../charts/svg.js'
+import { card, cardWidth } from '../charts/card.js'
+import { element, line, type Svg, text } from '../charts/svg.js'
 import type { Run } from '../lib/report.js'
 
 const figure = 'images/streams.svg'
 const title = 'What the streams of a node emit while its peers write, join, crash and leave'
-const durationMs = 10_000
-const width = 860
-const left = 130
-const right = 830
-const top = 46
-const rowHeight = 62
+const description =
+  'A marble diagram of three streams of ada. Each write of a peer appears on updates$. ' +
+  'A start, a crash and a leave change peers$. Only the crash appears on failures$.'
+const durationMs = 9500
+const top = 52
+const bottom = 432
+/** The distance between the lines of two streams, and the place of the first. */
+const columnWidth = 82
+const left = 176
 
 interface Mark {
   readonly atMs: number
   readonly label: string
 }
 
-interface Row {
+interface Stream {
   readonly name: string
-  readonly color: string
+  readonly color: 'blue' | 'green' | 'red'
   readonly marks: readonly Mark[]
+}
+
+/** What the peers have done, and what the streams of ada have emitted. */
+interface Recording {
+  readonly actions: readonly Mark[]
+  readonly streams: readonly Stream[]
 }
 
 /** Draws a marble diagram of a simulated run. */
@@ -30,11 +39,11 @@ export const run: Run = ({ write }) => {
   const svg = draw(simulate())
   if (write) writeFileSync(`docs/${figure}`, svg)
   return Promise.resolve(
-    `![${title}](../${figure})\n\nThree simulated nodes, with default options and a latency of 1 ms.`,
+    `![${description}](../${figure})\n\nThree simulated nodes, with default options and a latency of 1 ms.`,
   )
 }
 
-const simulate = (): Row[] => {
+const simulate = (): Recording => {
   const cluster = new SimulatedCluster<{ load: number }>({ link: { latencyMs: 1 } })
   const start = (name: string) => cluster.start(name, { options: { name } })
   const ada = start('ada')
@@ -42,7 +51,7 @@ const simulate = (): Row[] => {
   cluster.advanceBy(5000)
 
   const startMs = cluster.scheduler.now()
-  const record = (name: string, color: string, labels$: Observable<string>): Row => {
+  const record = (name: string, color: Stream['color'], labels$: Observable<string>): Stream => {
     const marks: Mark[] = []
     labels$.subscribe((label) => marks.push({ atMs: cluster.scheduler.now() - startMs, label }))
     return { name, color, marks }
@@ -50,43 +59,56 @@ const simulate = (): Row[] => {
   const livePeers$ = ada.peers$.pipe(
     map((peers) => [...peers.values()].flatMap(({ name, status }) => (status === 'alive' ? [name] : [])).join(', ')),
     distinctUntilChanged(),
-    map((names) => `alive: ${names || 'none'}`),
+    map((names) => names || 'none'),
   )
   const streams = [
-    record('ada.updates$', colors.blue, ada.updates$.pipe(map(({ peer, key, value }) => `${peer}: ${key} = ${value}`))),
-    record('ada.peers$', colors.green, livePeers$),
-    record('ada.failures$', colors.red, ada.failures$.pipe(map(({ peer }) => `${peer} has failed`))),
+    record('updates$', 'blue', ada.updates$.pipe(map(({ peer, value }) => `${peer} ${value}`))),
+    record('peers$', 'green', livePeers$),
+    record('failures$', 'red', ada.failures$.pipe(map(({ peer }) => peer))),
   ]
   const actions = [
-    { atMs: 1000, label: "bob.set('load', 0.3)", act: () => bob.set('load', 0.3) },
-    { atMs: 3000, label: 'cem starts', act: () => start('cem') },
-    { atMs: 5000, label: "cem.set('load', 0.8)", act: () => cluster.gossip('cem').set('load', 0.8) },
-    { atMs: 7000, label: 'bob is killed', act: () => cluster.crash('bob') },
-    { atMs: 9000, label: 'cem.leave()', act: () => cluster.leave('cem') },
+    { atMs: 1000, label: 'bob sets 0.3', act: () => bob.set('load', 0.3) },
+    { atMs: 3000, label: 'cleo starts', act: () => start('cleo') },
+    { atMs: 5000, label: 'cleo sets 0.8', act: () => cluster.gossip('cleo').set('load', 0.8) },
+    { atMs: 7000, label: 'bob crashes', act: () => cluster.crash('bob') },
+    { atMs: 9000, label: 'cleo leaves', act: () => cluster.leave('cleo') },
   ]
   for (const { atMs, act } of actions) cluster.scheduler.schedule(act, atMs)
   cluster.advanceBy(durationMs)
-  return [{ name: 'the peers', color: '#777', marks: actions }, ...streams]
+  return { actions, streams }
 }
 
-const xOf = (atMs: number): number => left + ((right - left) * atMs) / durationMs
+const yOf = (atMs: number): number => top + ((bottom - top) * atMs) / durationMs
 
-const draw = (rows: readonly Row[]): Svg => {
-  const bottom = top + (rows.length - 0.5) * rowHeight
-  const seconds = Array.from({ length: durationMs / 1000 + 1 }, (_, second) => [
-    line(xOf(second * 1000), top, xOf(second * 1000), bottom, { stroke: '#eee' }),
-    text(xOf(second * 1000), bottom + 16, `${second} s`, { 'text-anchor': 'middle', fill: '#777' }),
+/** Time runs downwards, so that the labels fit on a phone. */
+const draw = ({ actions, streams }: Recording): Svg => {
+  const rows = actions.flatMap(({ atMs, label }) => [
+    line(16, yOf(atMs), cardWidth - 16, yOf(atMs), { class: 'grid' }),
+    text(16, yOf(atMs) - 8, label),
+    text(16, yOf(atMs) + 18, `${atMs / 1000} s`, { class: 'muted' }),
   ])
-  const lines = rows.map(({ name, color, marks }, index) => {
-    const y = top + index * rowHeight
-    return [
-      text(left - 18, y + 4, name, { 'text-anchor': 'end', 'font-weight': 'bold', fill: color }),
-      line(left, y, right, y, { stroke: color, 'stroke-width': 1.5 }),
-      ...marks.flatMap(({ atMs, label }) => [
-        element('circle', { cx: xOf(atMs), cy: y, r: 7, fill: color }),
-        text(xOf(atMs), y - 14, label, { 'text-anchor': 'middle' }),
-      ]),
-    ]
-  })
-  return drawing(width, bottom + 30, title, ...seconds.flat(), ...lines.flat())
+  return card(bottom + 24, title, text(16, 28, 'The peers', { 'font-weight': 600 }), ...rows, ...streams.map(column))
+}
+
+const column = ({ name, color, marks }: Stream, index: number): Svg => {
+  const x = left + index * columnWidth
+  const marbles = marks.flatMap(({ atMs, label }) => [
+    element('rect', {
+      x: x - 36,
+      y: yOf(atMs) - 12,
+      width: 72,
+      height: 24,
+      rx: 12,
+      class: 'card',
+      stroke: 'currentColor',
+    }),
+    text(x, yOf(atMs) + 4.5, label, { 'font-size': 13 }),
+  ])
+  return element(
+    'g',
+    { class: color, 'text-anchor': 'middle', 'stroke-width': 1.5 },
+    text(x, 28, name, { 'font-weight': 600 }),
+    line(x, top - 12, x, bottom + 8, {}),
+    ...marbles,
+  )
 }
