@@ -50,7 +50,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   'shared-map': {
     description: 'confirmed writes, the start of a node, and the end of the writer of a large map',
-    page: 'docs/guides/shared-map.md',
+    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },

@@ -4,7 +4,8 @@ import type { Observable, Unsubscribable } from 'rxjs'
 export interface Jobs extends AsyncDisposable {
   /**
    * Runs `work` at the times of a cron expression. Runs of one job follow each other and do not overlap. Unsubscribing removes the job
-   * from this node, after a run that has begun.
+   * from this node, after a run that has begun. Only ready nodes that have registered the job run it, so two versions of a service may
+   * have different jobs.
    *
    * @param name Identifies the job in the cluster.
    * @param expression Five fields, or six with seconds first, in the syntax of croner.
@@ -134,9 +135,12 @@ export interface JobOptions {
    */
   readonly maxAttempts?: number | undefined
   /**
-   * A run fails if an attempt takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1.
+   * A run fails if an attempt takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1. Its
+   * `signal` then aborts. The next run does not wait for work that ignores the signal.
    *
    * @defaultValue No limit. Another node repeats a run that blocks its process for a minute, the next one after two more, and so on.
+   *   The nodes also wait this long after a crash that they cannot tell from a blocked process: one behind a proxy, or one that happened
+   *   before any of them had joined.
    */
   readonly timeoutMs?: number | undefined
 }
@@ -145,6 +149,9 @@ export interface JobOptions {
 export interface ScheduleOptions extends JobOptions {
   /**
    * The IANA time zone of the expression, like `'Europe/Berlin'`.
+   *
+   * When the clocks change, a job at fixed times, such as `0 2,14 * * *`, still runs once for each of them: a skipped time runs at the
+   * moment of the change, and a repeated time runs at its first occurrence. An expression with a `*` in its time of day follows the clock.
    *
    * @defaultValue `'UTC'`, so that machines with different settings agree.
    */

@@ -15,6 +15,7 @@ import { Values } from './values.js'
  *
  * @param name Tells the maps of a cluster apart. 1 to 64 characters, without a slash.
  * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already or has stopped.
+ * @see docs/guides/shared-map.md
  * @example
  * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })
  * await gossip.start()

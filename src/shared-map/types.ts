@@ -13,7 +13,10 @@ export interface SharedMapOptions {
   readonly schema?: Schema | Schema[string] | undefined
   /**
    * The path of a file in which this node keeps the map, so that it survives a stop of the whole cluster. Each process and each map
-   * needs a file of its own.
+   * needs a file of its own. A new file is readable only by its owner.
+   *
+   * The node appends a change within half a second, and always before `replicated` and `leave` resolve. It rewrites the file only when
+   * that has grown to twice the size of the map, so a deleted value may stay on the disk until then.
    *
    * @defaultValue The map is only in memory.
    */
@@ -75,13 +78,20 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
    *
    * After the map has closed, writes are ignored, and the first one is reported on `diagnostics$`.
    *
-   * @param expiry When the value disappears. The remaining time travels with it, so the clocks may differ. By default it stays.
+   * @param expiry When the value disappears. The remaining time travels with it, so the clocks may differ. On each node, the
+   *   value lasts longer by the time that it took to arrive there. By default it stays.
    * @throws `UnknownKeyError` or `ValueError`, like `set` of the node. `limit` is set for a value above 1 MiB and for a
    *   full map. Nothing is written then.
    * @example flags.set('maintenance', true, { ttlMs: 3_600_000 })
    */
   set<K extends keyof W & string>(key: K, value: Writable<W[K]>, expiry?: Expiry): void
-  /** Deletes a key, also if this node has not seen its value yet. Otherwise like `set`. */
+  /**
+   * Deletes a key, also if this node has not seen its value yet. Otherwise like `set`.
+   *
+   * The map remembers a deletion, so that an old file or a node that returns from a partition cannot bring the value back. It forgets
+   * the deletion once an hour has passed and about 10,000 later deletions have followed. It remembers an expired value by that rule,
+   * too, but one above 4 KiB only for the hour.
+   */
   delete(key: keyof V & string): void
   /**
    * Resolves when peers hold the writes that this node has made so far, and the `file` of this node holds them, too. The result is

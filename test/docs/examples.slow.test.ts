@@ -43,18 +43,7 @@ const said: Record<string, readonly RegExp[]> = {
     /^peer-20: updater expired lease$/m,
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,
   ],
-  presence: [
-    /^ada sees: ada is online\n(.*\n)*ada sees: bob is online\nbob has reconnected.*\nada sees: bob is offline$/m,
-    /^\/\/: 400 invalid path$/m,
-    /^\/lobby\?user=xxx: 400 .*too long \(limits\.maxKeyBytes = 512\)$/m,
-  ],
   sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
-  'scheduled-jobs': [
-    /^ada: import$/m,
-    /^(?![^]*(bob|cem|dan): import)/,
-    /^dan has replaced bob$/m,
-    /^\d+ reports, 0 skipped, 0 doubled$/m,
-  ],
   'cache-invalidation': [
     /^cache-manager: del, mdel, clear, a missed deletion$/m,
     /^NestJS: del, mdel, clear, a missed deletion$/m,

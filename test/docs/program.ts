@@ -49,6 +49,8 @@ export const start = (
         throw new Error(`the program has not printed "${String(text)}", but:\n${output$.value}`)
       }),
     /** Resolves with the exit code and the signal that ended the process. */
+    exited,
+    /** Sends a signal, and resolves like `exited`. */
     end(signal: NodeJS.Signals) {
       child.kill(signal)
       return exited

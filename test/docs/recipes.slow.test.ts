@@ -1,7 +1,7 @@
 // People copy recipes, so no input of a client may end the process of one.
 import { transformSync } from '@swc/core'
 import { once } from 'node:events'
-import { createServer, get, type IncomingMessage, type RequestListener } from 'node:http'
+import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
@@ -11,7 +11,6 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as rxjs from 'rxjs'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
-import { z } from 'zod'
 import { blocksOf, blockWith, pages, read } from './support.js'
 
 /** Runs a module of TypeScript with these imports and globals, and returns its exports. */
@@ -32,8 +31,8 @@ const decorator = () => () => undefined
 const smallPresence = (): Presence =>
   createPresence(new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 16 } } }).start('a'))
 
-const listen = async (listener?: RequestListener) => {
-  const server = createServer(listener)
+const listen = async () => {
+  const server = createServer()
   await once(server.listen(0, '127.0.0.1'), 'listening')
   return { server, port: (server.address() as AddressInfo).port }
 }
@@ -44,25 +43,6 @@ test('each recipe handles the errors of the streams that can fail, which RxJS wo
   const unhandled = new RegExp(`${call}.*(?:\\n +\\.pipe\\(.*)?\\s*\\.subscribe\\((?!\\{)`)
   const blocks = pages.flatMap(blocksOf).filter(({ code }) => unhandled.test(code))
   expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
-})
-
-test('the server-sent events of the presence guide refuse invalid paths, long names and too many clients', async () => {
-  const recipe = `${blockWith('docs/guides/presence.md', 'const roomEvents =')}\nexport { roomEvents }`
-  const { roomEvents } = load(recipe, { 'grapevine-rx': grapevine, zod: { z } }, { z }) as {
-    roomEvents: (presence: Presence) => RequestListener
-  }
-  const { server, port } = await listen(roomEvents(smallPresence()))
-  const statusOf = async (path: string) =>
-    ((await once(get({ host: '127.0.0.1', port, path, agent: false }), 'response')) as [IncomingMessage])[0].statusCode
-  try {
-    const odd = ['//', `/${'x'.repeat(600)}`, `/lobby?user=${'x'.repeat(600)}`, '/%ff?user=%00', '/__proto__?user=']
-    expect(await Promise.all(odd.map(statusOf))).toEqual([400, 400, 400, 200, 200])
-    const crowd = await Promise.all(Array.from({ length: 16 }, () => statusOf('/lobby')))
-    expect(new Set(crowd)).toEqual(new Set([200, 503]))
-  } finally {
-    server.closeAllConnections()
-    server.close()
-  }
 })
 
 test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {

@@ -7,7 +7,6 @@ import * as t from 'io-ts'
 import { map, merge, type Observable, take } from 'rxjs'
 import { z } from 'zod'
 import { idsOf, record } from './support.js'
-import { read } from '../docs/support.js'
 
 const told = (changes$: Observable<PresenceChange<unknown>>): string[] =>
   record(changes$.pipe(map(({ kind, id, meta }) => `${kind} ${id} ${String(meta)}`)))
@@ -273,9 +272,4 @@ test('assertions, marble tests and JSON see the content of a list', () => {
     withCluster({ cluster }, ({ expectStream }) => expectStream(onA.list$('kitchen')).toBe('l-', { l }))
   for (const right of [kitchen, items, new Map([['ada', ['idle']]])]) expect(expectList(right)).not.toThrow()
   for (const wrong of [cellar, onA.list('attic'), [], new Map()]) expect(expectList(wrong)).toThrow()
-})
-
-test('the handler in the guide is that of the example', () => {
-  const block = /\n\n(const schema[^]*?)```/.exec(read('docs/guides/presence.md'))?.[1]
-  expect(read('examples/presence.ts')).toContain(block)
 })

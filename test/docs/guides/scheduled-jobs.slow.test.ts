@@ -1,0 +1,43 @@
+import { closeAll } from '../../network/transport/sockets.js'
+import { reservePorts } from '../../support/ports.js'
+import { start } from '../program.js'
+import { blockWith } from '../support.js'
+
+const page = 'docs/guides/scheduled-jobs.md'
+
+afterEach(closeAll)
+
+const runIdsIn = (text: string): string[] => text.match(/report@[\dT:.-]+Z/g) ?? []
+
+/** The block of the page that contains this text, with the id of a real run. */
+const printed = (text: string, runId = '') => blockWith(page, text).replace(/report@[\dT:.-]+Z/g, runId)
+
+test('one process of the jobs guide sends the report, and the other repeats it after a crash and finishes it at Ctrl-C', async () => {
+  const port = await reservePorts()
+  const code = blockWith(page, '// report.mjs')
+    .replaceAll('9000-9009', `${port}-${port + 9}`)
+    .replace('*/10 * * * * *', '*/5 * * * * *')
+  const startProcess = async (name: string) => {
+    const program = start(code, [name])
+    await program.prints(`${name} is ready\n`)
+    return program
+  }
+
+  const bob = await startProcess('bob')
+  const ada = await startProcess('ada')
+  expect(ada.output()).toContain(blockWith(page, 'ada is ready'))
+
+  // The crash needs a run that has only just begun, after one that has ended.
+  const sentCount = bob.output().match(/^sent /gm)?.length ?? 0
+  await bob.prints(new RegExp(`(^sent [^]*){${sentCount + 1}}^sending .*\n`, 'm'))
+  expect(ada.output()).not.toContain('sending')
+  await bob.end('SIGKILL')
+  const runIds = runIdsIn(bob.output())
+  expect(bob.output()).toContain(printed('attempt 1', runIds[0]))
+
+  const interruptedId = runIds.at(-1)
+  await ada.prints(printed('job-repeated', interruptedId))
+  expect(ada.output()).not.toContain('sent ')
+  expect(await ada.end('SIGINT')).toEqual([0, null])
+  await ada.prints(printed('sent report@2027-01-05T09:30:10', interruptedId))
+}, 120_000)

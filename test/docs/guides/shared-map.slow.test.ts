@@ -1,0 +1,44 @@
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { closeAll } from '../../network/transport/sockets.js'
+import { sourceFlags } from '../../support/node-flags.js'
+import { reservePorts } from '../../support/ports.js'
+import { start } from '../program.js'
+import { blockWith, root } from '../support.js'
+
+const page = 'docs/guides/shared-map.md'
+
+afterEach(closeAll)
+
+test('the flag of the shared map guide reaches both services, outlives their replacement, and ends with the last of them', async () => {
+  const port = await reservePorts()
+  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('9000-9009', `${port}-${port + 9}`)
+  const off = blockWith(page, 'the new checkout is off')
+  const on = blockWith(page, 'the new checkout is on')
+  const startShop = async (firstLine: string) => {
+    const shop = start(onOwnPorts('// shop.mjs'))
+    const output = await shop.prints(/the new checkout is .*\n/)
+    expect(output.match(/the new checkout is .*\n/g)).toEqual([firstLine])
+    return shop
+  }
+
+  const first = await startShop(off)
+  const second = await startShop(off)
+  const script = start(onOwnPorts('// switch.mjs'), ['on'])
+  expect(await script.exited).toEqual([0, null])
+  expect(await script.prints('\n')).toBe('saved\n')
+  await Promise.all([first.prints(on), second.prints(on)])
+
+  const [, , ...args] = onOwnPorts('npx grapevine-rx map').trim().split(' ')
+  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  expect(stdout).toMatch(/newCheckout.*true/)
+
+  expect(await first.end('SIGINT')).toEqual([0, null])
+  const third = await startShop(on)
+  await second.end('SIGKILL')
+  const fourth = await startShop(on)
+
+  for (const shop of [third, fourth]) expect(await shop.end('SIGINT')).toEqual([0, null])
+  await startShop(off)
+}, 120_000)
