@@ -1,7 +1,7 @@
+import assert from 'node:assert/strict'
 import { runInNewContext } from 'node:vm'
 import * as rxjs from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
-import { createMessages } from '../../src/messages/index.js'
 import * as protocol from '../../src/protocol/index.js'
 import * as testing from '../../src/testing/index.js'
 import { blockWith } from './support.js'
@@ -9,24 +9,26 @@ import { blockWith } from './support.js'
 /** Without their imports and type arguments, these blocks are plain JavaScript. */
 function runBlock(path: string, text: string): unknown {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  const imports = { ...rxjs, ...testing, ...protocol, createMessages, TestScheduler, expect }
+  const imports = { ...rxjs, ...testing, ...protocol, TestScheduler, assert, expect }
   return runInNewContext(`(async () => {${code}})()`, imports)
 }
 
 test.each([
   ['README.md', 'withCluster('],
-  ['docs/guides/testing.md', 'runUntil('],
-  ['docs/guides/testing.md', 'settle('],
-  ['docs/guides/testing.md', 'withCluster('],
-  ['docs/guides/testing.md', 'testScheduler.run('],
+  ['docs/guides/testing-faults.md', 'runUntil('],
+  ['docs/guides/testing-marbles.md', 'withCluster('],
+  ['docs/guides/testing-marbles.md', 'testScheduler.run('],
   ['docs/reference/protocol-streams.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', async (path, text) => {
   await expect(runBlock(path, text)).resolves.toBeUndefined()
 })
 
-test('the test in docs/guides/testing.md with "inputCostMs" passes [slow]', async () => {
-  await expect(runBlock('docs/guides/testing.md', 'inputCostMs')).resolves.toBeUndefined()
-})
+test.each(['switchOff(', 'inputCostMs'])(
+  'the test in docs/guides/testing-faults.md with "%s" passes [slow]',
+  async (text) => {
+    await expect(runBlock('docs/guides/testing-faults.md', text)).resolves.toBeUndefined()
+  },
+)
 
 test('the sum in docs/guides/services.md adds the values of all nodes, and drops that of a failed node', () => {
   const cluster = new testing.SimulatedCluster()
