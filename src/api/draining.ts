@@ -125,8 +125,12 @@ export class Draining {
   }
 
   #reportTimeout(timeoutMs: number): void {
-    const names = new Set([...this.#awaited].map(({ name }) => name))
-    const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${[...names].join(', ')}; end it when the node drains, or raise "timeoutMs"`
+    const awaited = [...this.#awaited]
+    const names = new Set(awaited.map(({ name }) => name))
+    const advice = awaited.every(({ isHandover }) => isHandover)
+      ? 'a handover waits for peers, so raise "timeoutMs" if they are slow, but not if they have crashed'
+      : 'end it when the node drains, or raise "timeoutMs"'
+    const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${[...names].join(', ')}; ${advice}`
     this.driver.report({ kind: 'leave-timeout', message })
   }
 }

@@ -56,6 +56,8 @@ export class SimulatedGossip implements SocketEvents {
     this.#whenConnected(() => (owner.links.encodes ? this.#session.send(message) : this.#writeFrame(message, bytes)))
   }
 
+  readonly isOpen = (): boolean => !this.#hasEnded
+
   /** The transport closes. The messages that wait for the connection or for its handshake still leave. */
   stop(): void {
     this.#whenConnected(() => this.#session.end())

@@ -217,7 +217,7 @@ export class SimulatedTransport implements Transport {
       dialled,
       isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),
       received: (content) => {
-        this.#received.next({ from, remote, content, reply: gossip.send })
+        this.#received.next({ from, remote, content, reply: gossip.send, isOpen: gossip.isOpen })
         // A new route serves one exchange.
         if (route === 'new') this.network.later(() => gossip.end(), 0)
       },

@@ -145,6 +145,17 @@ describe('beyond the guarantee', () => {
     expect(await fleet.addToAll('b')).toEqual([2])
   })
 
+  test('the last process waits for a failed one, and does not promise that a longer wait helps', async () => {
+    const fleet = new CounterFleet(['a', 'b'])
+    await fleet.addToAll('a')
+    fleet.cluster.crash('b')
+    fleet.cluster.advanceBy(5000)
+    await fleet.leave('a')
+    const timeout = fleet.diagnostics.find(({ kind }) => kind === 'leave-timeout')
+    expect(timeout?.message).toMatch(/raise "timeoutMs" if they are slow, but not if they have crashed$/)
+    expect(fleet.problems).toContain('entities-not-handed-over')
+  })
+
   test('the last process reports that its entities end with it', async () => {
     const fleet = new CounterFleet(['a'])
     await fleet.addToAll('a')

@@ -15,7 +15,6 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { BoundedMap } from '../lib/bounded-map.js'
 import { exhaustMapBy, mapToMany, perform } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome } from '../rounds/exchange.js'
@@ -23,8 +22,9 @@ import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/me
 import type { State } from '../state/node-state.js'
 import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { keptOrigin, type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
-import { indirectFailureRate, maxHelpers, maxOrigins, minHelpers } from '../state/tuning.js'
+import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
+import { indirectFailureRate, maxHelpers, minHelpers } from '../state/tuning.js'
+import { InboundConnections } from './inbound-connections.js'
 import type { Evaluation } from './phi-evaluations.js'
 import { isHelping, probeOf, resultOf } from './probes.js'
 
@@ -166,7 +166,7 @@ export const callBackRequests = (state: State<'own'>, peer: Replica, helpers: re
   helpers.flatMap((helper) => probeMessage(state, peer, 'call-back').map((message) => sendTo(helper, message)))
 
 /**
- * Asks a peer to probe the node that wants a call back. The request goes over the connection of the peer's last digest, because that is
+ * Asks a peer to probe the node that wants a call back. The request goes over the connections that the peer has opened, because they are
  * the only way to a peer whose port is blocked. A node without such a connection does nothing.
  */
 export const callBacks = (
@@ -175,23 +175,18 @@ export const callBacks = (
   state: State<'own' | 'peers'>,
 ): Observable<Outgoing> =>
   defer(() => {
-    const origins = new BoundedMap<PeerName, Origin>(maxOrigins)
-    const digests$ = merged$.pipe(
-      filter(({ message }) => message.type === 'digest'),
-      perform(({ message, origin }) => {
-        origins.set(message.sender.name, keptOrigin(origin))
-      }),
-    )
+    const inbound = new InboundConnections()
+    const arrivals$ = merged$.pipe(perform((merged) => inbound.note(merged)))
     const requests$ = messages$.pipe(
       filter(({ result }) => result === 'call-back'),
       mapToMany(({ peer, sender }) => {
-        const origin = origins.get(peer.name)
         const asker = state.peers.get(sender)
-        if (origin === undefined || asker === undefined) return []
-        return probeMessage(state, asker, undefined).map((message) => replyTo(origin, message))
+        if (asker === undefined) return []
+        const messages = probeMessage(state, asker, undefined)
+        return inbound.from(peer.name).flatMap((origin) => messages.map((message) => replyTo(origin, message)))
       }),
     )
-    return merge(digests$, requests$)
+    return merge(arrivals$, requests$)
   })
 
 const probeMessage = (state: State<'own'>, peer: Replica, result: IndirectProbe['result']) =>

@@ -1,5 +1,4 @@
 import { defer, filter, map, merge, type Observable, tap } from 'rxjs'
-import { BoundedMap } from '../lib/bounded-map.js'
 import { type Emit, handle, mapToMany } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Rumor } from '../replication/rumors.js'
@@ -7,12 +6,13 @@ import { raiseHeartbeat } from '../replication/upkeep.js'
 import { announcementOf } from '../state/digests/scuttle-depth.js'
 import { Suspicion } from '../state/evidence/suspicion.js'
 import type { PeerState } from '../state/maps/peer-state.js'
-import type { PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
+import type { RumorMessage, SuspicionReport } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { keptOrigin, type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
-import { confirmPhi, maxHeartbeatsAhead, maxOrigins, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
+import { type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
+import { confirmPhi, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
+import { InboundConnections } from './inbound-connections.js'
 import type { Unreached } from './indirect-probes.js'
 import type { Evaluation } from './phi-evaluations.js'
 
@@ -128,7 +128,7 @@ export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'ow
 
 /**
  * Sends a suspected or failed peer the suspicion that it has to refute (Lifeguard's buddy system): in each exchange with it, and at once
- * over the last connection that it opened. Behind a firewall or a dead proxy, that is the only way to reach it.
+ * over the connections that it has opened.
  */
 export const suspectNotices = (
   suspects$: Observable<Replica>,
@@ -136,24 +136,23 @@ export const suspectNotices = (
   state: State<'own' | 'peers'>,
 ): Observable<Outgoing> =>
   defer(() => {
-    const origins = new BoundedMap<PeerName, Origin>(maxOrigins)
+    const inbound = new InboundConnections()
     const notified = new WeakSet<Suspicion>()
-    const notice = ({ suspicionReport: report }: Replica, origin: Origin | undefined): Outgoing[] =>
-      report && origin ? smallRumor(state, { suspicions: [report] }).map((message) => replyTo(origin, message)) : []
+    const notice = ({ suspicionReport: report }: Replica, origin: Origin): Outgoing[] =>
+      report ? smallRumor(state, { suspicions: [report] }).map((message) => replyTo(origin, message)) : []
     const inExchanges$ = merged$.pipe(
-      handle(({ message: { type, sender }, origin }, emit: Emit<Outgoing>) => {
-        // The connection to a seed ends with its exchange. The rumors that follow arrive over one that lasts.
-        const isNewer = type === 'digest' || (type === 'rumor' && origins.has(sender.name))
-        if (isNewer) origins.set(sender.name, keptOrigin(origin))
+      handle((merged, emit: Emit<Outgoing>) => {
+        inbound.note(merged)
+        const { type, sender } = merged.message
         const peer = type === 'digest' || type === 'reply' ? state.peers.get(sender.name) : undefined
-        if (peer?.generation === sender.generation) notice(peer, origin).forEach(emit)
+        if (peer?.generation === sender.generation) notice(peer, merged.origin).forEach(emit)
       }),
     )
     const atOnce$ = suspects$.pipe(
       handle((peer, emit: Emit<Outgoing>) => {
         if (peer.suspicion === undefined || notified.has(peer.suspicion)) return
         notified.add(peer.suspicion)
-        notice(peer, origins.get(peer.name)).forEach(emit)
+        for (const origin of inbound.from(peer.name)) notice(peer, origin).forEach(emit)
       }),
     )
     return merge(inExchanges$, atOnce$)

@@ -12,6 +12,8 @@ export interface Origin {
   readonly names?: readonly string[] | undefined
   /** Sends a message back over the same connection. The core never calls it, and returns a `reply` effect instead. */
   readonly reply: (message: Message) => void
+  /** Whether the connection still takes a reply. Left out if the transport cannot tell. */
+  readonly isOpen?: (() => boolean) | undefined
 }
 
 /** A message of another node. */
@@ -48,7 +50,7 @@ export const sendTo = ({ address }: Pick<Sender, 'address'>, message: Message): 
 export const replyTo = (origin: Origin, message: Message): Outgoing => ({ kind: 'reply', origin, message })
 
 /** A copy of an origin that may be kept: it does not hold the message that came with it in memory. */
-export const keptOrigin = ({ from, reply }: Origin): Origin => ({ from, reply })
+export const keptOrigin = ({ from, reply, isOpen }: Origin): Origin => ({ from, reply, isOpen })
 
 type SenderState = { readonly settings: Settings; readonly sizes: Sizes; readonly own: PeerState }
 

@@ -212,8 +212,10 @@ export const maxHeartbeatsAhead = 65_536
 export const minBackoffRounds = 8
 export const maxBackoffRounds = 64
 
-/** The most inbound connections that are remembered for suspects and for call backs. Only a few peers dial each node regularly. */
+/** The most peers whose inbound connections are remembered for suspects and for call backs. Only a few dial each node regularly. */
 export const maxOrigins = 16
+/** A peer has one connection that lasts, and for a moment a few that serve one exchange each. */
+export const maxOriginsPerPeer = 4
 
 /** How many entries one turn of the event loop handles, if the work grows with the state. That takes a few milliseconds. */
 export const entriesPerTurn = 1000

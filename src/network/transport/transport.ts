@@ -19,6 +19,8 @@ export interface Received {
   readonly names?: readonly string[] | undefined
   /** Sends a message back over the same connection. Does nothing if that is closed. */
   readonly reply: (message: Message) => void
+  /** Whether that connection is still open. With it, a node finds the connection that leads to a peer whose port is blocked. */
+  readonly isOpen?: (() => boolean) | undefined
 }
 
 /**

@@ -12,13 +12,17 @@ import { ofKind } from '../../../src/core/lib/operators.js'
 import type { RumorMessage, SuspicionReport } from '../../../src/core/state/messages/message.js'
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { delta } from '../support/make.js'
-import { digest, inFramesOf, like, origin, rumor, type Scene, suspicion } from '../support/scene.js'
+import { digest, inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
 
-const pooled = { ...origin, from: 'pooled:1' }
+const pooled = { from: 'pooled:1', reply: () => undefined }
+const ended = { from: 'ended:1', reply: () => undefined, isOpen: () => false }
 const told = (report: SuspicionReport) => rumor('a', { suspicions: [report] })
 const heartbeat = (heartbeat: number) => rumor('a', { deltas: [delta({ heartbeat })] })
 
-/** s: a suspects p at heartbeat 50, c: b confirms it, o: an old heartbeat, r: the refutation, d: a digest of p. */
+/**
+ * s: a suspects p at heartbeat 50, c: b confirms it, o: an old heartbeat, r: the refutation, d: a digest of p.
+ * p: a rumor of p over its pooled connection, e: a digest of p over a connection that has ended.
+ */
 const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicion('a')) => {
   peers('p', 'a', 'b')
   const merged$ = receive(marbles, {
@@ -28,6 +32,7 @@ const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicio
     r: heartbeat(51),
     d: digest('p'),
     p: { ...rumor('p'), origin: pooled },
+    e: { ...digest('p'), origin: ended },
   })
   const heard$ = heardSuspicions(merged$, state)
   return { merged$, heard$, suspects$: suspectedByOthers(heard$, state).pipe(share()) }
@@ -63,7 +68,7 @@ describe('the suspicion of a peer', () => {
     inFramesOf(50, (scene) => scene.see(hearing(scene, 's', { ...suspicion('a'), ...parts }).heard$, '--')),
   )
 
-  test('is sent to the suspect at once over its last connection, and with each of its digests until it is refuted', () =>
+  test('is sent to the suspect at once over its connection, and with each of its digests until it is refuted', () =>
     inFramesOf(50, (scene) => {
       const messages = 'd-s-c-d-r-d-'
       const expected = '--a---b-----'
@@ -75,10 +80,10 @@ describe('the suspicion of a peer', () => {
       scene.see(notices$, expected, { a: [suspicion('a')], b: [suspicion('ab')] })
     }))
 
-  test('is sent over the connection of a later rumor of the suspect, because that of an exchange with a seed ends at once', () =>
+  test('is sent over the connection of a rumor of the suspect, if those of its exchanges with a seed have ended', () =>
     inFramesOf(50, (scene) => {
-      const { suspects$, merged$ } = hearing(scene, 'd-p-s')
-      scene.see(suspectNotices(suspects$, merged$, scene.state), '----n', { n: like({ origin: pooled }) })
+      const { suspects$, merged$ } = hearing(scene, 'e-p-eeeee-s')
+      scene.see(suspectNotices(suspects$, merged$, scene.state), '----------n', { n: like({ origin: pooled }) })
     }))
 
   test('names a heartbeat that the peer cannot have reached, if this node raises it', () =>

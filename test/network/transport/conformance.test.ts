@@ -45,6 +45,17 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     expect(await received).toMatchObject([1, 2, 3].map((i) => ({ from, content: { right: message(i) } })))
   })
 
+  test('tells whether the connection of a message is still open', async () => {
+    const a = await listening()
+    const b = await listening()
+    b.transport.received$.subscribe(({ reply }) => reply(message(2)))
+    a.transport.send(b.address, message(1))
+    const { isOpen } = await next(a.transport.received$)
+    expect(isOpen?.()).toBe(true)
+    await Promise.all([problem(a, 'disconnected'), b.transport.close()])
+    expect(isOpen?.()).toBe(false)
+  })
+
   test('delivers a message to its own address', async () => {
     const { transport, address } = await listening()
     transport.send(address, message(1))

@@ -1,7 +1,7 @@
 /**
  * The inspector as a NestJS module: `grapevine-rx/nestjs/inspector`. Needs the package `prom-client`.
  *
- * @see docs/guides/nestjs.md
+ * @see docs/guides/nestjs-deploys.md#dashboard-and-metrics
  * @module
  */
 import { type DynamicModule, type FactoryProvider, Module } from '@nestjs/common'

@@ -90,6 +90,10 @@ export class Connection {
       })
   }
 
+  get isOpen(): boolean {
+    return this.#stage === 'open'
+  }
+
   use(handler: Handler): void {
     this.#handler = handler
     this.#reader.maxBytes = handler.maxFrameBytes

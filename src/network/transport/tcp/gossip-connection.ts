@@ -91,6 +91,8 @@ export class GossipConnection {
     }
   }
 
+  readonly #isOpen = (): boolean => this.connection.isOpen
+
   #pauseForThisTurn(): void {
     const { stream } = this.connection.socket
     this.#bytesSincePause = 0
@@ -115,6 +117,6 @@ export class GossipConnection {
 
   #emit(content: Either<WireError, Message>): void {
     const { remote, dialled = remote, certificate } = this.connection.socket
-    this.emit({ from: dialled, remote, content, names: certificate?.names, reply: this.send })
+    this.emit({ from: dialled, remote, content, names: certificate?.names, reply: this.send, isOpen: this.#isOpen })
   }
 }
