@@ -3,6 +3,7 @@ import { describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together } from './workload.js'
 import { workloads } from './workloads/index.js'
+import { socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
 
 // Entities with a store run a second cluster, so they have histories of their own.
@@ -27,6 +28,20 @@ test.each([1, 4, 8, 9, 200_096].map(drawPlan))(
     expect(history.counts.get('events')).toBeGreaterThan(0)
   },
 )
+
+test('at least 95 % of the clients of Socket.IO recover in deploys with a pause or a cut link, and none wrongly', async () => {
+  const plans = Array.from({ length: 2 * faultKinds.length }, (_, i) => drawPlan(i + 1))
+  let recoveries = 0
+  let refusals = 0
+  for (const { seed, fault } of plans.filter(({ fault }) => fault.kind === 'pause' || fault.kind === 'cut')) {
+    const history = await runHistory(socketIo, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')
+    recoveries += history.counts.get(`recoveries with the fault ${fault.kind}`) ?? 0
+    refusals += history.counts.get(`refusals with the fault ${fault.kind}`) ?? 0
+  }
+  expect(recoveries + refusals).toBeGreaterThan(50)
+  expect(recoveries / (recoveries + refusals)).toBeGreaterThanOrEqual(0.95)
+})
 
 test('a seed always gives the same history', async () => {
   const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)
