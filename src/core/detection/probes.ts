@@ -179,6 +179,9 @@ const counts = (state: EvidenceState, peer: Replica): boolean => {
   return peer.falseAlarms?.isActive(state.now.awakeMs) !== true || isSilent(state, peer)
 }
 
-/** Whether this node probes the peer for other nodes. */
+/**
+ * Whether this node probes the peer for other nodes. It would overlook a crash of the peer meanwhile, so a few slow replies must not
+ * extend that time.
+ */
 export const isHelping = ({ now, roundTrips }: State<'roundTrips'>, peer: Replica): boolean =>
-  now.awakeMs - peer.helpedMs < 2 * roundTrips.indirectTimeoutMs
+  now.awakeMs - peer.helpedMs < 2 * roundTrips.typicalIndirectTimeoutMs

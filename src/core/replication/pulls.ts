@@ -2,13 +2,16 @@ import {
   defer,
   expand,
   filter,
+  interval,
   map,
   merge,
   type Observable,
+  of,
   type SchedulerLike,
+  startWith,
+  switchMap,
   takeWhile,
   tap,
-  timeout,
   timer,
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
@@ -28,6 +31,7 @@ import {
   maxWindowBytes,
   maxWindowGrowth,
   minWindowBytes,
+  pullRoundTrips,
 } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 
@@ -85,27 +89,38 @@ const progressOf = (
   scheduler: SchedulerLike,
 ): Observable<unknown> => {
   const { source, message } = pull
-  const { roundTrips, settings } = state
   const sentMs = scheduler.now()
-  // The ack timeout would not do: a few replies that a partition has delayed raise it to many seconds, just when this node is behind.
-  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 8 * roundTrips.medianMs)
+  const timeout$ = pullTimeout(state, scheduler)
   // The timeout starts again with each message. A second pull would only queue the same writes behind a slow answer.
   const end$ = merged$.pipe(
     map((merged) => merged.message),
     filter((answer) => answer.type === 'deltas'),
     filter(({ pull, sender }) => pull === message.pull && sender.name === source.sender.name),
-    timeout({ each: timeoutMs, with: () => [undefined], scheduler }),
-    filter((answer) => answer?.hasMore !== true),
+    startWith(undefined),
+    switchMap((answer) => (answer === undefined || answer.hasMore === true ? timeout$ : of(answer))),
     tap((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
   )
   // A full window takes about one ack timeout to arrive.
-  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(
+  const late$ = timer(2 * state.roundTrips.timeoutMs, scheduler).pipe(
     tap(() => {
       pull.isLate = true
     }),
   )
   return merge(end$, late$).pipe(takeWhile(() => source.pull === pull, true))
 }
+
+/**
+ * Emits when a source has been silent for too long. Each check uses the current round-trip time, so a pull that got stuck on a slow
+ * network ends soon after the network has recovered.
+ *
+ * The ack timeout would not do: a few replies that a partition has delayed raise it to many seconds, just when this node is behind.
+ */
+const pullTimeout = ({ roundTrips, settings }: PullState, scheduler: SchedulerLike): Observable<undefined> =>
+  interval(settings.exchangeTimeoutMs, scheduler).pipe(
+    map((index) => (index + 1) * settings.exchangeTimeoutMs),
+    filter((silentMs) => silentMs >= pullRoundTrips * roundTrips.medianMs),
+    map(() => undefined),
+  )
 
 /** Records the versions that the sender of a message has and this node lacks. */
 const noteOffers = (state: PullState, sources: Sources, { message, origin }: Merged): void => {

@@ -102,6 +102,9 @@ export const maxPendingExchanges = 1024
 /** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */
 export const maxSources = 64
 
+/** A pull times out after this many median round trips without a message of its answer, and not before `exchangeTimeoutMs`. */
+export const pullRoundTrips = 8
+
 /** After so many pulls without an answer, anti-entropy takes over. The second pull avoids a connection that has ended meanwhile. */
 export const maxUnansweredPulls = 2
 

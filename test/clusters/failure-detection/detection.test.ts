@@ -192,7 +192,7 @@ test('a message that this node could not send is reported, and does not count as
   )
 })
 
-test('a node detects the crash of its only peer within 35 s, even if the network was very slow before [slow]', () => {
+test('a node detects the crash of its only peer within 17 s, even if the network was very slow before [slow]', () => {
   const { cluster, of, violations } = observed()
   cluster.startMany(['a', 'b'])
   cluster.advanceBy(3000) // no new connection could be made on so slow a network
@@ -203,6 +203,6 @@ test('a node detects the crash of its only peer within 35 s, even if the network
   cluster.crash('b')
   cluster.advanceBy(1500) // the last replies arrive
   cluster.network.setLinks({ latencyMs: 1 })
-  expect(cluster.runUntil(() => of('failed').length > failuresBefore, 300_000)).toBeLessThan(35_000)
+  expect(cluster.runUntil(() => of('failed').length > failuresBefore, 300_000)).toBeLessThan(17_000)
   expect(violations).toEqual([])
 })

@@ -49,6 +49,18 @@ test('after a false alarm, failed probes count only when the peer is silent too'
     scene.see(doubtsOf(scene, p, exchanges, 'u'), expected)
   }))
 
+test.each([
+  ['2 s after a few slow replies', [1, 1, 1, 1, 1, 500, 500, 500, 500], '--pppppppp'],
+  ['8 s on a slow network', [500], '                                     --------pp'],
+])('a node that has probed a peer for another node ignores its failed probes for %s', (_, roundTripsMs, expected) =>
+  inFramesOf(1000, (scene) => {
+    const { p } = scene.peers('p')
+    for (const ms of roundTripsMs) scene.state.roundTrips.measured(ms)
+    p.helpedMs = 0
+    scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
+  }),
+)
+
 test('the backoff after false alarms doubles up to 64 rounds, and begins again when the peer answers this node', () =>
   inFramesOf(8000, (scene) => {
     const { p } = scene.peers('p')

@@ -77,6 +77,17 @@ describe('a node whose probe of p has failed', () => {
       scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
     }))
 
+  test.each([
+    ['unreachable', '1 s', '---n-------------'],
+    ['unanswered', '8 s', ' ----------------n'],
+  ] as const)('after a few slow replies, waits for silent helpers about an %s peer for %s', (failure, _, expected) =>
+    inFramesOf(500, (scene) => {
+      for (const ms of [1, 1, 1, 1, 1, 1000, 1000, 1000, 1000]) scene.state.roundTrips.measured(ms)
+      const unreached$ = probing(scene, 'abc', failure, 'hllllllllllllllll').pipe(ofKind('unreached'))
+      scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
+    }),
+  )
+
   test('gives up at once if it cannot connect and has no helper', () =>
     inFramesOf(125, (scene) =>
       scene.see(probing(scene, '', 'unreachable', '-h').pipe(map(({ kind }) => kind)), '-u-', { u: 'unreached' }),

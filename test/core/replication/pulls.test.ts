@@ -178,6 +178,22 @@ describe('a pull without an answer', () => {
       time.expectObservable(pulls$).toBe(expected, firstPulls)
     }))
 
+  // prettier-ignore
+  it.each([
+    ['times out after eight round trips of a slow network',
+      '-----------------------------------------|',
+      'a---------------------------------------A-'],
+    ['times out sooner if that network recovers meanwhile',
+      '---------------f-------------------------|',
+      'a-------------------A---------------------'],
+  ])('%s', (_, recovery, expected) =>
+    inVirtualTime((time) => {
+      const { state, pulls$ } = node(time, 'a', arrivals)
+      state.roundTrips.measured(5)
+      time.hot(recovery).subscribe(() => [1, 1].forEach((ms) => state.roundTrips.measured(ms)))
+      time.expectObservable(pulls$, '^ 41ms !').toBe(expected, firstPulls)
+    }))
+
   it('leaves the writes to anti-entropy after its first timeout, even if the source keeps announcing them', () =>
     inVirtualTime((time) => {
       const arriving = 'a----a----a----a----a-a--|'

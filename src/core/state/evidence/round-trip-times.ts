@@ -4,6 +4,11 @@ import { indirectTimeouts } from '../tuning.js'
 const remembered = 24
 /** A time is dropped after this many rounds. Otherwise a node whose last peer crashed on a slow network would stay slow. */
 const maxAgeRounds = 30
+/**
+ * The median follows the times of this many rounds, so it soon shows that a slow network has recovered. With 10 rounds, two nodes on a
+ * slow link with heavy loss declare each other failed more often.
+ */
+const medianRounds = 15
 /** An ack is overdue after twice the longest remembered time. */
 const timeoutFactor = 2
 /** So many of the longest times are ignored. */
@@ -23,7 +28,7 @@ export class RoundTripTimes {
   #round = 0
   /** An ack that takes longer is overdue. */
   timeoutMs: number
-  /** A typical round trip; 0 without a recent one. */
+  /** A typical round trip of the last rounds; 0 if they had none. */
   medianMs = 0
   /** The longest ack timeout. Later acks are not sampled. */
   readonly maxMs: number
@@ -44,6 +49,11 @@ export class RoundTripTimes {
     return indirectTimeouts * this.timeoutMs
   }
 
+  /** The indirect timeout if all round trips were typical. A few replies that a fault has delayed do not raise it. */
+  get typicalIndirectTimeoutMs(): number {
+    return indirectTimeouts * this.#timeoutFor(this.medianMs)
+  }
+
   measured(ms: number): void {
     this.#times.push({ ms, round: this.#round })
     if (this.#times.length > remembered) this.#times.shift()
@@ -53,16 +63,18 @@ export class RoundTripTimes {
   /** Drops old times. Call it with each round, so that a pause of this node ages none of them. */
   round(): void {
     this.#round += 1
-    while (this.#round - (this.#times[0]?.round ?? Infinity) > maxAgeRounds) {
-      this.#times.shift()
-      this.#update()
-    }
+    while (this.#round - (this.#times[0]?.round ?? Infinity) > maxAgeRounds) this.#times.shift()
+    this.#update()
   }
 
   #update(): void {
-    const sorted = this.#times.map(({ ms }) => ms).sort((a, b) => a - b)
-    this.medianMs = sorted[Math.floor(sorted.length / 2)] ?? 0
-    const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] ?? 0
-    this.timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
+    const sorted = this.#times.toSorted((a, b) => a.ms - b.ms)
+    const recent = sorted.filter(({ round }) => this.#round - round <= medianRounds)
+    this.medianMs = recent[Math.floor(recent.length / 2)]?.ms ?? 0
+    this.timeoutMs = this.#timeoutFor(sorted[Math.max(0, sorted.length - 1 - outliers)]?.ms ?? 0)
+  }
+
+  #timeoutFor(roundTripMs: number): number {
+    return Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * roundTripMs))
   }
 }

@@ -32,3 +32,22 @@ test('a typical round trip is the median', () => {
   expect(after().medianMs).toBe(0)
   expect(after(10, 1000, 20, 30, 5000).medianMs).toBe(30)
 })
+
+describe('after a slow network', () => {
+  const afterRounds = (count: number, fastReplies = 0): RoundTripTimes => {
+    const roundTrips = after(...many(24, 1500))
+    for (let round = 0; round < count; round++) roundTrips.round()
+    for (const ms of many(fastReplies, 2)) roundTrips.measured(ms)
+    return roundTrips
+  }
+
+  test('the median becomes 0 after 15 rounds without a reply, while the ack timeout stays long', () => {
+    expect(afterRounds(15).medianMs).toBe(1500)
+    expect(afterRounds(16)).toMatchObject({ medianMs: 0, timeoutMs: 3000 })
+  })
+
+  test('a few fast replies set the median once the slow ones are older than 15 rounds', () => {
+    expect(afterRounds(15, 3).medianMs).toBe(1500)
+    expect(afterRounds(16, 3).medianMs).toBe(2)
+  })
+})
