@@ -48,6 +48,8 @@ export const start = (
       ).catch(() => {
         throw new Error(`the program has not printed "${String(text)}", but:\n${output$.value}`)
       }),
+    /** Writes to the standard input of the process. */
+    type: (text: string) => void child.stdin.write(text),
     /** Resolves with the exit code and the signal that ended the process. */
     exited,
     /** Sends a signal, and resolves like `exited`. */
@@ -57,3 +59,6 @@ export const start = (
     },
   }
 }
+
+/** Leaves out the lines that a program prints as `severity: message`, because a busy machine may cause some. */
+export const withoutDiagnostics = (output: string): string => output.replace(/^(info|warning): .*\n/gm, '')

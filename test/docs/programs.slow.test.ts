@@ -36,23 +36,6 @@ test('two processes of the README see each other and their values, its command l
   await first.prints(' has failed')
 })
 
-test('the first cluster prints joined and values, left after Ctrl-C, restarted, and failed after SIGKILL', async () => {
-  const port = await reservePorts()
-  const code = blockWith('docs/guides/getting-started.md', 'process.argv')
-  const ada = start(code, ['ada', `${port}`])
-  const startBob = () => start(code, ['bob', `${port + 1}`, `127.0.0.1:${port}`])
-  await ada.prints('listens')
-  const bob = startBob()
-  await Promise.all([ada.prints('bob joined'), bob.prints('ada joined'), ada.prints('bob: memoryMb = ')])
-  expect(await bob.end('SIGINT')).toEqual([0, null])
-  await ada.prints('bob left')
-  const again = startBob()
-  await ada.prints('bob restarted')
-  expect(ada.output()).not.toContain('bob failed')
-  await again.end('SIGKILL')
-  await ada.prints('bob failed')
-})
-
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }

@@ -1,0 +1,61 @@
+import { parseAllDocuments } from 'yaml'
+import { closeAll } from '../../network/transport/sockets.js'
+import { reservePorts } from '../../support/ports.js'
+import { start, withoutDiagnostics } from '../program.js'
+import { blockWith } from '../support.js'
+
+const page = 'docs/guides/deploys.md'
+
+afterEach(closeAll)
+
+test('the users of the deploys guide see no error while a worker is replaced, and one when it is killed', async () => {
+  const port = await reservePorts()
+  const code = blockWith(page, '// app.mjs').replaceAll('9000-9009', `${port}-${port + 9}`)
+  const startApp = async (role: string, name: string, httpPort: number) => {
+    const app = start(code, [role, name, `${httpPort}`])
+    await app.prints(`${name} is ready\n`)
+    return app
+  }
+
+  const api = await startApp('api', 'api-1', port + 10)
+  const oldWorker = await startApp('worker', 'worker-old', port + 11)
+  const users = start(blockWith(page, '// users.mjs').replace('3000', `${port + 10}`))
+  await users.prints('invoice from worker-old\n')
+
+  const newWorker = await startApp('worker', 'worker-new', port + 12)
+  expect(newWorker.output()).toContain(blockWith(page, 'worker-new is ready'))
+  expect((await fetch(`http://127.0.0.1:${port + 12}/ready`)).status).toBe(200)
+  expect(await oldWorker.end('SIGINT')).toEqual([0, null])
+  await oldWorker.prints('worker-old is stopped\n')
+  expect(withoutDiagnostics(oldWorker.output())).toContain(blockWith(page, 'worker-old is draining'))
+  // This request takes as long as any that the users began before it, so they have printed each error of the deploy.
+  expect(await (await fetch(`http://127.0.0.1:${port + 10}`)).text()).toBe('invoice from worker-new')
+  await users.prints('invoice from worker-new\n')
+  expect(users.output()).toBe(blockWith(page, 'invoice from worker-old'))
+
+  await newWorker.end('SIGKILL')
+  await users.prints('RequestError')
+  await api.end('SIGKILL')
+}, 120_000)
+
+type Labels = Readonly<Record<string, string>>
+
+interface Manifest {
+  readonly kind: string
+  readonly metadata: { readonly name: string }
+  readonly spec: { readonly selector: Labels; readonly template?: { readonly metadata: { readonly labels: Labels } } }
+}
+
+test('the seeds of the manifests stand for the pods of both Deployments, and users reach only the api', () => {
+  const manifests = parseAllDocuments(blockWith(page, '# invoices.yaml')).map((document) => document.toJS() as Manifest)
+  const deployments = manifests.filter(({ kind }) => kind === 'Deployment')
+  const behind = (service: string) => {
+    const selector = Object.entries(manifests.find(({ metadata }) => metadata.name === service)!.spec.selector)
+    return deployments
+      .filter(({ spec }) => selector.every(([label, value]) => spec.template?.metadata.labels[label] === value))
+      .map(({ metadata }) => metadata.name)
+  }
+  expect(behind('invoices-gossip')).toEqual(['invoices-api', 'invoices-worker'])
+  expect(behind('invoices')).toEqual(['invoices-api'])
+  for (const { spec } of deployments) expect(JSON.stringify(spec)).toContain('"invoices-gossip:9000"')
+})
