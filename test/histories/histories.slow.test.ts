@@ -29,11 +29,12 @@ test.each([1, 4, 8, 9, 200_096].map(drawPlan))(
   },
 )
 
+// The pauses of these seeds last for over 15 s, so a returning client has to wait for them.
 test('at least 95 % of the clients of Socket.IO recover in deploys with a pause or a cut link, and none wrongly', async () => {
-  const plans = Array.from({ length: 2 * faultKinds.length }, (_, i) => drawPlan(i + 1))
   let recoveries = 0
   let refusals = 0
-  for (const { seed, fault } of plans.filter(({ fault }) => fault.kind === 'pause' || fault.kind === 'cut')) {
+  for (const { seed, fault } of [5, 46, 74, 158].map(drawPlan)) {
+    expect(['pause', 'cut']).toContain(fault.kind)
     const history = await runHistory(socketIo, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')
     recoveries += history.counts.get(`recoveries with the fault ${fault.kind}`) ?? 0
