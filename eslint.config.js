@@ -33,7 +33,7 @@ const subscription = {
 }
 
 export default defineConfig(
-  { ignores: ['**/dist/', 'coverage/', 'examples/nest-and-angular/'] },
+  { ignores: ['**/dist/', 'coverage/', 'examples/nest-and-angular/', 'site/.vitepress/cache/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
   {
@@ -118,6 +118,7 @@ export default defineConfig(
       'src/integrations/angular/**/*.ts',
       'src/cli/**/*.ts',
       'dashboard/**/*.ts',
+      'site/playground/**/*.ts',
     ],
     rules: {
       // The streams of a node never error, and neither does a stream that reconnects.
@@ -202,7 +203,7 @@ export default defineConfig(
 
   {
     name: 'tests, examples, benchmarks',
-    files: ['test/**/*.ts', 'examples/**/*.ts', 'bench/**/*.ts'],
+    files: ['test/**/*.ts', 'site/test/*.ts', 'examples/**/*.ts', 'bench/**/*.ts'],
     rules: {
       '@typescript-eslint/no-empty-function': 'off',
       '@typescript-eslint/no-non-null-assertion': 'off',

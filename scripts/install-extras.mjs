@@ -58,4 +58,6 @@ function install(group) {
 const groups = readdirSync(join(root, 'extras')).filter((name) => !name.startsWith('.'))
 const named = process.argv.slice(2)
 if (!named.every((group) => groups.includes(group))) fail(`Usage: npm run extras -- [${groups.join('] [')}]`)
+// A link in node_modules would not survive this installation, so it comes first.
+if (!existsSync(modules)) execSync('npm ci --no-audit --no-fund', { cwd: root, stdio: ['ignore', 2, 2] })
 for (const group of named.length > 0 ? named : groups) install(group)

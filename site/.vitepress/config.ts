@@ -1,0 +1,67 @@
+import { copyFileSync, mkdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { defineConfig } from 'vitepress'
+import { bundleLibrary } from './library.js'
+import { markdown } from './markdown.js'
+import { attachments, otherFiles, root, sidebar, withIndex } from './pages.js'
+
+// The workflow that publishes the site sets these.
+const { SITE_BASE: base = '/', SITE_REPOSITORY_URL: repositoryUrl } = process.env
+
+const layouts: Record<string, object> = {
+  'index.md': { pageClass: 'first-page', sidebar: false, aside: false, prev: false, next: false },
+  'docs/playground.md': { pageClass: 'wide-page', sidebar: false, aside: false },
+}
+
+await bundleLibrary()
+
+export default defineConfig({
+  title: 'grapevine-rx',
+  description: 'Node processes find each other, share state and notice failures, without Redis or any other server.',
+  base,
+  srcDir: root,
+  srcExclude: otherFiles,
+  rewrites: withIndex,
+  metaChunk: true,
+  ignoreDeadLinks: 'localhostLinks',
+  markdown,
+  head: [['link', { rel: 'icon', href: `${base}logo.svg` }]],
+  // The largest chunk is the index of the search, which loads when the search opens.
+  vite: { publicDir: join(root, 'site/public'), build: { chunkSizeWarningLimit: 2000 } },
+
+  themeConfig: {
+    logo: { src: '/logo.svg', alt: '' },
+    nav: [
+      { text: 'Get started', link: '/docs/guides/getting-started' },
+      { text: 'Guides', link: '/docs/' },
+      { text: 'Playground', link: '/docs/playground' },
+      { text: 'API', link: '/docs/api/', activeMatch: '/docs/api/' },
+      { text: 'Changelog', link: '/CHANGELOG' },
+    ],
+    socialLinks: repositoryUrl === undefined ? [] : [{ icon: 'github', link: repositoryUrl }],
+    sidebar,
+    outline: [2, 3],
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        miniSearch: {
+          searchOptions: {
+            combineWith: 'AND',
+            // The reference repeats most words, and would push the guides down.
+            boostDocument: (id: string) => (id.includes('/api/') ? 0.4 : 1),
+          },
+        },
+      },
+    },
+  },
+
+  transformPageData: ({ relativePath, frontmatter }) => ({ frontmatter: { ...frontmatter, ...layouts[relativePath] } }),
+
+  buildEnd: ({ outDir }) => {
+    for (const path of attachments) {
+      mkdirSync(dirname(join(outDir, path)), { recursive: true })
+      copyFileSync(join(root, path), join(outDir, `${path}.txt`))
+    }
+  },
+})

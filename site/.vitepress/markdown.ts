@@ -1,0 +1,41 @@
+// Lets the Markdown that GitHub shows work unchanged on the site.
+import { posix } from 'node:path'
+import type { MarkdownOptions, MarkdownRenderer } from 'vitepress'
+import { attachments, withIndex } from './pages.js'
+
+/** The anchor that GitHub gives to a heading. */
+const slugify = (heading: string): string =>
+  heading
+    .toLowerCase()
+    .replace(/[^\p{L}\p{N} _-]/gu, '')
+    .replaceAll(' ', '-')
+
+const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
+  md.core.ruler.before('block', 'playground', (state) => {
+    state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<Playground />')
+  })
+
+const adjustLinks = (md: MarkdownRenderer): void =>
+  md.core.ruler.push('links', ({ tokens, env }) => {
+    const { relativePath = '' } = env as { relativePath?: string }
+    for (const link of tokens.flatMap(({ children }) => children ?? []).filter(({ type }) => type === 'link_open')) {
+      const href = link.attrGet('href') ?? ''
+      const isAttachment = attachments.includes(posix.join(posix.dirname(relativePath), href))
+      link.attrSet('href', isAttachment ? `${href}.txt` : withIndex(href))
+    }
+  })
+
+/** Code in a sentence may contain `{{`, which Vue would evaluate. */
+const protectInlineCode = (md: MarkdownRenderer): void => {
+  md.renderer.rules.code_inline = (tokens, index) =>
+    `<code v-pre>${md.utils.escapeHtml(tokens[index]?.content ?? '')}</code>`
+}
+
+export const markdown: MarkdownOptions = {
+  anchor: { slugify },
+  attrs: { disable: true },
+  theme: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
+  config: (md) => {
+    md.use(replacePictureWithPlayground).use(adjustLinks).use(protectInlineCode)
+  },
+}

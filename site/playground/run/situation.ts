@@ -1,0 +1,79 @@
+import { type Command, firstLatencyMs, namesOf, type NodeCommand, type Run } from './run.js'
+
+export type NodeState = 'running' | 'draining' | 'paused' | 'crashed' | 'left'
+
+/** What the commands have done to the cluster. The nodes must find this out by themselves. */
+export interface Situation {
+  readonly states: Readonly<Record<string, NodeState>>
+  readonly cuts: readonly { readonly node: string; readonly other: string }[]
+  /** How many nodes are on the first side of the split; 0 without a split. */
+  readonly splitSize: number
+  readonly lossPercent: number
+  readonly latencyMs: number
+  /** Each write sets its own number, so this is also the newest value. */
+  readonly writeCount: number
+}
+
+/** The commands that a node takes in each state, and the states to which they lead. */
+const transitions: Record<NodeState, Partial<Record<NodeCommand, NodeState>>> = {
+  running: { write: 'running', crash: 'crashed', pause: 'paused', drain: 'draining', leave: 'left' },
+  draining: { write: 'draining', crash: 'crashed', leave: 'left' },
+  paused: { resume: 'running', crash: 'crashed' },
+  crashed: { restart: 'running' },
+  left: { restart: 'running' },
+}
+
+export const firstSituation = (run: Pick<Run, 'nodeCount'>): Situation => ({
+  states: Object.fromEntries(namesOf(run).map((name) => [name, 'running'])),
+  cuts: [],
+  splitSize: 0,
+  lossPercent: 0,
+  latencyMs: firstLatencyMs,
+  writeCount: 0,
+})
+
+export const isCut = ({ cuts }: Situation, one: string, another: string): boolean =>
+  cuts.some(({ node, other }) => (node === one && other === another) || (node === another && other === one))
+
+export const isPossible = (situation: Situation, command: Command): boolean => {
+  switch (command.kind) {
+    case 'loss':
+    case 'latency':
+      return true
+    case 'heal':
+      return situation.splitSize > 0 || situation.cuts.length > 0
+    case 'split':
+      return situation.splitSize === 0
+    case 'cut':
+      return command.node !== command.other && !isCut(situation, command.node, command.other)
+    default:
+      return nextState(situation, command.node, command.kind) !== undefined
+  }
+}
+
+/** The situation after a command that is possible. */
+export const after = (situation: Situation, command: Command): Situation => {
+  switch (command.kind) {
+    case 'loss':
+      return { ...situation, lossPercent: command.percent }
+    case 'latency':
+      return { ...situation, latencyMs: command.ms }
+    case 'heal':
+      return { ...situation, cuts: [], splitSize: 0 }
+    case 'split':
+      return { ...situation, splitSize: command.size }
+    case 'cut':
+      return { ...situation, cuts: [...situation.cuts, { node: command.node, other: command.other }] }
+    case 'write':
+      return { ...situation, writeCount: situation.writeCount + 1 }
+    default: {
+      const state = nextState(situation, command.node, command.kind)
+      return state === undefined ? situation : { ...situation, states: { ...situation.states, [command.node]: state } }
+    }
+  }
+}
+
+const nextState = ({ states }: Situation, node: string, kind: NodeCommand): NodeState | undefined => {
+  const state = states[node]
+  return state === undefined ? undefined : transitions[state][kind]
+}

@@ -1,0 +1,78 @@
+<script setup lang="ts">
+import { computed, ref } from 'vue'
+import type { Frame } from '../run/frame.js'
+import { type Command, limits, type NodeCommand } from '../run/run.js'
+import { isPossible } from '../run/situation.js'
+import Slider from './Slider.vue'
+
+const { frame } = defineProps<{ frame: Frame }>()
+const emit = defineEmits<{ command: [command: Command] }>()
+
+const names = computed(() => frame.nodes.map(({ name }) => name))
+
+/** The faults hit a peer at first, because a node that has crashed has no streams to watch. */
+const chosenNode = ref('bob')
+const chosenOther = ref('ada')
+const node = computed(() => (names.value.includes(chosenNode.value) ? chosenNode.value : 'bob'))
+const others = computed(() => names.value.filter((name) => name !== node.value))
+const other = computed(() => others.value.find((name) => name === chosenOther.value) ?? others.value[0] ?? '')
+
+const nodeCommands = computed(() => {
+  const isPaused = frame.situation.states[node.value] === 'paused'
+  const kinds: NodeCommand[] = ['write', 'crash', isPaused ? 'resume' : 'pause', 'drain', 'leave', 'restart']
+  return kinds.map((kind) => ({ kind, node: node.value }))
+})
+
+/** A button that is `disabled` loses the focus of the keyboard, so these are only marked. */
+const buttonFor = (command: Command) => ({
+  'aria-disabled': !isPossible(frame.situation, command),
+  onClick: () => emit('command', command),
+})
+
+const textOf = (event: Event) => (event.target as HTMLInputElement).value
+</script>
+
+<template>
+  <div class="controls">
+    <div class="row" role="group" aria-label="Act on a node">
+      <select aria-label="Node" :value="node" @change="chosenNode = textOf($event)">
+        <option v-for="name in names" :key="name">{{ name }}</option>
+      </select>
+      <button v-for="(command, index) in nodeCommands" :key="index" v-bind="buttonFor(command)">
+        {{ command.kind }}
+      </button>
+    </div>
+    <div class="row" role="group" aria-label="Act on the network">
+      <button v-bind="buttonFor({ kind: 'cut', node, other })">cut {{ node }} from</button>
+      <select aria-label="Other end of the link" :value="other" @change="chosenOther = textOf($event)">
+        <option v-for="name in others" :key="name">{{ name }}</option>
+      </select>
+      <button v-bind="buttonFor({ kind: 'split', size: Math.floor(names.length / 2) })">split</button>
+      <button v-bind="buttonFor({ kind: 'heal' })">heal</button>
+    </div>
+    <Slider
+      label="Loss"
+      unit="%"
+      :max="limits.maxLossPercent"
+      :step="5"
+      :value="frame.situation.lossPercent"
+      @change="emit('command', { kind: 'loss', percent: $event })"
+    />
+    <Slider
+      label="Latency"
+      unit="ms"
+      :max="limits.maxLatencyMs"
+      :step="10"
+      :value="frame.situation.latencyMs"
+      @change="emit('command', { kind: 'latency', ms: $event })"
+    />
+  </div>
+</template>
+
+<style scoped>
+.controls {
+  display: grid;
+  gap: 8px;
+  align-content: start;
+}
+</style>

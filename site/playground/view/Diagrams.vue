@@ -1,0 +1,137 @@
+<script setup lang="ts">
+import { computed } from 'vue'
+import { type Frame, type Marble, windowMs } from '../run/frame.js'
+import { inSeconds } from '../run/run.js'
+import PhiChart from './PhiChart.vue'
+
+const { frame, piped } = defineProps<{ frame: Frame; piped: readonly Marble[] }>()
+
+const rows = computed(() => [
+  { title: 'actions', marbles: frame.actions },
+  { title: 'updates$', marbles: frame.updates },
+  { title: 'peers$', marbles: frame.peers },
+  { title: 'failures$', marbles: frame.failures },
+  { title: 'your pipe', marbles: piped },
+])
+
+const events = computed(() =>
+  rows.value
+    .flatMap(({ title, marbles }) => marbles.map((marble) => ({ title, ...marble })))
+    .sort((one, other) => one.atMs - other.atMs),
+)
+
+const leftOf = (atMs: number) => `${(100 * (atMs - frame.fromMs)) / windowMs}%`
+
+/** Marbles of almost the same time fan out, so that none hides another. */
+const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) => {
+  const coveredCount = marbles.slice(0, index).filter((earlier) => atMs - earlier.atMs < 300).length
+  return { left: leftOf(atMs), marginLeft: `${Math.min(coveredCount, 3) * 9}px` }
+}
+</script>
+
+<template>
+  <div class="diagrams">
+    <p class="heading">
+      The streams of <b>{{ frame.watched }}</b>. Click another node to see its streams.
+    </p>
+    <div v-for="{ title, marbles } in rows" :key="title" class="stream" :data-stream="title">
+      <code>{{ title }}</code>
+      <div class="track" aria-hidden="true">
+        <span class="past" :style="{ width: leftOf(frame.nowMs) }" />
+        <span
+          v-for="(marble, index) in marbles"
+          :key="index"
+          class="marble"
+          :class="marble.tone"
+          :style="styleOf(marble, index, marbles)"
+          :title="`${inSeconds(marble.atMs)}: ${marble.text}`"
+          >{{ marble.label }}</span
+        >
+      </div>
+      <span class="latest">{{ marbles.at(-1)?.text }}</span>
+    </div>
+    <div class="stream">
+      <code>phi$</code>
+      <PhiChart :frame />
+    </div>
+    <details>
+      <summary>The same events as a list</summary>
+      <ol tabindex="0" aria-label="Events">
+        <li v-for="({ atMs, title, text }, index) in events" :key="index">
+          {{ inSeconds(atMs) }} <code>{{ title }}</code> {{ text }}
+        </li>
+      </ol>
+    </details>
+  </div>
+</template>
+
+<style scoped>
+.heading {
+  padding-bottom: 10px;
+  color: var(--vp-c-text-2);
+}
+.stream {
+  display: grid;
+  grid-template-columns: 76px minmax(0, 1fr);
+  align-items: center;
+  padding-right: 12px;
+}
+code {
+  font-size: 12px;
+}
+.track {
+  position: relative;
+  height: 26px;
+  background: linear-gradient(var(--vp-c-divider) 0 0) center / 100% 2px no-repeat;
+}
+.past {
+  position: absolute;
+  top: 12px;
+  height: 2px;
+  background: var(--vp-c-text-3);
+}
+.marble {
+  position: absolute;
+  top: 1px;
+  width: 24px;
+  height: 24px;
+  border: 1px solid var(--vp-c-bg);
+  border-radius: 50%;
+  background: var(--vp-c-text-2);
+  color: var(--vp-c-bg);
+  font-size: 12px;
+  font-weight: 700;
+  line-height: 22px;
+  text-align: center;
+  translate: -50%;
+}
+.marble.value {
+  background: var(--value);
+}
+.marble.good {
+  background: var(--good);
+}
+.marble.bad {
+  background: var(--bad);
+}
+.latest {
+  grid-column: 2;
+  height: 20px;
+  overflow: hidden;
+  color: var(--vp-c-text-2);
+  font-size: 12px;
+  line-height: 16px;
+  text-overflow: ellipsis;
+  white-space: nowrap;
+}
+summary {
+  padding: 4px 0;
+  color: var(--vp-c-text-2);
+  cursor: pointer;
+}
+ol {
+  max-height: 160px;
+  overflow-y: auto;
+  font-variant-numeric: tabular-nums;
+}
+</style>

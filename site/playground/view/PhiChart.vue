@@ -1,0 +1,92 @@
+<script setup lang="ts">
+import { computed } from 'vue'
+import { type Frame, type PhiLine, windowMs } from '../run/frame.js'
+
+const { frame } = defineProps<{ frame: Frame }>()
+
+/** A peer that is not alive has no samples, and its line has a gap. */
+const maxGapMs = 600
+
+const topPhi = computed(() => 2 * frame.suspectPhi)
+const yOf = (phi: number) => 98 - (96 * Math.min(phi, topPhi.value)) / topPhi.value
+
+const pathOf = ({ samples }: PhiLine) =>
+  samples
+    .map(({ atMs, phi }, index) => {
+      const isJoined = atMs - (samples[index - 1]?.atMs ?? -Infinity) < maxGapMs
+      return `${isJoined ? 'L' : 'M'}${((100 * (atMs - frame.fromMs)) / windowMs).toFixed(2)},${yOf(phi).toFixed(1)}`
+    })
+    .join('')
+
+/** The peers that have crossed the threshold, each with the place where it did so first. */
+const suspects = computed(() =>
+  frame.phi.flatMap(({ peer, samples }) => {
+    const crossing = samples.find(({ phi }) => phi >= frame.suspectPhi)
+    return crossing === undefined ? [] : { peer, left: `${(100 * (crossing.atMs - frame.fromMs)) / windowMs}%` }
+  }),
+)
+const isSuspect = ({ peer }: PhiLine) => suspects.value.some((suspect) => suspect.peer === peer)
+
+const description = computed(() => {
+  const names = suspects.value.map(({ peer }) => peer).join(', ') || 'no peer'
+  return `Phi of each peer. It has crossed the threshold of ${frame.suspectPhi} for ${names}.`
+})
+</script>
+
+<template>
+  <div class="chart" role="img" :aria-label="description">
+    <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+      <path class="threshold" :d="`M0,${yOf(frame.suspectPhi)}H100`" />
+      <path v-for="line in frame.phi" :key="line.peer" :class="{ suspect: isSuspect(line) }" :d="pathOf(line)" />
+    </svg>
+    <span class="limit">suspected above {{ frame.suspectPhi }}</span>
+    <span
+      v-for="({ peer, left }, index) in suspects"
+      :key="peer"
+      class="name"
+      :style="{ left, top: `${(index % 3) * 11}px` }"
+    >
+      {{ peer }}
+    </span>
+  </div>
+</template>
+
+<style scoped>
+.chart {
+  position: relative;
+  height: 76px;
+  border-bottom: 1px solid var(--vp-c-divider);
+}
+svg {
+  width: 100%;
+  height: 100%;
+}
+path {
+  fill: none;
+  stroke: var(--vp-c-text-3);
+  stroke-width: 1.2;
+  vector-effect: non-scaling-stroke;
+}
+path.suspect {
+  stroke: var(--bad);
+  stroke-width: 1.8;
+}
+.threshold {
+  stroke: var(--warning);
+  stroke-dasharray: 4 4;
+}
+span {
+  position: absolute;
+  font-size: 11px;
+  line-height: 1;
+}
+.limit {
+  right: 0;
+  bottom: calc(50% + 3px);
+  color: var(--vp-c-text-2);
+}
+.name {
+  color: var(--bad);
+  translate: calc(-100% - 5px);
+}
+</style>

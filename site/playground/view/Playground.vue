@@ -1,0 +1,80 @@
+<script setup lang="ts">
+import { computed, onMounted, onUnmounted } from 'vue'
+import workerUrl from '../../.vitepress/cache/worker.js?url'
+import { inSeconds } from '../run/run.js'
+import Controls from './Controls.vue'
+import Diagrams from './Diagrams.vue'
+import { data } from './opening.data.js'
+import PipeEditor from './PipeEditor.vue'
+import { Player } from './player.js'
+import Ring from './Ring.vue'
+import Share from './Share.vue'
+import './playground.css'
+
+const player = new Player(workerUrl, data.frame)
+const { state } = player
+const scene = computed(() => data.scenes.find(({ id }) => id === state.sceneId))
+
+const openFragment = () => player.open(location.hash.slice(1))
+
+onMounted(() => {
+  player.setPlaying(!matchMedia('(prefers-reduced-motion: reduce)').matches)
+  openFragment()
+  player.start()
+  addEventListener('hashchange', openFragment)
+})
+
+onUnmounted(() => {
+  removeEventListener('hashchange', openFragment)
+  player.stop()
+})
+</script>
+
+<template>
+  <section class="playground vp-raw" aria-label="Playground">
+    <div class="scenes" role="group" aria-label="Scenes">
+      <button
+        v-for="{ id, title } in data.scenes"
+        :id
+        :key="id"
+        :aria-pressed="id === state.sceneId"
+        @click="player.open(id)"
+      >
+        {{ title }}
+      </button>
+    </div>
+    <p v-if="state.problem" class="problem" role="alert">{{ state.problem }}</p>
+    <p v-else-if="scene" class="caption" v-html="scene.html" />
+    <p v-else class="caption">
+      This run is your own. Write values, break nodes and links, and watch how the streams answer.
+    </p>
+
+    <div class="stage">
+      <Ring :frame="state.frame" @choose="player.watch($event)" />
+      <Diagrams :frame="state.frame" :piped="state.output.marbles" />
+      <Controls :frame="state.frame" @command="player.perform($event)" />
+      <PipeEditor :code="state.code" :problem="state.output.problem" @change="player.setCode($event)" />
+    </div>
+
+    <div class="bar">
+      <button class="primary" @click="player.setPlaying(!state.isPlaying)">
+        {{ state.isPlaying ? 'Stop time' : 'Play' }}
+      </button>
+      <button @click="player.replay()">Replay</button>
+      <span class="clock" role="timer">{{ inSeconds(state.frame.nowMs) }}</span>
+      <label class="slider">
+        Speed
+        <input
+          type="range"
+          min="-2"
+          max="3"
+          :value="Math.log2(state.speed)"
+          :aria-valuetext="`${state.speed} times`"
+          @input="player.setSpeed(2 ** ($event.target as HTMLInputElement).valueAsNumber)"
+        />
+        <span aria-hidden="true">{{ state.speed }}×</span>
+      </label>
+      <Share :player />
+    </div>
+  </section>
+</template>

@@ -1,0 +1,177 @@
+import { shallowReactive } from 'vue'
+import { firstPipe, type Frame, type PipeOutput } from '../run/frame.js'
+import { DamagedLinkError, parseRun } from '../run/link.js'
+import type { Answer } from '../run/requests.js'
+import { type Command, limits, namesOf, type Run, until } from '../run/run.js'
+import { isSceneId, opening, type SceneId, scenes } from '../run/scenes.js'
+import { after, firstSituation, isPossible } from '../run/situation.js'
+import { WorkerClient } from './worker-client.js'
+
+/** A slow device or a hidden tab slows the run down, instead of making it jump. */
+const maxStepMs = 250
+
+const hungPipe: PipeOutput = {
+  marbles: [],
+  problem: 'The pipe has not returned for 3 s, so it was stopped. Does it have an endless loop?',
+}
+
+export interface PlayerState {
+  /** The run with its future. The player stops at its end. */
+  run: Run
+  /** Absent when the run is the visitor's own. */
+  sceneId: SceneId | undefined
+  nowMs: number
+  isPlaying: boolean
+  speed: number
+  code: string
+  frame: Frame
+  output: PipeOutput
+  /** The source of the test that the visitor has asked for. */
+  test: string | undefined
+  problem: string | undefined
+}
+
+/** Moves through a run in real time, and keeps the picture in step with it. The components draw `state`. */
+export class Player {
+  readonly state: PlayerState
+  readonly #worker: WorkerClient
+  #isStale = true
+  #wantsTest = false
+  #animation = 0
+
+  constructor(workerUrl: string, frame: Frame) {
+    this.state = shallowReactive({
+      run: scenes[opening.sceneId],
+      sceneId: opening.sceneId,
+      nowMs: opening.atMs,
+      isPlaying: false,
+      speed: 1,
+      code: firstPipe,
+      frame,
+      output: { marbles: [] },
+      test: undefined,
+      problem: undefined,
+    })
+    this.#worker = new WorkerClient(workerUrl, {
+      answered: (answer) => this.#show(answer),
+      pipeHung: () => this.#change({ output: hungPipe }),
+      failed: (message) => this.#stopWith(`The playground has stopped: ${message}. Reload the page to try again.`),
+    })
+  }
+
+  /** The run up to now. */
+  get played(): Run {
+    return until(this.state.run, this.state.nowMs)
+  }
+
+  start(): void {
+    let lastMs = performance.now()
+    const tick = (): void => {
+      this.#animation = requestAnimationFrame(tick)
+      if (this.#worker.isBusy) return
+      const nowMs = performance.now()
+      if (this.state.isPlaying) this.#advanceBy(Math.min(nowMs - lastMs, maxStepMs) * this.state.speed)
+      lastMs = nowMs
+      if (this.#isStale) this.#ask()
+    }
+    tick()
+  }
+
+  stop(): void {
+    cancelAnimationFrame(this.#animation)
+    this.#worker.stop()
+  }
+
+  /** Plays the scene or the run that the fragment of a URL names. Ignores the anchors of other headings. */
+  open(fragment: string): void {
+    if (isSceneId(fragment)) return this.#load(scenes[fragment], fragment)
+    if (!fragment.includes('=')) return
+    try {
+      this.#load(parseRun(fragment), undefined)
+    } catch (error) {
+      if (!(error instanceof DamagedLinkError)) throw error
+      this.#stopWith(error.message)
+    }
+  }
+
+  startOver(nodeCount: number, seed: number): void {
+    const [watched = ''] = namesOf({ nodeCount })
+    this.#load({ seed, nodeCount, actions: [], endMs: limits.maxEndMs, watched }, undefined)
+  }
+
+  replay(): void {
+    this.#load(this.state.sceneId === undefined ? this.played : this.state.run, this.state.sceneId)
+  }
+
+  /** At the end of a scene or a link, the cluster goes on running. */
+  setPlaying(isPlaying: boolean): void {
+    const { run, nowMs } = this.state
+    this.#change({ isPlaying, run: nowMs < run.endMs ? run : { ...run, endMs: limits.maxEndMs } })
+  }
+
+  /** Does something now. The actions that a scene or a link had for later are dropped. */
+  perform(command: Command): void {
+    const { played } = this
+    if (!isPossible(played.actions.reduce(after, firstSituation(played)), command)) return
+    if (played.actions.length >= limits.maxActions) {
+      return this.#stopWith(`A run has at most ${limits.maxActions} actions. Start a new cluster to go on.`)
+    }
+    const actions = [...played.actions, { ...command, atMs: played.endMs }]
+    const run = { ...played, actions, endMs: limits.maxEndMs }
+    this.#change({ run, sceneId: undefined, isPlaying: true, problem: undefined })
+  }
+
+  watch(watched: string): void {
+    this.#change({ run: { ...this.state.run, watched } })
+  }
+
+  setSpeed(speed: number): void {
+    this.#change({ speed })
+  }
+
+  setCode(code: string): void {
+    this.#change({ code, output: { marbles: [] } })
+  }
+
+  writeTest(): void {
+    this.#wantsTest = true
+    this.#change({ isPlaying: false, test: undefined })
+  }
+
+  #load(run: Run, sceneId: SceneId | undefined): void {
+    this.#change({ run, sceneId, nowMs: 0, isPlaying: true, test: undefined, problem: undefined })
+  }
+
+  #advanceBy(ms: number): void {
+    const { endMs } = this.state.run
+    const nowMs = Math.min(endMs, this.state.nowMs + Math.round(ms))
+    this.#change({ nowMs, isPlaying: nowMs < endMs })
+    if (nowMs === limits.maxEndMs) this.#stopWith('A run lasts at most ten minutes. Start a new cluster to go on.')
+  }
+
+  #ask(): void {
+    const code = this.state.output === hungPipe ? undefined : this.state.code
+    this.#worker.ask({ run: this.played, code, wantsTest: this.#wantsTest })
+    this.#isStale = false
+    this.#wantsTest = false
+  }
+
+  #show(answer: Answer): void {
+    if (answer.kind === 'frame') {
+      this.state.frame = answer.frame
+      this.state.test = answer.test ?? this.state.test
+    } else if (this.state.output !== hungPipe) {
+      this.state.output = answer.output
+    }
+  }
+
+  #change(change: Partial<PlayerState>): void {
+    Object.assign(this.state, change)
+    this.#isStale = true
+  }
+
+  #stopWith(problem: string): void {
+    this.state.isPlaying = false
+    this.state.problem = problem
+  }
+}

@@ -1,0 +1,44 @@
+// The library runs in this worker, so that neither a long replay nor an endless loop of the visitor stops the page.
+import { asyncScheduler } from 'rxjs'
+import { formatRun } from '../run/link.js'
+import type { Answer, Request } from '../run/requests.js'
+import type { Run } from '../run/run.js'
+import { Pipe } from './pipe.js'
+import type { Recording } from './recording.js'
+import { Simulation } from './simulation.js'
+import { testSource } from './test-source.js'
+
+let current: { readonly run: Run; readonly simulation: Simulation } | undefined
+let pipe: Pipe | undefined
+
+const answer = (message: Answer): void => postMessage(message)
+
+addEventListener('message', ({ data: { run, code, wantsTest } }: MessageEvent<Request>) => {
+  const simulation = current !== undefined && continues(run, current.run) ? current.simulation : new Simulation(run)
+  current = { run, simulation }
+  simulation.play(run)
+  const recording = simulation.recordingOf(run.watched)
+  answer({
+    kind: 'frame',
+    frame: simulation.frame(run.watched),
+    test: wantsTest ? testSource(run, recording) : undefined,
+  })
+  answer({ kind: 'pipe', output: code === undefined ? { marbles: [] } : pipeFor(code, recording).outputAt(run.endMs) })
+})
+
+/** Whether a run begins with all that has been played. It may watch another node. */
+const continues = (run: Run, played: Run): boolean => {
+  const playedCount = played.actions.length
+  const beginning = { ...run, actions: run.actions.slice(0, playedCount), endMs: played.endMs, watched: played.watched }
+  const nextMs = run.actions[playedCount]?.atMs ?? run.endMs
+  return nextMs >= played.endMs && formatRun(beginning) === formatRun(played)
+}
+
+const pipeFor = (code: string, recording: Recording): Pipe => {
+  if (pipe?.code === code && pipe.recording === recording) return pipe
+  pipe = new Pipe(code, recording)
+  // Operators such as `debounceTime` wait on this scheduler. The library itself never uses it.
+  const { scheduler } = pipe
+  Object.assign(asyncScheduler, { now: scheduler.now.bind(scheduler), schedule: scheduler.schedule.bind(scheduler) })
+  return pipe
+}

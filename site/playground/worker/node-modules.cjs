@@ -1,0 +1,35 @@
+// Stands in for the modules of Node that the library imports. A simulated cluster opens no socket and no file, so it calls only these.
+const isObject = (value) => typeof value === 'object' && value !== null
+
+const entriesOf = (value) => (value instanceof Map ? [...value] : Object.entries(value))
+
+const isDeepStrictEqual = (one, other) => {
+  if (!isObject(one) || !isObject(other)) return Object.is(one, other)
+  const others = new Map(entriesOf(other))
+  const hasEqual = ([key, value]) => others.has(key) && isDeepStrictEqual(value, others.get(key))
+  return (
+    one.constructor === other.constructor && entriesOf(one).length === others.size && entriesOf(one).every(hasEqual)
+  )
+}
+
+class AsyncResource {
+  runInAsyncScope(action, self, ...args) {
+    return action.apply(self, args)
+  }
+}
+
+module.exports = {
+  AsyncResource,
+  Duplex: class {},
+  inspect: String,
+  isDeepStrictEqual,
+  // The hosts of the playground are names.
+  isIP: () => 0,
+  isIPv4: () => false,
+  isIPv6: () => false,
+  types: {
+    isDate: (value) => value instanceof Date,
+    isNativeError: (value) => value instanceof Error,
+    isPromise: (value) => value instanceof Promise,
+  },
+}

@@ -1,0 +1,87 @@
+import { VirtualScheduler } from 'grapevine-rx/testing'
+import * as rxjs from 'rxjs'
+import { type Marble, type PipeOutput, windowMs } from '../run/frame.js'
+import type { Emission, Recording } from './recording.js'
+
+const maxMarbles = 200
+const maxTextLength = 200
+
+/**
+ * Runs the code of the visitor over the recording of a node, on a clock of its own. So the code cannot change the run, and a new
+ * pipe shows what it would have emitted from the start.
+ */
+export class Pipe {
+  readonly scheduler = new VirtualScheduler()
+  readonly #inputs: Record<Emission['stream'], rxjs.Subject<unknown>> = {
+    updates$: new rxjs.Subject(),
+    peers$: new rxjs.ReplaySubject(1),
+    failures$: new rxjs.Subject(),
+    phi$: new rxjs.Subject(),
+  }
+  #marbles: Marble[] = []
+  #problem: string | undefined
+  #playedCount = 0
+
+  constructor(
+    readonly code: string,
+    readonly recording: Recording,
+  ) {
+    this.scheduler.schedule(() => this.#subscribe())
+  }
+
+  outputAt(nowMs: number): PipeOutput {
+    for (const { atMs, stream, value } of this.recording.slice(this.#playedCount)) {
+      this.scheduler.advanceTo(atMs)
+      this.#inputs[stream].next(value)
+    }
+    this.#playedCount = this.recording.length
+    this.scheduler.advanceTo(nowMs)
+    this.#marbles = this.#marbles.filter(({ atMs }) => atMs >= nowMs - windowMs).slice(-maxMarbles)
+    return { marbles: [...this.#marbles], problem: this.#problem }
+  }
+
+  #subscribe(): void {
+    try {
+      const result = evaluate(this.code, { ...rxjs, ...this.#inputs })
+      if (!rxjs.isObservable(result)) {
+        this.#problem = 'The code must result in an Observable, such as updates$.pipe(take(3)). Do not subscribe to it.'
+        return
+      }
+      result.pipe(rxjs.map(textOf)).subscribe({
+        next: (text) => this.#show(labelOf(text), text, 'value'),
+        complete: () => this.#show('|', 'the pipe completes', 'plain'),
+        error: (error: unknown) => {
+          this.#problem = `The pipe has ended with an error. ${textOf(error)}`
+          this.#show('!', textOf(error), 'bad')
+        },
+      })
+    } catch (error) {
+      this.#problem = `The code is not a valid JavaScript expression. ${textOf(error)}`
+    }
+  }
+
+  #show(label: string, text: string, tone: Marble['tone']): void {
+    this.#marbles.push({ atMs: this.scheduler.now(), label, text, tone })
+  }
+}
+
+const evaluate = (code: string, scope: Record<string, unknown>): unknown => {
+  const names = Object.keys(scope).filter((name) => name !== 'default')
+  const expression = code.trim().replace(/;$/, '') || 'undefined'
+  // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the visitor has typed this code; no link can carry any
+  const compiled = new Function(...names, `'use strict'; return (${expression}\n)`) as (...values: unknown[]) => unknown
+  return compiled(...names.map((name) => scope[name]))
+}
+
+/** A marble has room for two digits, or for the first letter of a word. */
+const labelOf = (text: string): string => /^\d{1,2}$|^\p{L}/u.exec(text)?.[0] ?? '•'
+
+const textOf = (value: unknown): string => {
+  const isData = typeof value === 'object' && !(value instanceof Error)
+  return (isData ? JSON.stringify(value, withCollections) : String(value)).slice(0, maxTextLength)
+}
+
+const withCollections = (_key: string, value: unknown): unknown => {
+  if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
+  return value instanceof Set ? [...value] : value
+}

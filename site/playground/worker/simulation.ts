@@ -1,0 +1,153 @@
+import { defaults } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { type Frame, type Marble, type Packet, windowMs } from '../run/frame.js'
+import { type Action, describe, firstLatencyMs, namesOf, type Run, warmUpMs } from '../run/run.js'
+import { after, firstSituation, type Situation } from '../run/situation.js'
+import {
+  emissionsOf,
+  failureMarbles,
+  peerMarbles,
+  phiLines,
+  type Recording,
+  statusOf,
+  updateMarbles,
+  type Values,
+} from './recording.js'
+
+/** The eye cannot follow a faster dot. */
+const minTravelMs = 300
+
+const symbols: Record<Action['kind'], string> = {
+  write: '+',
+  crash: '×',
+  pause: '‖',
+  resume: '›',
+  drain: '↓',
+  leave: '→',
+  restart: '↻',
+  cut: '/',
+  split: '¦',
+  heal: '=',
+  loss: '%',
+  latency: '~',
+}
+
+/** Plays a run on a simulated cluster of real nodes, and records what their streams emit. */
+export class Simulation {
+  readonly #cluster: SimulatedCluster<Values>
+  readonly #names: readonly string[]
+  readonly #recordings = new Map<string, Recording[number][]>()
+  readonly #done: Action[] = []
+  #situation: Situation
+  #packets: Packet[] = []
+
+  constructor({ seed, nodeCount }: Run) {
+    this.#cluster = new SimulatedCluster({ seed, link: { latencyMs: firstLatencyMs } })
+    this.#names = namesOf({ nodeCount })
+    this.#situation = firstSituation({ nodeCount })
+    for (const name of this.#names) this.#cluster.start(name, { seeds: this.#names, options: { name } })
+    this.#cluster.advanceBy(warmUpMs)
+
+    for (const name of this.#names) this.#record(name)
+    this.#cluster.network.tap((message, { host: from }, { host: to }) => {
+      const hasValues = JSON.stringify(message).includes('"counter"')
+      const isStopped = !this.#cluster.network.connects(from, to)
+      const travelMs = Math.max(this.#situation.latencyMs, minTravelMs)
+      this.#packets.push({ from, to, sentMs: this.nowMs, travelMs, hasValues, isStopped })
+    })
+  }
+
+  get nowMs(): number {
+    return this.#cluster.scheduler.now() - warmUpMs
+  }
+
+  recordingOf(name: string): Recording {
+    return this.#recordings.get(name) ?? []
+  }
+
+  /** Plays on to the end of `run`, which must begin with the actions that this simulation has played. */
+  play({ actions, endMs }: Run): void {
+    for (const action of actions.slice(this.#done.length)) {
+      this.#advanceTo(action.atMs)
+      this.#situation = after(this.#situation, action)
+      this.#perform(action)
+      this.#done.push(action)
+    }
+    this.#advanceTo(endMs)
+  }
+
+  frame(watched: string): Frame {
+    const fromMs = Math.max(0, this.nowMs - windowMs)
+    const isShown = ({ atMs }: { atMs: number }): boolean => atMs >= fromMs
+    const recording = this.recordingOf(watched)
+    const recent = recording.filter(isShown)
+    const peers = recording.findLast((emission) => emission.stream === 'peers$')?.value
+    return {
+      nowMs: this.nowMs,
+      fromMs,
+      watched,
+      situation: this.#situation,
+      nodes: this.#names.map((name) => {
+        const peer = peers?.get(name)
+        return { name, newest: this.#newestAt(name), seenAs: peer === undefined ? 'unknown' : statusOf(peer) }
+      }),
+      packets: [...this.#packets],
+      actions: this.#done.filter(isShown).map(actionMarble),
+      updates: updateMarbles(recent),
+      peers: peerMarbles(recording).filter(isShown),
+      failures: failureMarbles(recent),
+      phi: phiLines(recent, this.#names).filter(({ peer }) => peer !== watched),
+      suspectPhi: defaults.tuning.suspectPhi,
+    }
+  }
+
+  #advanceTo(ms: number): void {
+    if (ms > this.nowMs) this.#cluster.scheduler.advanceTo(warmUpMs + ms)
+    this.#packets = this.#packets.filter(({ sentMs, travelMs }) => sentMs + travelMs > ms)
+  }
+
+  /** test-source.ts writes the same calls as text. */
+  #perform(action: Action): void {
+    const cluster = this.#cluster
+    switch (action.kind) {
+      case 'write':
+        return cluster.gossip(action.node).set('counter', this.#situation.writeCount)
+      case 'drain':
+        return void cluster.gossip(action.node).drain()
+      case 'restart':
+        cluster.restart(action.node)
+        return this.#record(action.node)
+      case 'cut':
+        return cluster.network.cut(action.node, action.other)
+      case 'split':
+        return cluster.network.partition(this.#names.slice(0, action.size))
+      case 'heal':
+        return cluster.network.heal()
+      case 'loss':
+        return cluster.network.setLinks({ loss: action.percent / 100 })
+      case 'latency':
+        return cluster.network.setLinks({ latencyMs: action.ms })
+      default:
+        return cluster[action.kind](action.node)
+    }
+  }
+
+  #record(name: string): void {
+    const recording = this.#recordings.get(name) ?? []
+    this.#recordings.set(name, recording)
+    emissionsOf(this.#cluster.gossip(name)).subscribe((emission) => recording.push({ ...emission, atMs: this.nowMs }))
+  }
+
+  #newestAt(name: string): number {
+    if (!this.#cluster.names.includes(name)) return 0
+    const gossip = this.#cluster.gossip(name)
+    return Math.max(...this.#names.map((member) => gossip.value(member, 'counter') ?? 0))
+  }
+}
+
+const actionMarble = (action: Action): Marble => ({
+  atMs: action.atMs,
+  label: symbols[action.kind],
+  text: describe(action),
+  tone: 'plain',
+})

@@ -1,0 +1,64 @@
+import type Axe from 'axe-core'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { phone, useSite } from './visitor.js'
+
+const visit = useSite()
+
+test('each link and each picture leads to a file of the site, and to an anchor in it', () => {
+  const folder = 'site/.vitepress/dist'
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => `/${file}`)
+  const pages = new Map(
+    files.filter((file) => file.endsWith('.html')).map((file) => [file, readFileSync(join(folder, file), 'utf8')]),
+  )
+  const isDead = (page: string, link: string): boolean => {
+    const { host, pathname, hash } = new URL(link, `http://site${page}`)
+    const file = pathname.replace(/\/$/, '/index.html')
+    if (host !== 'site') return false
+    if (hash === '') return !files.includes(file)
+    return pages.get(file)?.includes(` id="${decodeURIComponent(hash.slice(1))}"`) !== true
+  }
+  const dead = [...pages].flatMap(([page, html]) =>
+    [...html.matchAll(/<\w+ [^<>]*?\b(?:href|src)="([^"]*)"/g)].flatMap(([, link = '']) =>
+      isDead(page, link) ? `${page}: ${link}` : [],
+    ),
+  )
+  expect(pages.size).toBeGreaterThan(50)
+  expect(dead).toEqual([])
+})
+
+test.each([
+  ['nightly report', 'guides/scheduled-jobs'],
+  ['createPresence', 'presence'],
+])('the search for "%s" leads to %s, with the keyboard alone', async (words, path) => {
+  const page = await visit('/docs/')
+  await page.keyboard.press('Control+k')
+  await page.getByRole('searchbox').fill(words)
+  await page.locator('.result.selected').waitFor()
+  await page.keyboard.press('Enter')
+  await page.waitForURL((url) => url.pathname !== '/docs/')
+  expect(page.url()).toContain(path)
+})
+
+describe.each([
+  ['a wide, light screen', { colorScheme: 'light' }],
+  ['a dark phone', { ...phone, colorScheme: 'dark' }],
+] as const)('on %s', (_screen, options) => {
+  test.each([
+    '/',
+    '/docs/playground.html',
+    '/docs/guides/getting-started.html',
+    '/docs/concepts/gossip-and-phi.html',
+    '/docs/api/grapevine-rx.jobs.html',
+  ])('%s fits and meets WCAG 2.1 AA', async (path) => {
+    const page = await visit(path, { ...options, reducedMotion: 'reduce' })
+    await page.addScriptTag({ path: 'node_modules/axe-core/axe.min.js' })
+    const { violations } = await page.evaluate(() =>
+      (window as unknown as { axe: typeof Axe }).axe.run({ runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'] }),
+    )
+    expect(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${id}: ${html}`))).toEqual([])
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThanOrEqual(
+      page.viewportSize()!.width,
+    )
+  })
+})

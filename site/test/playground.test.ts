@@ -1,0 +1,106 @@
+import { execFile } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { promisify } from 'node:util'
+import type { Page } from 'playwright-core'
+import { phone, useSite } from './visitor.js'
+
+const visit = useSite()
+
+const playground = '/docs/playground.html'
+const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
+const shows = (page: Page, stream: string, text: string) =>
+  page.locator(`[data-stream="${stream}"] .marble[title*="${text}"]`).first().waitFor()
+const events = (page: Page) => page.locator('.diagrams li').allTextContents()
+const clockMs = async (page: Page) => 1000 * parseFloat((await page.getByRole('timer').textContent()) ?? '')
+
+/** Opens a cluster of ten nodes, lets bob write and crash, and waits until ada has noticed. */
+const crashBob = async (press: (name: string) => Promise<void>, page: Page): Promise<void> => {
+  await press('New cluster')
+  await page.getByRole('button', { name: /^jon/ }).waitFor()
+  await press('write')
+  await shows(page, 'updates$', 'bob set counter to 1')
+  await press('crash')
+  await shows(page, 'failures$', 'bob has failed')
+}
+
+test('the first page has its picture before any script has run', async () => {
+  const page = await visit('/', { javaScriptEnabled: false })
+  expect(await page.locator('.ring .node').count()).toBe(5)
+  expect(await page.locator('[data-stream="updates$"] .marble').allTextContents()).toEqual(['1', '2'])
+})
+
+test('a visitor crashes a node with a finger', async () => {
+  const page = await visit('/', phone)
+  await crashBob((name) => button(page, name).tap(), page)
+  expect(await page.getByRole('button', { name: /^bob/ }).textContent()).toMatch(/crashed.*failed/)
+})
+
+test('a run that is made with the keyboard repeats from its link, and passes as a test under jest', async () => {
+  const page = await visit(playground)
+  await page.getByLabel('Your pipe').fill('updates$.pipe(map(() => "my own code"))')
+  await crashBob((name) => button(page, name).press('Enter'), page)
+
+  await button(page, 'Turn it into a test').press('Enter')
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Download').press('Enter')])
+  await page.keyboard.press('Escape')
+  await button(page, 'Link to this run').press('Enter')
+  const link = await page.getByLabel('This link repeats').inputValue()
+  expect(link).toMatch(/#seed=\d+&nodes=10&end=\d+&do=\d+-write-bob,\d+-crash-bob&watch=ada$/)
+
+  const other = await visit(link)
+  await shows(other, 'failures$', 'bob has failed')
+  await button(other, 'Play').waitFor()
+  const withoutPipe = (lines: string[]) => lines.filter((line) => !line.includes('your pipe'))
+  expect(withoutPipe(await events(other))).toEqual(withoutPipe(await events(page)))
+
+  const project = mkdtempSync(join(tmpdir(), 'grapevine-rx-playground-'))
+  try {
+    await download.saveAs(join(project, download.suggestedFilename()))
+    mkdirSync(join(project, 'node_modules'))
+    symlinkSync(resolve('.'), join(project, 'node_modules/grapevine-rx'))
+    const jest = [resolve('node_modules/jest/bin/jest.js'), '--config', '{"transform":{}}']
+    const { stderr } = await promisify(execFile)(process.execPath, jest, { cwd: project })
+    expect(stderr).toMatch(/Tests: +1 passed/)
+  } finally {
+    rmSync(project, { recursive: true })
+  }
+})
+
+test('ten nodes keep up with real time', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
+  await shows(page, 'updates$', 'bob set counter to 1')
+  const beganMs = performance.now() - (await clockMs(page))
+  await page
+    .getByRole('timer')
+    .getByText(/^[89]\./)
+    .waitFor()
+  expect((await clockMs(page)) / (performance.now() - beganMs)).toBeGreaterThan(0.8)
+})
+
+test('a pipe runs on the clock of the cluster, and the playground outlives one that is invalid or hangs', async () => {
+  const page = await visit(`${playground}#a-write-spreads`)
+  const editor = page.getByLabel('Your pipe')
+  await editor.fill('updates$.pipe(')
+  await page.getByText('not a valid JavaScript expression').waitFor()
+  await editor.fill('defer(() => { for (;;); })')
+  await page.getByText('Does it have an endless loop?').waitFor()
+  await editor.fill('timer(1500).pipe(map(() => "rings"))')
+  await shows(page, 'your pipe', '1.5 s: rings')
+  expect(await page.locator('#pipe-problem').textContent()).toBe('')
+})
+
+test('a damaged link is explained, and the scenes still play', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=5&end=9000&do=1000-wri`)
+  expect(await page.getByRole('alert').textContent()).toContain('This link is damaged: the part "watch" is missing')
+  await button(page, 'A deploy loses nothing').click()
+  await shows(page, 'peers$', 'bob: left')
+})
+
+test('the link of a guide opens its scene', async () => {
+  const page = await visit('/docs/concepts/gossip-and-phi.html')
+  await page.getByRole('link', { name: 'a partition heal' }).click()
+  await page.getByRole('button', { name: 'A partition heals', pressed: true }).waitFor()
+  await shows(page, 'actions', 'the network splits')
+})
