@@ -14,15 +14,9 @@ const socketIo = 'docs/guides/socket.io.md'
 
 const excerpts: readonly Excerpt[] = [
   { title: 'one write arrives', page: state, row: 'latency of a single write' },
-  { title: 'one of 500 writes a second arrives', page: state, row: 'latency at 500 writes a second' },
-  { title: 'CPU for each of these writes', page: state, row: 'CPU for each of these writes' },
-  { title: '10,000 writes arrive', page: state, row: '10,000 writes until visible everywhere' },
   { title: '100,000 writes arrive', page: state, row: '100,000 writes until visible everywhere' },
   { title: 'a new process copies 30,000 values', page: state, row: 'catching up with 30,000 entries' },
-  { title: 'heap for a value', page: state, row: 'heap for an entry' },
-  { title: 'Socket.IO: an event reaches the clients', page: socketIo, row: 'latency, median' },
   { title: 'Socket.IO: events per second', page: socketIo, row: 'messages per second', isMoreBetter: true },
-  { title: 'Socket.IO: growth of a sender while a server hangs', page: socketIo, row: 'growth of a sender' },
 ]
 
 /** The table of the README. It only repeats figures of other pages, so that it cannot contradict them. */

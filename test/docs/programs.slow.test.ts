@@ -22,18 +22,16 @@ test('two processes of the README see each other and their values, its command l
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
   const code = blockWith('README.md', 'failures$.subscribe').replaceAll('9000-9009', ports)
-  const first = start(code)
-  const second = start(code)
-  await first.prints(`set pid to ${second.pid}`)
-  await second.prints(`set pid to ${first.pid}`)
-  await first.prints(': alive')
-  await first.prints(new RegExp(`running: (${first.pid}, ${second.pid}|${second.pid}, ${first.pid})\n`))
+  const ada = start(code, ['ada'])
+  const bob = start(code, ['bob'])
+  await ada.prints('bob set mood to happy')
+  await bob.prints('ada set mood to happy')
   const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000-9009', ports).split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
   const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
-  for (const { pid } of [first, second]) expect(stdout).toContain(`${pid}`)
-  await second.end('SIGINT')
-  await first.prints(' has failed')
+  for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
+  await bob.end('SIGINT')
+  await ada.prints(blockWith('README.md', 'bob: failed'))
 })
 
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
