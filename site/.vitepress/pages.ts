@@ -36,11 +36,7 @@ const groups = read('docs/README.md')
   .map((section) => {
     const [text = '', ...lines] = section.split('\n')
     const listed = lines.filter((line) => line.startsWith('- '))
-    return {
-      text,
-      collapsed: text === 'Advanced',
-      items: listed.flatMap((line) => linksIn('docs/README.md', line).slice(0, 1)),
-    }
+    return { text, items: listed.flatMap((line) => linksIn('docs/README.md', line).slice(0, 1)) }
   })
 
 export const sidebar: DefaultTheme.Sidebar = {

@@ -39,7 +39,7 @@ test('a visitor crashes a node with a finger', async () => {
 
 test('a run that is made with the keyboard repeats from its link, and passes as a test under jest', async () => {
   const page = await visit(playground)
-  await page.getByLabel('Your pipe').fill('updates$.pipe(map(() => "my own code"))')
+  await page.getByRole('textbox', { name: 'Your pipe' }).fill('updates$.pipe(map(() => "my own code"))')
   await crashBob((name) => button(page, name).press('Enter'), page)
 
   await button(page, 'Turn it into a test').press('Enter')
@@ -81,7 +81,7 @@ test('ten nodes keep up with real time', async () => {
 
 test('a pipe runs on the clock of the cluster, and the playground outlives one that is invalid or hangs', async () => {
   const page = await visit(`${playground}#a-write-spreads`)
-  const editor = page.getByLabel('Your pipe')
+  const editor = page.getByRole('textbox', { name: 'Your pipe' })
   await editor.fill('updates$.pipe(')
   await page.getByText('not a valid JavaScript expression').waitFor()
   await editor.fill('defer(() => { for (;;); })')
