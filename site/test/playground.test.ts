@@ -46,7 +46,7 @@ test('a run that is made with the keyboard repeats from its link, and passes as 
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByText('Download').press('Enter')])
   await page.keyboard.press('Escape')
   await button(page, 'Link to this run').press('Enter')
-  const link = await page.getByLabel('This link repeats').inputValue()
+  const link = await page.getByRole('textbox', { name: 'This link repeats' }).inputValue()
   expect(link).toMatch(/#seed=\d+&nodes=10&end=\d+&do=\d+-write-bob,\d+-crash-bob&watch=ada$/)
 
   const other = await visit(link)

@@ -8,6 +8,8 @@ type Visit = (path: string, options?: BrowserContextOptions) => Promise<Page>
 
 export const phone: BrowserContextOptions = { viewport: { width: 360, height: 740 }, isMobile: true, hasTouch: true }
 
+const isMounted = (): boolean => '__vue_app__' in document.querySelector('#app')!
+
 /** Serves the built site to the tests of a file. A test fails if a page throws, misses a file or asks another host. */
 export const useSite = (): Visit => {
   let server: ChildProcess
@@ -49,6 +51,8 @@ export const useSite = (): Visit => {
       if (!request.url().startsWith(origin) && !request.url().startsWith('data:')) complaints.push(request.url())
     })
     await page.goto(path, { waitUntil: 'networkidle' })
+    // A page ignores keys and clicks until Vue has mounted it.
+    if (options.javaScriptEnabled !== false) await page.waitForFunction(isMounted)
     return page
   }
 }

@@ -77,8 +77,8 @@ const evaluate = (code: string, scope: Record<string, unknown>): unknown => {
 const labelOf = (text: string): string => /^\d{1,2}$|^\p{L}/u.exec(text)?.[0] ?? '•'
 
 const textOf = (value: unknown): string => {
-  const isData = typeof value === 'object' && !(value instanceof Error)
-  return (isData ? JSON.stringify(value, withCollections) : String(value)).slice(0, maxTextLength)
+  if (typeof value !== 'object' || value instanceof Error) return String(value).slice(0, maxTextLength)
+  return JSON.stringify(value, withCollections).slice(0, maxTextLength)
 }
 
 const withCollections = (_key: string, value: unknown): unknown => {

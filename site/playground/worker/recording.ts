@@ -16,7 +16,7 @@ export type Emission =
 /** The emissions of one node in their order, over all of its restarts. */
 export type Recording = readonly (Emission & { readonly atMs: number })[]
 
-export const emissionsOf = (gossip: Gossip<Values>): Observable<Emission> =>
+export const emissionsOf$ = (gossip: Gossip<Values>): Observable<Emission> =>
   merge(
     gossip.updates$.pipe(map((value): Emission => ({ stream: 'updates$', value }))),
     gossip.peers$.pipe(map((value): Emission => ({ stream: 'peers$', value }))),

@@ -4,7 +4,7 @@ import { type Frame, type Marble, type Packet, windowMs } from '../run/frame.js'
 import { type Action, describe, firstLatencyMs, namesOf, type Run, warmUpMs } from '../run/run.js'
 import { after, firstSituation, type Situation } from '../run/situation.js'
 import {
-  emissionsOf,
+  emissionsOf$,
   failureMarbles,
   peerMarbles,
   phiLines,
@@ -135,7 +135,7 @@ export class Simulation {
   #record(name: string): void {
     const recording = this.#recordings.get(name) ?? []
     this.#recordings.set(name, recording)
-    emissionsOf(this.#cluster.gossip(name)).subscribe((emission) => recording.push({ ...emission, atMs: this.nowMs }))
+    emissionsOf$(this.#cluster.gossip(name)).subscribe((emission) => recording.push({ ...emission, atMs: this.nowMs }))
   }
 
   #newestAt(name: string): number {
