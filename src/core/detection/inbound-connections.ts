@@ -11,7 +11,7 @@ import { maxOrigins, maxOriginsPerPeer } from '../state/tuning.js'
 export class InboundConnections {
   readonly #byPeer = new BoundedMap<PeerName, readonly Origin[]>(maxOrigins)
 
-  /** Remembers the connection of a digest, and that of a later rumor. A rumor alone says nothing, because any peer may send one. */
+  /** Remembers the connection of a digest or a rumor. Peers that send only rumors are left out, or they would displace the others. */
   note({ message: { type, sender }, origin }: Incoming): void {
     const isPartner = type === 'digest' || (type === 'rumor' && this.#byPeer.has(sender.name))
     if (!isPartner) return
