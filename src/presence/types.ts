@@ -78,6 +78,7 @@ export interface Presence<M = Json, W = M> extends AsyncDisposable {
    *
    * @param topic For example a room.
    * @param id For example a user. An id may have many entries in a topic, on any nodes.
+   * @param meta Required. Pass `{}` if the entry has no metadata.
    * @throws `ValueError` if topic and id are too long, the metadata is invalid or too large, or presence has used its share of
    *   the node's limits. Its `limit` names the limit, if any. Nothing has changed then.
    * @example

@@ -116,7 +116,7 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
   keys(): IterableIterator<keyof V & string>
   /** Emits the current value of a key once the map is ready, and then each change. */
   value$<K extends keyof V & string>(key: K): Observable<V[K] | Absent<W, K>>
-  /** Emits the current `entries` once the map is ready, and then an immutable map after each change. */
+  /** Emits the current `entries` once the map is ready, and then an immutable map after each change. It has no defaults. */
   readonly entries$: Observable<ReadonlyMap<keyof V & string, V[keyof V & string]>>
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>
