@@ -91,9 +91,51 @@ test('a pipe runs on the clock of the cluster, and the playground outlives one t
   expect(await page.locator('#pipe-problem').textContent()).toBe('')
 })
 
+test.each([
+  ['hangs in a promise', 'from(Promise.resolve()).pipe(map(() => { for (;;); }))', 'Does it have an endless loop?'],
+  ['throws where nothing catches it', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
+])('the run goes on after a pipe that %s', async (_title, code, problem) => {
+  const page = await visit(`${playground}#a-write-spreads`)
+  await page.getByRole('textbox', { name: 'Your pipe' }).fill(code)
+  await page.locator('#pipe-problem').getByText(problem).waitFor()
+  await shows(page, 'updates$', 'ada set counter to 3')
+  expect(await page.getByRole('alert').count()).toBe(0)
+})
+
+test('a pipe that replaces a hanging one is not blamed for it', async () => {
+  const page = await visit(`${playground}#a-write-spreads`)
+  const editor = page.getByRole('textbox', { name: 'Your pipe' })
+  const hangs = page.waitForEvent('console', (message) => message.text() === 'hangs')
+  await editor.fill('defer(() => { console.log("hangs"); for (;;); })')
+  await hangs
+  await editor.fill('of("corrected")')
+  await shows(page, 'your pipe', 'corrected')
+})
+
+test('a replay that is started again early keeps the rest of the run', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=3&end=6000&do=5000-write-bob&watch=ada`)
+  await button(page, 'Replay').click()
+  await button(page, 'Play').waitFor()
+  await shows(page, 'updates$', 'bob set counter to 1')
+})
+
+test('a click on the picture of the cluster before does not damage the run of a smaller one', async () => {
+  const page = await visit(playground)
+  await page.getByLabel('Size of the new cluster').selectOption('3')
+  await page.getByLabel('Other end of the link').selectOption('eve')
+  await page.locator('.playground button').evaluateAll((buttons: HTMLElement[]) => {
+    for (const name of ['New cluster', 'eve', 'cut bob'])
+      buttons.find(({ innerText }) => innerText.startsWith(name))!.click()
+  })
+  await button(page, 'Link to this run').click()
+  expect(await page.getByLabel('This link repeats').inputValue()).toMatch(/nodes=3&end=\d+&do=&watch=ada$/)
+})
+
 test('a damaged link is explained, and the scenes still play', async () => {
   const page = await visit(`${playground}#seed=1&nodes=5&end=9000&do=1000-wri`)
   expect(await page.getByRole('alert').textContent()).toContain('This link is damaged: the part "watch" is missing')
+  await button(page, 'Play').click()
+  await page.getByRole('alert').waitFor({ state: 'detached' })
   await button(page, 'A deploy loses nothing').click()
   await shows(page, 'peers$', 'bob: left')
 })

@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import * as testing from 'grapevine-rx/testing'
 import { compileFunction } from 'node:vm'
 import type { Marble } from '../../site/playground/run/frame.js'
+import { parseRun } from '../../site/playground/run/link.js'
 import { type Run, until } from '../../site/playground/run/run.js'
 import { scenes } from '../../site/playground/run/scenes.js'
 import { Pipe } from '../../site/playground/worker/pipe.js'
@@ -53,6 +54,13 @@ describe('the scenes show what their texts say', () => {
   })
 })
 
+test.each(['crash', 'leave'] as const)('a node has no view of its peers between its %s and its restart', (kind) => {
+  const run = parseRun(`seed=1&nodes=3&end=6000&do=0-${kind}-ada,3000-restart-ada&watch=ada`)
+  const viewAt = (atMs: number) => lastFrame(until(run, atMs)).nodes.map(({ seenAs }) => seenAs)
+  expect(viewAt(2000)).toEqual([undefined, undefined, undefined])
+  expect(viewAt(6000)).toEqual([undefined, 'alive', 'alive'])
+})
+
 test('a run does not depend on the frame rate [slow]', () => {
   const isSame = (run: Run, stepMs: number) => {
     const simulation = new Simulation(run)
@@ -94,8 +102,26 @@ describe('the pipe of the visitor', () => {
   })
 
   it.each([
+    ['of({ count: 1n })', '{"count":"1"}'],
+    ['of({ toJSON: () => undefined })', 'a value that has no JSON'],
+    ['defer(() => { const ring = {}; ring.next = ring; return of(ring) })', 'a value that has no JSON'],
+  ])('goes on after the value of "%s"', (code, text) => {
+    expect(texts(outputOf(code).marbles)).toEqual([text, 'the pipe completes'])
+  })
+
+  it.each([
+    'updates$.pipe(filter((update) => (update.value = 2)))',
+    'peers$.pipe(tap((peers) => peers.clear()))',
+    'peers$.pipe(map((peers) => [...peers.values()].filter((peer) => (peer.status = "failed"))))',
+  ])('cannot change the run with "%s"', (code) => {
+    const simulation = played(run)
+    new Pipe(code, simulation.recordingOf('ada')).outputAt(run.endMs)
+    expect(simulation.frame('ada')).toEqual(lastFrame(run))
+  })
+
+  it.each([
     ['updates$.pipe(', 'not a valid JavaScript expression. SyntaxError'],
-    ['updates$.pipe(fliter(() => true))', 'ReferenceError: fliter is not defined'],
+    ['updates$.pipe(fliter(() => true))', 'has thrown an error. ReferenceError: fliter is not defined'],
     ['updates$.subscribe()', 'must result in an Observable'],
     ['', 'must result in an Observable'],
     ['updates$.pipe(map(({ a }) => a.b))', 'has ended with an error. TypeError'],

@@ -29,8 +29,8 @@ export interface NodePicture {
   readonly name: string
   /** The highest value that the node holds; 0 before the first one. */
   readonly newest: number
-  /** Its status on the `peers$` of the watched node. */
-  readonly seenAs: string
+  /** Its status on the `peers$` of the watched node. Absent for that node itself, and while that node is down. */
+  readonly seenAs: string | undefined
 }
 
 export interface PhiLine {

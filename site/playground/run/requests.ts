@@ -4,7 +4,7 @@ import type { Run } from './run.js'
 /** The page asks the worker for the picture at the end of a run. Each request is complete, so a new worker can answer any. */
 export interface Request {
   readonly run: Run
-  /** The pipe of the visitor; absent after it has hung. */
+  /** The pipe of the visitor; absent after it has been stopped. */
   readonly code: string | undefined
   readonly wantsTest: boolean
 }

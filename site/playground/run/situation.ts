@@ -32,10 +32,15 @@ export const firstSituation = (run: Pick<Run, 'nodeCount'>): Situation => ({
   writeCount: 0,
 })
 
+/** Whether the process of a node has ended. */
+export const isDown = ({ states }: Situation, node: string): boolean =>
+  states[node] === 'crashed' || states[node] === 'left'
+
 export const isCut = ({ cuts }: Situation, one: string, another: string): boolean =>
   cuts.some(({ node, other }) => (node === one && other === another) || (node === another && other === one))
 
 export const isPossible = (situation: Situation, command: Command): boolean => {
+  const names = Object.keys(situation.states)
   switch (command.kind) {
     case 'loss':
     case 'latency':
@@ -43,9 +48,11 @@ export const isPossible = (situation: Situation, command: Command): boolean => {
     case 'heal':
       return situation.splitSize > 0 || situation.cuts.length > 0
     case 'split':
-      return situation.splitSize === 0
-    case 'cut':
-      return command.node !== command.other && !isCut(situation, command.node, command.other)
+      return situation.splitSize === 0 && command.size < names.length
+    case 'cut': {
+      const { node, other } = command
+      return node !== other && names.includes(node) && names.includes(other) && !isCut(situation, node, other)
+    }
     default:
       return nextState(situation, command.node, command.kind) !== undefined
   }

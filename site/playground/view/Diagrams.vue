@@ -2,6 +2,7 @@
 import { computed } from 'vue'
 import { type Frame, type Marble, windowMs } from '../run/frame.js'
 import { inSeconds } from '../run/run.js'
+import { isDown } from '../run/situation.js'
 import PhiChart from './PhiChart.vue'
 
 const { frame, piped } = defineProps<{ frame: Frame; piped: readonly Marble[] }>()
@@ -32,7 +33,8 @@ const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) =>
 <template>
   <div class="diagrams">
     <p class="heading">
-      The streams of <b>{{ frame.watched }}</b>. Click another node to see its streams.
+      The streams of <b>{{ frame.watched }}</b>{{ isDown(frame.situation, frame.watched) ? ' have ended' : '' }}. Click
+      another node to see its streams.
     </p>
     <div v-for="{ title, marbles } in rows" :key="title" class="stream" :data-stream="title">
       <code>{{ title }}</code>

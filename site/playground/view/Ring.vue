@@ -68,7 +68,7 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
       <span v-if="node.newest > 0" class="newest" :class="{ behind: node.newest < frame.situation.writeCount }">
         <span class="visually-hidden">holds the value</span> {{ node.newest }}
       </span>
-      <span v-if="node.name !== frame.watched" class="seen-as" :class="node.seenAs">
+      <span v-if="node.seenAs" class="seen-as" :class="node.seenAs">
         <span class="visually-hidden">{{ frame.watched }} sees it as</span> {{ node.seenAs }}
       </span>
     </button>

@@ -10,11 +10,6 @@ import { WorkerClient } from './worker-client.js'
 /** A slow device or a hidden tab slows the run down, instead of making it jump. */
 const maxStepMs = 250
 
-const hungPipe: PipeOutput = {
-  marbles: [],
-  problem: 'The pipe has not returned for 3 s, so it was stopped. Does it have an endless loop?',
-}
-
 export interface PlayerState {
   /** The run with its future. The player stops at its end. */
   run: Run
@@ -37,6 +32,7 @@ export class Player {
   readonly #worker: WorkerClient
   #isStale = true
   #wantsTest = false
+  #isPipeStopped = false
   #animation = 0
 
   constructor(workerUrl: string, frame: Frame) {
@@ -54,8 +50,11 @@ export class Player {
     })
     this.#worker = new WorkerClient(workerUrl, {
       answered: (answer) => this.#show(answer),
-      pipeHung: () => this.#change({ output: hungPipe }),
-      failed: (message) => this.#stopWith(`The playground has stopped: ${message}. Reload the page to try again.`),
+      pipeStopped: (code, problem) => this.#goOnWithout(code, problem),
+      failed: (message) => {
+        this.state.output = { marbles: [] }
+        this.#stopWith(`The playground has stopped: ${message}. Reload the page to try again.`)
+      },
     })
   }
 
@@ -99,14 +98,17 @@ export class Player {
     this.#load({ seed, nodeCount, actions: [], endMs: limits.maxEndMs, watched }, undefined)
   }
 
+  /** A run that has no end yet gets one, which is now, unless an action is still to come. */
   replay(): void {
-    this.#load(this.state.sceneId === undefined ? this.played : this.state.run, this.state.sceneId)
+    const { run, nowMs, sceneId } = this.state
+    const endMs = run.endMs < limits.maxEndMs ? run.endMs : Math.max(nowMs, run.actions.at(-1)?.atMs ?? 0)
+    this.#load({ ...run, endMs }, sceneId)
   }
 
   /** At the end of a scene or a link, the cluster goes on running. */
   setPlaying(isPlaying: boolean): void {
     const { run, nowMs } = this.state
-    this.#change({ isPlaying, run: nowMs < run.endMs ? run : { ...run, endMs: limits.maxEndMs } })
+    this.#change({ isPlaying, problem: undefined, run: nowMs < run.endMs ? run : { ...run, endMs: limits.maxEndMs } })
   }
 
   /** Does something now. The actions that a scene or a link had for later are dropped. */
@@ -121,8 +123,10 @@ export class Player {
     this.#change({ run, sceneId: undefined, isPlaying: true, problem: undefined })
   }
 
+  /** Ignores a node of the cluster before, which stays in the picture until the worker has answered. */
   watch(watched: string): void {
-    this.#change({ run: { ...this.state.run, watched } })
+    const { run } = this.state
+    if (namesOf(run).includes(watched)) this.#change({ run: { ...run, watched } })
   }
 
   setSpeed(speed: number): void {
@@ -130,6 +134,7 @@ export class Player {
   }
 
   setCode(code: string): void {
+    this.#isPipeStopped = false
     this.#change({ code, output: { marbles: [] } })
   }
 
@@ -150,19 +155,26 @@ export class Player {
   }
 
   #ask(): void {
-    const code = this.state.output === hungPipe ? undefined : this.state.code
+    const code = this.#isPipeStopped ? undefined : this.state.code
     this.#worker.ask({ run: this.played, code, wantsTest: this.#wantsTest })
     this.#isStale = false
-    this.#wantsTest = false
   }
 
   #show(answer: Answer): void {
     if (answer.kind === 'frame') {
       this.state.frame = answer.frame
-      this.state.test = answer.test ?? this.state.test
-    } else if (this.state.output !== hungPipe) {
+      if (answer.test === undefined) return
+      this.state.test = answer.test
+      this.#wantsTest = false
+    } else if (!this.#isPipeStopped) {
       this.state.output = answer.output
     }
+  }
+
+  /** The visitor may have replaced that code in the meantime. */
+  #goOnWithout(code: string, problem: string): void {
+    this.#isPipeStopped = code === this.state.code
+    this.#change({ output: { marbles: [], problem: this.#isPipeStopped ? problem : undefined } })
   }
 
   #change(change: Partial<PlayerState>): void {

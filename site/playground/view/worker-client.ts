@@ -4,14 +4,19 @@ const pipeTimeoutMs = 3000
 
 export interface WorkerEvents {
   readonly answered: (answer: Answer) => void
-  readonly pipeHung: () => void
+  readonly pipeStopped: (code: string, problem: string) => void
   readonly failed: (message: string) => void
 }
 
-/** Asks the worker one request at a time, and replaces the worker if the pipe of the visitor hangs. */
+/**
+ * Asks the worker one request at a time. If the worker hangs or throws after it has run a pipe, the pipe gets the blame, and a new
+ * worker goes on without it. A fault of the library occurs again in that worker, because a run repeats exactly.
+ */
 export class WorkerClient {
   #worker: Worker | undefined
-  #isBusy = false
+  #request: Request | undefined
+  /** The pipe that runs in the worker. A promise or a timer can run its code between two requests. */
+  #runningCode: string | undefined
   #watchdog: ReturnType<typeof setTimeout> | undefined
 
   constructor(
@@ -20,13 +25,14 @@ export class WorkerClient {
   ) {}
 
   get isBusy(): boolean {
-    return this.#isBusy
+    return this.#request !== undefined
   }
 
   ask(request: Request): void {
-    this.#isBusy = true
+    this.#request = request
     this.#worker ??= this.#start()
     this.#worker.postMessage(request)
+    this.#resetWatchdog()
   }
 
   /** Ends the worker. The next request starts a new one. */
@@ -34,28 +40,42 @@ export class WorkerClient {
     clearTimeout(this.#watchdog)
     this.#worker?.terminate()
     this.#worker = undefined
-    this.#isBusy = false
+    this.#request = undefined
+    this.#runningCode = undefined
   }
 
   #start(): Worker {
     const worker = new Worker(this.url)
     worker.onmessage = ({ data }: MessageEvent<Answer>) => this.#receive(data)
     worker.onerror = (event: Event) => {
+      const message = event instanceof ErrorEvent ? event.message : 'the library could not be loaded'
+      if (this.#runningCode !== undefined) {
+        event.preventDefault()
+        return this.#stopPipe(this.#runningCode, `The pipe has thrown an error, so it was stopped. ${message}`)
+      }
       this.stop()
-      this.events.failed(event instanceof ErrorEvent ? event.message : 'the library could not be loaded')
+      this.events.failed(message)
     }
     return worker
   }
 
   #receive(answer: Answer): void {
-    clearTimeout(this.#watchdog)
-    if (answer.kind === 'pipe') this.#isBusy = false
-    else this.#watchdog = setTimeout(() => this.#giveUp(), pipeTimeoutMs)
+    if (answer.kind === 'pipe') this.#request = undefined
+    else this.#runningCode = this.#request?.code
+    this.#resetWatchdog()
     this.events.answered(answer)
   }
 
-  #giveUp(): void {
+  #resetWatchdog(): void {
+    clearTimeout(this.#watchdog)
+    const code = this.#runningCode
+    if (!this.isBusy || code === undefined) return
+    const problem = `The pipe has not returned for ${pipeTimeoutMs / 1000} s, so it was stopped. Does it have an endless loop?`
+    this.#watchdog = setTimeout(() => this.#stopPipe(code, problem), pipeTimeoutMs)
+  }
+
+  #stopPipe(code: string, problem: string): void {
     this.stop()
-    this.events.pipeHung()
+    this.events.pipeStopped(code, problem)
   }
 }

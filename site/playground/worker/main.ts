@@ -36,6 +36,7 @@ const continues = (run: Run, played: Run): boolean => {
 
 const pipeFor = (code: string, recording: Recording): Pipe => {
   if (pipe?.code === code && pipe.recording === recording) return pipe
+  pipe?.stop()
   pipe = new Pipe(code, recording)
   // Operators such as `debounceTime` wait on this scheduler. The library itself never uses it.
   const { scheduler } = pipe

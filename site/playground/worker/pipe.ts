@@ -18,6 +18,7 @@ export class Pipe {
     failures$: new rxjs.Subject(),
     phi$: new rxjs.Subject(),
   }
+  readonly #subscription = new rxjs.Subscription()
   #marbles: Marble[] = []
   #problem: string | undefined
   #playedCount = 0
@@ -32,12 +33,16 @@ export class Pipe {
   outputAt(nowMs: number): PipeOutput {
     for (const { atMs, stream, value } of this.recording.slice(this.#playedCount)) {
       this.scheduler.advanceTo(atMs)
-      this.#inputs[stream].next(value)
+      this.#inputs[stream].next(copyOf(value))
     }
     this.#playedCount = this.recording.length
     this.scheduler.advanceTo(nowMs)
     this.#marbles = this.#marbles.filter(({ atMs }) => atMs >= nowMs - windowMs).slice(-maxMarbles)
     return { marbles: [...this.#marbles], problem: this.#problem }
+  }
+
+  stop(): void {
+    this.#subscription.unsubscribe()
   }
 
   #subscribe(): void {
@@ -47,7 +52,7 @@ export class Pipe {
         this.#problem = 'The code must result in an Observable, such as updates$.pipe(take(3)). Do not subscribe to it.'
         return
       }
-      result.pipe(rxjs.map(textOf)).subscribe({
+      const subscription = result.pipe(rxjs.map(textOf)).subscribe({
         next: (text) => this.#show(labelOf(text), text, 'value'),
         complete: () => this.#show('|', 'the pipe completes', 'plain'),
         error: (error: unknown) => {
@@ -55,8 +60,10 @@ export class Pipe {
           this.#show('!', textOf(error), 'bad')
         },
       })
+      this.#subscription.add(subscription)
     } catch (error) {
-      this.#problem = `The code is not a valid JavaScript expression. ${textOf(error)}`
+      const fault = error instanceof SyntaxError ? 'is not a valid JavaScript expression' : 'has thrown an error'
+      this.#problem = `The code ${fault}. ${textOf(error)}`
     }
   }
 
@@ -64,6 +71,12 @@ export class Pipe {
     this.#marbles.push({ atMs: this.scheduler.now(), label, text, tone })
   }
 }
+
+/** The diagrams and the nodes hold the same values, so a slip such as `=` for `===` must not change them. */
+const copyOf = (value: Emission['value']): unknown =>
+  value instanceof Map
+    ? new Map([...(value as Map<string, unknown>)].map(([name, entry]) => [name, Object.freeze(entry)]))
+    : structuredClone(value)
 
 const evaluate = (code: string, scope: Record<string, unknown>): unknown => {
   const names = Object.keys(scope).filter((name) => name !== 'default')
@@ -77,11 +90,16 @@ const evaluate = (code: string, scope: Record<string, unknown>): unknown => {
 const labelOf = (text: string): string => /^\d{1,2}$|^\p{L}/u.exec(text)?.[0] ?? '•'
 
 const textOf = (value: unknown): string => {
-  if (typeof value !== 'object' || value instanceof Error) return String(value).slice(0, maxTextLength)
-  return JSON.stringify(value, withCollections).slice(0, maxTextLength)
+  try {
+    if (typeof value !== 'object' || value instanceof Error) return String(value).slice(0, maxTextLength)
+    return JSON.stringify(value, asJson).slice(0, maxTextLength)
+  } catch {
+    return 'a value that has no JSON'
+  }
 }
 
-const withCollections = (_key: string, value: unknown): unknown => {
+const asJson = (_key: string, value: unknown): unknown => {
+  if (typeof value === 'bigint') return String(value)
   if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
   return value instanceof Set ? [...value] : value
 }

@@ -2,7 +2,7 @@ import { defaults } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { type Frame, type Marble, type Packet, windowMs } from '../run/frame.js'
 import { type Action, describe, firstLatencyMs, namesOf, type Run, warmUpMs } from '../run/run.js'
-import { after, firstSituation, type Situation } from '../run/situation.js'
+import { after, firstSituation, isDown, type Situation } from '../run/situation.js'
 import {
   emissionsOf$,
   failureMarbles,
@@ -82,15 +82,17 @@ export class Simulation {
     const recording = this.recordingOf(watched)
     const recent = recording.filter(isShown)
     const peers = recording.findLast((emission) => emission.stream === 'peers$')?.value
+    const seenAs = (name: string): string | undefined => {
+      if (name === watched || isDown(this.#situation, watched)) return undefined
+      const peer = peers?.get(name)
+      return peer === undefined ? 'unknown' : statusOf(peer)
+    }
     return {
       nowMs: this.nowMs,
       fromMs,
       watched,
       situation: this.#situation,
-      nodes: this.#names.map((name) => {
-        const peer = peers?.get(name)
-        return { name, newest: this.#newestAt(name), seenAs: peer === undefined ? 'unknown' : statusOf(peer) }
-      }),
+      nodes: this.#names.map((name) => ({ name, newest: this.#newestAt(name), seenAs: seenAs(name) })),
       packets: [...this.#packets],
       actions: this.#done.filter(isShown).map(actionMarble),
       updates: updateMarbles(recent),
