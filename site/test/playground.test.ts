@@ -128,7 +128,18 @@ test('a click on the picture of the cluster before does not damage the run of a 
       buttons.find(({ innerText }) => innerText.startsWith(name))!.click()
   })
   await button(page, 'Link to this run').click()
-  expect(await page.getByLabel('This link repeats').inputValue()).toMatch(/nodes=3&end=\d+&do=&watch=ada$/)
+  expect(await page.getByRole('textbox', { name: 'This link repeats' }).inputValue()).toMatch(
+    /nodes=3&end=\d+&do=&watch=ada$/,
+  )
+})
+
+test('a slider loses no step of an arrow key', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=&watch=ada`)
+  await page.getByRole('slider', { name: 'Speed' }).fill('3')
+  const latency = page.getByRole('slider', { name: 'Latency' })
+  await latency.focus()
+  for (let step = 0; step < 40; step++) await page.keyboard.press('ArrowRight')
+  expect(await latency.inputValue()).toBe('410')
 })
 
 test('a damaged link is explained, and the scenes still play', async () => {

@@ -85,6 +85,11 @@ describe('the test that is written for a run', () => {
     )
   })
 
+  it('passes although the samples of phi have changed the run', () => {
+    const actions = '0-loss-30,0-pause-bob,2100-crash-cem,5100-resume-bob,5200-write-bob'
+    expect(() => execute(sourceOf(parseRun(`seed=12&nodes=4&end=15000&do=${actions}&watch=ada`)))).not.toThrow()
+  })
+
   it('fails if the cluster behaves differently', () => {
     const source = sourceOf(until(scenes['a-crash-a-pause-and-a-leave'], 6000))
     expect(() => execute(source.replace("cluster.crash('bob')", ''))).toThrow('bob has failed')

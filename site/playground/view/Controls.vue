@@ -1,14 +1,13 @@
 <script setup lang="ts">
 import { computed, ref } from 'vue'
-import type { Frame } from '../run/frame.js'
 import { type Command, limits, type NodeCommand } from '../run/run.js'
-import { isPossible } from '../run/situation.js'
+import { isPossible, type Situation } from '../run/situation.js'
 import Slider from './Slider.vue'
 
-const { frame } = defineProps<{ frame: Frame }>()
+const { situation } = defineProps<{ situation: Situation }>()
 const emit = defineEmits<{ command: [command: Command] }>()
 
-const names = computed(() => frame.nodes.map(({ name }) => name))
+const names = computed(() => Object.keys(situation.states))
 
 /** The faults hit a peer at first, because a node that has crashed has no streams to watch. */
 const chosenNode = ref('bob')
@@ -18,14 +17,14 @@ const others = computed(() => names.value.filter((name) => name !== node.value))
 const other = computed(() => others.value.find((name) => name === chosenOther.value) ?? others.value[0] ?? '')
 
 const nodeCommands = computed(() => {
-  const isPaused = frame.situation.states[node.value] === 'paused'
+  const isPaused = situation.states[node.value] === 'paused'
   const kinds: NodeCommand[] = ['write', 'crash', isPaused ? 'resume' : 'pause', 'drain', 'leave', 'restart']
   return kinds.map((kind) => ({ kind, node: node.value }))
 })
 
 /** A button that is `disabled` loses the focus of the keyboard, so these are only marked. */
 const buttonFor = (command: Command) => ({
-  'aria-disabled': !isPossible(frame.situation, command),
+  'aria-disabled': !isPossible(situation, command),
   onClick: () => emit('command', command),
 })
 
@@ -55,7 +54,7 @@ const textOf = (event: Event) => (event.target as HTMLInputElement).value
       unit="%"
       :max="limits.maxLossPercent"
       :step="5"
-      :value="frame.situation.lossPercent"
+      :value="situation.lossPercent"
       @change="emit('command', { kind: 'loss', percent: $event })"
     />
     <Slider
@@ -63,7 +62,7 @@ const textOf = (event: Event) => (event.target as HTMLInputElement).value
       unit="ms"
       :max="limits.maxLatencyMs"
       :step="10"
-      :value="frame.situation.latencyMs"
+      :value="situation.latencyMs"
       @change="emit('command', { kind: 'latency', ms: $event })"
     />
   </div>

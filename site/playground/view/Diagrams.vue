@@ -23,10 +23,10 @@ const events = computed(() =>
 
 const leftOf = (atMs: number) => `${(100 * (atMs - frame.fromMs)) / windowMs}%`
 
-/** Marbles of almost the same time fan out, so that none hides another. */
+/** Marbles of almost the same time fan out, as far as the track has room. */
 const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) => {
   const coveredCount = marbles.slice(0, index).filter((earlier) => atMs - earlier.atMs < 300).length
-  return { left: leftOf(atMs), marginLeft: `${Math.min(coveredCount, 3) * 9}px` }
+  return { left: `min(${leftOf(atMs)} + ${Math.min(coveredCount, 3) * 9}px, 100%)` }
 }
 </script>
 

@@ -52,7 +52,7 @@ onUnmounted(() => {
     <div class="stage">
       <Ring :frame="state.frame" @choose="player.watch($event)" />
       <Diagrams :frame="state.frame" :piped="state.output.marbles" />
-      <Controls :frame="state.frame" @command="player.perform($event)" />
+      <Controls :situation="player.situation" @command="player.perform($event)" />
       <PipeEditor :code="state.code" :problem="state.output.problem" @change="player.setCode($event)" />
     </div>
 

@@ -4,7 +4,7 @@ import { DamagedLinkError, parseRun } from '../run/link.js'
 import type { Answer } from '../run/requests.js'
 import { type Command, limits, namesOf, type Run, until } from '../run/run.js'
 import { isSceneId, opening, type SceneId, scenes } from '../run/scenes.js'
-import { after, firstSituation, isPossible } from '../run/situation.js'
+import { after, firstSituation, isPossible, type Situation } from '../run/situation.js'
 import { WorkerClient } from './worker-client.js'
 
 /** A slow device or a hidden tab slows the run down, instead of making it jump. */
@@ -63,6 +63,11 @@ export class Player {
     return until(this.state.run, this.state.nowMs)
   }
 
+  /** What the actions have done up to now. The frame shows it a moment later. */
+  get situation(): Situation {
+    return this.played.actions.reduce(after, firstSituation(this.state.run))
+  }
+
   start(): void {
     let lastMs = performance.now()
     const tick = (): void => {
@@ -114,7 +119,7 @@ export class Player {
   /** Does something now. The actions that a scene or a link had for later are dropped. */
   perform(command: Command): void {
     const { played } = this
-    if (!isPossible(played.actions.reduce(after, firstSituation(played)), command)) return
+    if (!isPossible(this.situation, command)) return
     if (played.actions.length >= limits.maxActions) {
       return this.#stopWith(`A run has at most ${limits.maxActions} actions. Start a new cluster to go on.`)
     }

@@ -17,6 +17,8 @@ test('${run.watched} sees what it saw in the playground', () => {
   const cluster = new SimulatedCluster({ seed: ${run.seed}, link: { latencyMs: ${firstLatencyMs} } })
   for (const name of names) cluster.start(name, { seeds: names, options: { name } })
   cluster.advanceBy(${warmUpMs})
+  // The playground samples phi on each node. A sample wakes the node, which can shift later events.
+  for (const name of names) cluster.gossip(name).phi$.subscribe()
 
   const seen = []
   const note = (text) => seen.push(\`\${Math.round(cluster.scheduler.now() - ${warmUpMs})} ms: \${text}\`)
@@ -42,6 +44,7 @@ const stepsOf = (run: Run): string[] => {
     nowMs = action.atMs
     if (action.kind === 'write') writeCount += 1
     steps.push(statementOf(action, run, writeCount))
+    if (action.kind === 'restart' && action.node === run.watched) steps.push(`watch(cluster.gossip('${action.node}'))`)
   }
   if (run.endMs > nowMs) steps.push(`cluster.advanceBy(${run.endMs - nowMs})`)
   return steps
@@ -54,9 +57,7 @@ const statementOf = (action: Action, run: Run, writeCount: number): string => {
     case 'drain':
       return `cluster.gossip('${action.node}').drain()`
     case 'restart':
-      return action.node === run.watched
-        ? `watch(cluster.restart('${action.node}'))`
-        : `cluster.restart('${action.node}')`
+      return `cluster.restart('${action.node}').phi$.subscribe()`
     case 'cut':
       return `cluster.network.cut('${action.node}', '${action.other}')`
     case 'split':
