@@ -49,12 +49,13 @@ export class WorkerClient {
     worker.onmessage = ({ data }: MessageEvent<Answer>) => this.#receive(data)
     worker.onerror = (event: Event) => {
       const message = event instanceof ErrorEvent ? event.message : 'the library could not be loaded'
-      if (this.#runningCode !== undefined) {
+      if (this.#runningCode === undefined) {
+        this.stop()
+        this.events.failed(message)
+      } else {
         event.preventDefault()
-        return this.#stopPipe(this.#runningCode, `The pipe has thrown an error, so it was stopped. ${message}`)
+        this.#stopPipe(this.#runningCode, `The pipe has thrown an error, so it was stopped. ${message}`)
       }
-      this.stop()
-      this.events.failed(message)
     }
     return worker
   }

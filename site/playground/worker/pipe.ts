@@ -91,12 +91,13 @@ const labelOf = (text: string): string => /^\d{1,2}$|^\p{L}/u.exec(text)?.[0] ??
 
 const textOf = (value: unknown): string => {
   try {
-    if (typeof value !== 'object' || value instanceof Error) return String(value).slice(0, maxTextLength)
-    return JSON.stringify(value, asJson).slice(0, maxTextLength)
+    return (isData(value) ? JSON.stringify(value, asJson) : String(value)).slice(0, maxTextLength)
   } catch {
     return 'a value that has no JSON'
   }
 }
+
+const isData = (value: unknown): boolean => typeof value === 'object' && !(value instanceof Error)
 
 const asJson = (_key: string, value: unknown): unknown => {
   if (typeof value === 'bigint') return String(value)
