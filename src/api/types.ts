@@ -154,7 +154,7 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
   sink<K extends keyof W & string>(key: K): Sink<Writable<W[K]>>
 
   /**
-   * This node's own value, or `undefined`.
+   * This node's own value, or `undefined`. `value` reads that of a peer.
    *
    * @throws `UnknownKeyError` if the key is not in the schema or begins with a NUL character, which marks the keys of namespaces;
    *   `ValueError` if it is too long. `value` and `values$` do the same.

@@ -54,7 +54,8 @@ export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, event
  * Shuts down an HTTP server and its node at a signal, without losing a request. The node drains, the server goes on for `delayMs`, then
  * it closes and finishes its requests, and the node leaves. Call it before the server listens.
  *
- * Resolves when all that is done. It does not end the process, which ends by itself unless something else is still open.
+ * Resolves when all that is done, so do not await it before `start` and `listen`. It does not end the process, which ends by itself
+ * unless something else is still open.
  *
  * @throws `ConfigError` for an invalid argument.
  * @see docs/guides/deploys.md
