@@ -30,6 +30,13 @@ interface Known {
 }
 
 const settleWithinMs = 120_000
+const nodeOptionNames = Object.keys({
+  seeds: 0,
+  machine: 0,
+  clockOffsetMs: 0,
+  options: 0,
+  settings: 0,
+} satisfies Record<keyof NodeOptions, 0>)
 
 /** The port of a simulated node, unless its options set another. Its host is its name. */
 export const simulatedPort = 7000
@@ -109,6 +116,11 @@ export class SimulatedCluster<S extends object = Schema> {
   /** Prepares a node that `run` will start, so that a service can call `delayReady`, or subscribe to its streams before anything happens. */
   prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
+    const unknown = Object.keys(nodeOptions).find((key) => !nodeOptionNames.includes(key))
+    if (unknown !== undefined)
+      throw new ConfigError(
+        `a simulated node has no option "${unknown}"; put the options of createGossip into { options: { ... } }`,
+      )
     const { machine } = nodeOptions
     if (machine !== undefined && this.network.switchedOff.has(machine))
       throw new Error(`${name} cannot start, because ${machine} is switched off: call switchOn("${machine}") first`)
@@ -199,7 +211,7 @@ export class SimulatedCluster<S extends object = Schema> {
     this.network.switchedOff.delete(this.network.checkedMachine(machine))
   }
 
-  /** Lets a node drain, say goodbye and stop. A node with running work stays in `names` until it has stopped. */
+  /** Lets a node drain, say goodbye and stop, and returns at once. The node stays in `names` until it has stopped. */
   leave(name: string): void {
     void this.#process(name).gossip.leave()
   }

@@ -79,6 +79,12 @@ describe('starting', () => {
     expect(() => cluster.run('c')).toThrow('c is not prepared')
   })
 
+  it('refuses an option of createGossip outside "options"', () => {
+    const cluster = new SimulatedCluster()
+    expect(() => cluster.prepare('a', { roles: ['worker'] } as never)).toThrow(/"roles".*options/)
+    expect(cluster.names).toEqual([])
+  })
+
   it('in two steps lets a service call delayReady, and startMany says so', async () => {
     const cluster = new SimulatedCluster()
     const [a] = cluster.startMany(['a'])
