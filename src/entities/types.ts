@@ -151,7 +151,8 @@ export interface EntitiesOptions<S, C = Commands<S>> {
 export interface Entities<S, C> extends AsyncDisposable {
   /**
    * Runs a command on the owner of an entity, and resolves with the reply once the outcome is confirmed. While the entity moves, the
-   * command waits. The commands of one node for one entity keep their order.
+   * command waits. The commands of one node for one entity keep their order. Each call is a new command: to make a repetition safe, give
+   * the input an id, and let the command skip an id that it has in its state.
    *
    * Rejects with the `Refusal` that the command has thrown, or with an `EntityError`.
    *
