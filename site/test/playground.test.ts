@@ -13,7 +13,6 @@ const button = (page: Page, name: string) => page.getByRole('button', { name, ex
 const shows = (page: Page, stream: string, text: string) =>
   page.locator(`[data-stream="${stream}"] .marble[title*="${text}"]`).first().waitFor()
 const events = (page: Page) => page.locator('.diagrams li').allTextContents()
-const clockMs = async (page: Page) => 1000 * parseFloat((await page.getByRole('timer').textContent()) ?? '')
 
 /** Opens a cluster of ten nodes, lets bob write and crash, and waits until ada has noticed. */
 const crashBob = async (press: (name: string) => Promise<void>, page: Page): Promise<void> => {
@@ -71,12 +70,14 @@ test('a run that is made with the keyboard repeats from its link, and passes as 
 test('ten nodes keep up with real time', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
   await shows(page, 'updates$', 'bob set counter to 1')
-  const beganMs = performance.now() - (await clockMs(page))
-  await page
-    .getByRole('timer')
-    .getByText(/^[89]\./)
-    .waitFor()
-  expect((await clockMs(page)) / (performance.now() - beganMs)).toBeGreaterThan(0.8)
+  // The page times itself, because the polls of Playwright would slow it down.
+  const speed = await page.getByRole('timer').evaluate(async (timer) => {
+    const clockMs = () => 1000 * parseFloat(timer.textContent)
+    const began = { clockMs: clockMs(), realMs: performance.now() }
+    while (clockMs() - began.clockMs < 8000) await new Promise(requestAnimationFrame)
+    return (clockMs() - began.clockMs) / (performance.now() - began.realMs)
+  })
+  expect(speed).toBeGreaterThan(0.8)
 })
 
 test('a pipe runs on the clock of the cluster, and the playground outlives one that is invalid or hangs', async () => {
