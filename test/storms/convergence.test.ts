@@ -7,10 +7,10 @@ import { timeToConverge } from './storm/run.js'
 
 const quiet: Storm = { ...drawStorm(1), nodes: ['n0', 'n1'], stableNames: true, actions: [], endsMs: 3000 }
 
-test('a storm with an odd seed sets no option, and must converge within exactly 60 s', () => {
+test('a storm with an odd seed sets no option, and must converge within exactly 25 s', () => {
   const storm = drawStorm(7)
   expect({ ...storm.options, ...storm.own }).toEqual({})
-  expect(convergenceBoundMs(storm.nodes.map((host) => configOn(storm, host).settings))).toBe(60_000)
+  expect(convergenceBoundMs(storm.nodes.map((host) => configOn(storm, host).settings))).toBe(25_000)
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([

@@ -1,7 +1,7 @@
 import type { Settings } from '../../../src/core/state/settings.js'
 
 /** The promise of docs/guides/guarantees.md: with default options, a cluster converges within this time after its last fault. */
-export const defaultBoundMs = 60_000
+export const defaultBoundMs = 25_000
 
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
 export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean =>
