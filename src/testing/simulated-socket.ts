@@ -88,12 +88,14 @@ export class SimulatedSocket {
     this.#outgoing.send(0, () => {
       const listener = this.owner.links.blocks.get(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
-      const other = new SimulatedSocket(listener, this.remote, this.local, false)
+      // This end may be kept for long, and `accept` would keep the other process in memory.
+      const { accept, ...owner } = listener
+      const other = new SimulatedSocket(owner, this.remote, this.local, false)
       this.#other = other
       other.#other = this
       other.#stage = 'open'
       other.#outgoing.send(0, established)
-      other.#events = listener.accept(other)
+      other.#events = accept(other)
     })
   }
 
