@@ -7,8 +7,8 @@ import { isSceneId, opening, type SceneId, scenes } from '../run/scenes.js'
 import { after, firstSituation, isPossible, type Situation } from '../run/situation.js'
 import { WorkerClient } from './worker-client.js'
 
-/** A slow device or a hidden tab slows the run down, instead of making it jump. */
-const maxStepMs = 250
+/** A slow device keeps up by drawing fewer frames. The limit stops the run from jumping ahead when a hidden tab returns. */
+const maxStepMs = 1000
 
 export interface PlayerState {
   /** The run with its future. The player stops at its end. */
