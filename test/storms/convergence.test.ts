@@ -2,7 +2,6 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { FaultInjector } from './storm/apply.js'
 import { convergenceBoundMs } from './storm/bound.js'
 import { drawStorm, runStorm, type Storm } from './storm/index.js'
-import { configOn } from './storm/mixed.js'
 import { timeToConverge } from './storm/run.js'
 
 const quiet: Storm = { ...drawStorm(1), nodes: ['n0', 'n1'], stableNames: true, actions: [], endsMs: 3000 }
@@ -10,7 +9,7 @@ const quiet: Storm = { ...drawStorm(1), nodes: ['n0', 'n1'], stableNames: true, 
 test('a storm with an odd seed sets no option, and must converge within exactly 25 s', () => {
   const storm = drawStorm(7)
   expect({ ...storm.options, ...storm.own }).toEqual({})
-  expect(convergenceBoundMs(storm.nodes.map((host) => configOn(storm, host).settings))).toBe(25_000)
+  expect(convergenceBoundMs(storm)).toBe(25_000)
 })
 
 test.each<[string, (ms: number) => boolean, number | undefined]>([

@@ -83,7 +83,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   // The clock starts here. Nothing below changes the cluster.
   const settings = [...hosts.values()]
   const names = runningNames(cluster)
-  const boundMs = convergenceBoundMs(settings)
+  const boundMs = convergenceBoundMs(storm)
   const problems = (): string[] => unsettled(cluster, settingsOn, (host) => injector.lastWritten(host))
   quietFromMs = cluster.scheduler.now() + roundsToQuieten * Math.max(...settings.map((each) => each.roundIntervalMs))
   const convergedMs = timeToConverge(cluster, () => problems().length === 0, boundMs)
