@@ -9,7 +9,7 @@ import { parseFlags as parseDrillFlags } from '../drill/drill.js'
 import { parseFlags as parseHistoriesFlags } from '../histories/flags.js'
 import { parseFlags as parseModelFlags } from '../model/flags.js'
 import { parseFlags as parseSoakFlags } from '../soak/flags.js'
-import { campaignMain } from '../storms/campaign/index.js'
+import { parseFlags as parseCampaignFlags } from '../storms/campaign/flags.js'
 import { type Block, blocksOf, codeSpans, pages, read } from './support.js'
 
 /** Throws if the real command line refuses these arguments. */
@@ -32,11 +32,7 @@ const scripts: Readonly<Record<string, (args: readonly string[]) => unknown>> = 
   soak: (args) => parseSoakFlags(args, new Command().exitOverride()),
   histories: (args) => parseHistoriesFlags(args, new Command().exitOverride()),
   model: (args) => parseModelFlags(args, new Command().exitOverride()),
-  campaign: (args) => {
-    const said: string[] = []
-    const status = campaignMain([...args, '--help'], { line: (text) => said.push(text), progress: () => undefined })
-    if (status !== 0) throw new Error(said.join('\n'))
-  },
+  campaign: (args) => parseCampaignFlags(args, new Command().exitOverride()),
 }
 
 /** Finds this project's commands in a text of the shell. A command ends at a comment, a pipe or the like. */

@@ -1,11 +1,7 @@
-import { Command, InvalidArgumentError, Option } from 'commander'
+import { Command, Option } from 'commander'
+import { positive } from '../support/flags.js'
 import { type FaultKind, faultKinds } from './plan.js'
 import { workloads } from './workloads/index.js'
-
-const positive = (text: string): number => {
-  if (!/^[1-9]\d*$/.test(text)) throw new InvalidArgumentError('It must be a whole number from 1 on.')
-  return Number(text)
-}
 
 export const parseFlags = (argv: readonly string[], program = new Command('npm run histories --')) =>
   program

@@ -1,4 +1,4 @@
-import { describeFailure } from './campaign/index.js'
+import { describeFailure } from './campaign/describe.js'
 import { drawStorm, shrinkStorm } from './storm/index.js'
 
 test('a failure shows its seed, the replay command and the storm', () => {

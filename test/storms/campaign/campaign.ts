@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Violation } from '../checkers/index.js'
 import { add, type Census, wanted } from '../storm/census.js'
 import {
@@ -44,7 +45,7 @@ export interface CampaignOptions {
 }
 
 /** Runs the storms of a range of seeds. */
-export const runCampaign = (options: CampaignOptions): CampaignResult => {
+export const runCampaign = async (options: CampaignOptions): Promise<CampaignResult> => {
   const { from, seeds, config = defaultStormConfig, mostFailures = 5, progress } = options
   const census: Census = {}
   const failed: Failed[] = []
@@ -60,6 +61,7 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
     slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
     if (outcome.violations.length > 0) failed.push({ seed, storm, violations: outcome.violations })
     progress?.(runs, failed.length)
+    await nextTurn() // until the turn ends, the callbacks of settled promises keep the whole cluster in memory
   }
   const missing = wanted.filter((what) => (census[what] ?? 0) === 0)
   return { runs, failed, census, missing, slowestMs }

@@ -18,7 +18,7 @@ export const describeFailure = ({ seed, storm, violations }: Failed): string => 
 }
 
 /** Formats a storm with one line per action. */
-export const describeStorm = ({
+const describeStorm = ({
   seed,
   family,
   nodes,
