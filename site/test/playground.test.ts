@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
+import { blockWith } from '../../test/docs/support.js'
 import { phone, useSite } from './visitor.js'
 
 const visit = useSite()
@@ -92,6 +93,14 @@ test('a pipe runs on the clock of the cluster, and the playground outlives one t
   expect(await page.locator('#pipe-problem').textContent()).toBe('')
 })
 
+test('the pipe that the page gives as an example counts the live peers', async () => {
+  const page = await visit(`${playground}#seed=1&nodes=4&end=9000&do=4000-crash-bob&watch=ada`)
+  await page.getByRole('textbox', { name: 'Your pipe' }).fill(blockWith('docs/playground.md', 'debounceTime'))
+  await button(page, 'Play').waitFor()
+  await shows(page, 'your pipe', 's: 2')
+  expect(await page.locator('[data-stream="your pipe"] .marble').allTextContents()).toEqual(['3', '2'])
+})
+
 test.each([
   ['hangs in a promise', 'from(Promise.resolve()).pipe(map(() => { for (;;); }))', 'Does it have an endless loop?'],
   ['throws where nothing catches it', '(updates$.subscribe(() => { throw Error("oops") }), NEVER)', 'Error: oops'],
@@ -150,6 +159,7 @@ test('a damaged link is explained, and the scenes still play', async () => {
   await page.getByRole('alert').waitFor({ state: 'detached' })
   await button(page, 'A deploy loses nothing').click()
   await shows(page, 'peers$', 'bob: left')
+  expect(page.url()).toMatch(/#a-deploy-loses-nothing$/)
 })
 
 test('the link of a guide opens its scene', async () => {

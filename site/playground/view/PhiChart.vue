@@ -6,6 +6,7 @@ const { frame } = defineProps<{ frame: Frame }>()
 
 /** A peer that is not alive has no samples, and its line has a gap. */
 const maxGapMs = 600
+const sharedLabelMs = 2000
 
 const topPhi = computed(() => 2 * frame.suspectPhi)
 const yOf = (phi: number) => 98 - (96 * Math.min(phi, topPhi.value)) / topPhi.value
@@ -18,13 +19,30 @@ const pathOf = ({ samples }: PhiLine) =>
     })
     .join('')
 
-/** The peers that have crossed the threshold, each with the place where it did so first. */
+/** The peers that have crossed the threshold, in the order in which they first did so. */
 const suspects = computed(() =>
-  frame.phi.flatMap(({ peer, samples }) => {
-    const crossing = samples.find(({ phi }) => phi >= frame.suspectPhi)
-    return crossing === undefined ? [] : { peer, left: `${(100 * (crossing.atMs - frame.fromMs)) / windowMs}%` }
-  }),
+  frame.phi
+    .flatMap(({ peer, samples }) => {
+      const crossing = samples.find(({ phi }) => phi >= frame.suspectPhi)
+      return crossing === undefined ? [] : { peer, atMs: crossing.atMs }
+    })
+    .sort((one, other) => one.atMs - other.atMs),
 )
+
+/** Peers that cross the threshold at about the same time, as in a partition, share a label. */
+const labels = computed(() => {
+  const groups: { atMs: number; peers: string[] }[] = []
+  for (const { peer, atMs } of suspects.value) {
+    const last = groups.at(-1)
+    if (last !== undefined && atMs - last.atMs < sharedLabelMs) last.peers.push(peer)
+    else groups.push({ atMs, peers: [peer] })
+  }
+  return groups.map(({ atMs, peers }) => ({
+    text: peers.length > 2 ? `${peers.length} peers` : peers.join(', '),
+    left: `${(100 * (atMs - frame.fromMs)) / windowMs}%`,
+  }))
+})
+
 const isSuspect = ({ peer }: PhiLine) => suspects.value.some((suspect) => suspect.peer === peer)
 
 const description = computed(() => {
@@ -41,12 +59,12 @@ const description = computed(() => {
     </svg>
     <span class="limit">suspected above {{ frame.suspectPhi }}</span>
     <span
-      v-for="({ peer, left }, index) in suspects"
-      :key="peer"
+      v-for="({ text, left }, index) in labels"
+      :key="index"
       class="name"
       :style="{ left, top: `${(index % 3) * 11}px` }"
     >
-      {{ peer }}
+      {{ text }}
     </span>
   </div>
 </template>
@@ -87,6 +105,7 @@ span {
 }
 .name {
   color: var(--bad);
+  white-space: nowrap;
   translate: calc(-100% - 5px);
 }
 </style>

@@ -17,6 +17,12 @@ const scene = computed(() => data.scenes.find(({ id }) => id === state.sceneId))
 
 const openFragment = () => player.open(location.hash.slice(1))
 
+/** The address follows the scene, so that a reload keeps it. A link to the fragment would scroll the page. */
+const openScene = (id: string) => {
+  history.replaceState(history.state, '', `#${id}`)
+  openFragment()
+}
+
 onMounted(() => {
   player.setPlaying(!matchMedia('(prefers-reduced-motion: reduce)').matches)
   openFragment()
@@ -38,7 +44,7 @@ onUnmounted(() => {
         :id
         :key="id"
         :aria-pressed="id === state.sceneId"
-        @click="player.open(id)"
+        @click="openScene(id)"
       >
         {{ title }}
       </button>
