@@ -30,6 +30,8 @@ test('the servers of the entities guide sell each seat once, although the owner 
   const bob = await startServer('bob')
   const cem = await startServer('cem')
   expect(await buyFrom('ada')).toBe(blockWith(page, 'seat 1'))
+  const withoutShow = await fetch(`http://127.0.0.1:${httpPorts.ada}/`, { method: 'POST' })
+  expect(withoutShow.status).toBe(400)
 
   const [, , ...args] = onOwnPorts('npx grapevine-rx entity').trim().split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]

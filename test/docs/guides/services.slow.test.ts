@@ -7,12 +7,14 @@ const page = 'docs/guides/services.md'
 
 afterEach(closeAll)
 
+const withPorts = (port: number) => (text: string) =>
+  blockWith(page, text).replace(/9000-9009|\b3000\b/g, (ports) =>
+    ports === '3000' ? `${port + 10}` : `${port}-${port + 9}`,
+  )
+
 test('the gateway of the services guide balances over its workers, and answers each request after one is killed', async () => {
   const port = await reservePorts()
-  const onOwnPorts = (text: string) =>
-    blockWith(page, text).replace(/9000-9009|\b3000\b/g, (ports) =>
-      ports === '3000' ? `${port + 10}` : `${port}-${port + 9}`,
-    )
+  const onOwnPorts = withPorts(port)
   const order = async (...ids: number[]) => {
     let answers = ''
     for (const id of ids) answers += await (await fetch(`http://127.0.0.1:${port + 10}/orders/${id}`)).text()
@@ -41,4 +43,14 @@ test('the gateway of the services guide balances over its workers, and answers e
   expect(lists()).toBe(blockWith(page, 'workers: ada') + blockWith(page, 'workers: bob'))
   expect(await order(9)).toBe('Error: no worker answers\n')
   expect(await gateway.end('SIGINT')).toEqual([0, null])
+}, 120_000)
+
+test('the gateway of the services guide passes on the status of a worker', async () => {
+  const port = await reservePorts()
+  const onOwnPorts = withPorts(port)
+  const gateway = start(onOwnPorts('// gateway.mjs'), [], {}, { 'balancer.mjs': blockWith(page, '// balancer.mjs') })
+  start(onOwnPorts('// worker.mjs').replace('response.end(', 'response.writeHead(500).end('), ['ada', `${port + 11}`])
+  await gateway.prints('workers: ada\n')
+
+  expect((await fetch(`http://127.0.0.1:${port + 10}/orders/1`)).status).toBe(500)
 }, 120_000)
