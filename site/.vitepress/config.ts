@@ -48,6 +48,8 @@ export default defineConfig({
         miniSearch: {
           searchOptions: {
             combineWith: 'AND',
+            // With one letter changed, a short word is another word.
+            fuzzy: (term: string) => (term.length > 4 ? 0.2 : 0),
             // The reference repeats most words, and would push the guides down.
             boostDocument: (id: string) => (id.includes('/api/') ? 0.4 : 1),
           },

@@ -25,6 +25,24 @@ const adjustLinks = (md: MarkdownRenderer): void =>
     }
   })
 
+/** A table without a longer cell keeps its columns on a phone. */
+const maxShortCellLength = 30
+
+/** Gives each cell of a wide table the name of its column, which the style sheet shows on a phone. */
+const labelCells = (md: MarkdownRenderer): void =>
+  md.core.ruler.push('cells', ({ tokens }) => {
+    tokens.forEach(({ type }, start) => {
+      if (type !== 'table_open') return
+      const end = tokens.findIndex((token, index) => index > start && token.type === 'table_close')
+      const table = tokens.slice(start, end)
+      const texts = table.filter((token) => token.type === 'inline').map(({ content }) => content.replaceAll('`', ''))
+      if (texts.every((text) => text.length <= maxShortCellLength)) return
+      const columnCount = table.filter((token) => token.type === 'th_open').length
+      const cells = table.filter((token) => token.type === 'td_open')
+      cells.forEach((cell, index) => cell.attrSet('data-column', texts[index % columnCount] ?? ''))
+    })
+  })
+
 /** Code in a sentence may contain `{{`, which Vue would evaluate. */
 const protectInlineCode = (md: MarkdownRenderer): void => {
   md.renderer.rules.code_inline = (tokens, index) =>
@@ -36,6 +54,6 @@ export const markdown: MarkdownOptions = {
   attrs: { disable: true },
   theme: { light: 'github-light-high-contrast', dark: 'github-dark-default' },
   config: (md) => {
-    md.use(replacePictureWithPlayground).use(adjustLinks).use(protectInlineCode)
+    md.use(replacePictureWithPlayground).use(adjustLinks).use(labelCells).use(protectInlineCode)
   },
 }

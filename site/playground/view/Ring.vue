@@ -42,7 +42,7 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
 
 <template>
   <div class="ring" :class="{ crowded: names.length > 7 }" role="group" aria-label="Nodes">
-    <svg viewBox="0 0 100 100" aria-hidden="true">
+    <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
       <line
         v-for="({ from, to, isBroken }, index) in links"
         :key="index"
@@ -82,6 +82,17 @@ const styleOf = ({ name }: NodePicture) => ({ left: `${placeOf(name).x}%`, top: 
   max-width: 360px;
   aspect-ratio: 1;
   margin: 0 auto;
+}
+/* On a phone, the word below a node would cover its neighbour. */
+@media (max-width: 439px) {
+  .ring.crowded {
+    aspect-ratio: 2 / 3;
+  }
+}
+svg {
+  position: absolute;
+  width: 100%;
+  height: 100%;
 }
 line {
   stroke: var(--vp-c-divider);
