@@ -1,6 +1,6 @@
 import { Component, computed, inject, signal } from '@angular/core'
 import { type Finding, findingsOf } from '../src/entities/inspection/findings.js'
-import type { EntityReport } from '../src/entities/protocol/look-up.js'
+import type { EntityReport } from '../src/entities/inspection/entity-status.js'
 import { formatSecond } from './format.js'
 import { History } from './history.js'
 

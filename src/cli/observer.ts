@@ -5,8 +5,8 @@ import type { GossipInstance } from '../api/gossip.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
-import { EntityReport, lookUpService } from '../entities/protocol/look-up.js'
-import { decodeAnnouncement, entitiesFormat, markerPrefix, mayHold } from '../entities/protocol/marker.js'
+import { EntityReport, lookUpService } from '../entities/inspection/entity-status.js'
+import { decodeAnnouncement, entitiesFormat, registrationPrefix, mayHold } from '../entities/cluster/registration.js'
 import {
   type AnyValues,
   createGossip,
@@ -138,8 +138,8 @@ export class Observer {
     for (const peer of this.gossip.peers.values()) {
       if (peer.status !== 'alive') continue
       for (const [key, value] of keys.scan(peer.name)) {
-        const type = key.slice(markerPrefix.length)
-        const isMarker = key.startsWith(markerPrefix) && mayHold(decodeAnnouncement(value))
+        const type = key.slice(registrationPrefix.length)
+        const isMarker = key.startsWith(registrationPrefix) && mayHold(decodeAnnouncement(value))
         if (isMarker) holders.set(type, [...(holders.get(type) ?? []), peer])
       }
     }
@@ -149,7 +149,7 @@ export class Observer {
   /** Names both versions if a live process has these entities in another format. */
   explainOtherEntities(type: string): string | undefined {
     for (const { name } of this.entityHolders.get(type) ?? []) {
-      const announcement = decodeAnnouncement(this.gossip.namespace('entities').value(name, markerPrefix + type))
+      const announcement = decodeAnnouncement(this.gossip.namespace('entities').value(name, registrationPrefix + type))
       if (announcement.kind !== 'unreadable') continue
       const consequence = `this command cannot show the entities "${type}"`
       return entitiesFormat.explain({ subject: name, version: announcement.version, consequence })

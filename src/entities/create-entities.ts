@@ -1,8 +1,8 @@
 import type { Gossip } from '../index.js'
 import { checkNode, checkValue, textLike } from '../lib/arguments.js'
 import { EntityNode } from './entity-node.js'
-import { checkId } from './protocol/commands.js'
-import { nameOf, ownerIn, shardOf } from './protocol/teams.js'
+import { checkId } from './runtime/commands.js'
+import { nameOf, ownerIn, shardOf } from './cluster/replica-set.js'
 import { type AnyOptions, type Settings, settingsOf } from './settings.js'
 import type { Commands, Entities, EntitiesOptions } from './types.js'
 

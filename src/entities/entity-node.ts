@@ -16,28 +16,28 @@ import { perform } from '../core/lib/operators.js'
 import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../index.js'
 import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
-import { BackupForm } from './backup/backup-form.js'
-import { CommandCounter } from './caller/command-counter.js'
-import { Dispatcher } from './caller/dispatcher.js'
-import { Reader } from './caller/reader.js'
+import { ReplicatedBackend } from './replicated/replicated-backend.js'
+import { CommandCounter } from './client/command-counter.js'
+import { Dispatcher } from './client/dispatcher.js'
+import { Reader } from './client/reader.js'
 import type { EntitiesContext } from './context.js'
-import type { Form } from './form.js'
+import type { Backend } from './backend.js'
 import { LookUp } from './inspection/look-up.js'
 import { registryOf } from './inspection/registry.js'
-import { Placement } from './placement/placement.js'
-import { Bundles } from './protocol/bundles.js'
-import { TypeMessages } from './protocol/type-messages.js'
+import { Placement } from './cluster/placement.js'
+import { RpcBatcher } from './cluster/rpc-batcher.js'
+import { TypeMessages } from './cluster/type-messages.js'
 import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
-import { answerWithinMsOf } from './stored/database.js'
-import { StoredForm } from './stored/stored-form.js'
+import { answerWithinMsOf } from './database/database.js'
+import { DatabaseBackend } from './database/database-backend.js'
 
 /** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
 export class EntityNode {
   readonly context: EntitiesContext
   readonly dispatcher: Dispatcher
   readonly reader: Reader
-  readonly #form: Form
+  readonly #form: Backend
   readonly #keys: Namespace
   /** All that ends with the entities. */
   readonly #subscriptions = new Subscription()
@@ -57,8 +57,8 @@ export class EntityNode {
     this.context = contextOf(gossip, this.#keys, type, settings)
     this.#form =
       settings.store === undefined
-        ? new BackupForm(gossip, this.#keys, type, this.context)
-        : new StoredForm(settings.store, type, this.context)
+        ? new ReplicatedBackend(gossip, this.#keys, type, this.context)
+        : new DatabaseBackend(settings.store, type, this.context)
     this.dispatcher = new Dispatcher(this.#form, counterOf(gossip, type, settings), this.context)
     this.reader = new Reader(this.#form, this.context, this.closed$)
     this.#start()
@@ -168,7 +168,7 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
   }
   const reports = new Reports(type, { scheduler, report })
   const stepTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
-  const bundles = new Bundles(messages, scheduler, () => placement.self, reports, stepTimeoutMs)
+  const bundles = new RpcBatcher(messages, scheduler, () => placement.self, reports, stepTimeoutMs)
   return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
 }
 

@@ -5,8 +5,8 @@ import { RateLimiter } from '../core/lib/pacing.js'
 import type { Diagnostic, Namespace, PeerName } from '../index.js'
 import type { Format } from '../lib/format.js'
 import { show, stackOf } from '../lib/show.js'
-import { entitiesFormat } from './protocol/marker.js'
-import type { Branch } from './protocol/steps.js'
+import { entitiesFormat } from './cluster/registration.js'
+import type { Branch } from './cluster/rpcs.js'
 
 type Kind = Diagnostic['kind'] & `entities-${string}`
 

@@ -15,8 +15,8 @@ import {
 } from '../lib/arguments.js'
 import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
-import { textOf } from './protocol/json-text.js'
-import type { EntityStore } from './stores/store.js'
+import { textOf } from './runtime/json-string.js'
+import type { Store } from '../storage/store.js'
 import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
 export type AnyOptions = EntitiesOptions<unknown>
@@ -31,7 +31,7 @@ export interface Settings {
   readonly timers: ReadonlyMap<string, Timer>
   readonly handlers: ReadonlyMap<string, Handler>
   readonly migrate: AnyOptions['migrate']
-  readonly store: EntityStore | undefined
+  readonly store: Store | undefined
   readonly role: string | undefined
   readonly idleMs: number
   readonly timeoutMs: number

@@ -2,7 +2,7 @@ import type { Observable } from 'rxjs'
 import type { Schema, StandardSchema } from '../api/schema.js'
 import type { PeerName } from '../index.js'
 import type { Awaitable } from '../lib/awaited.js'
-import type { EntityStore } from './stores/store.js'
+import type { Store } from '../storage/store.js'
 
 /** Something that a command wants done outside the entity, as JSON. `kind` selects its handler. */
 export interface EntityEvent {
@@ -115,7 +115,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    *
    * @see docs/guides/entity-stores.md
    */
-  readonly store?: EntityStore | undefined
+  readonly store?: Store | undefined
   /**
    * This node holds entities only if it has this role. It can dispatch and subscribe in any case. By default, all nodes except tools
    * hold them. A deploy may change this option.

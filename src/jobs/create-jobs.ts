@@ -9,7 +9,7 @@ import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
 import { byProgress, hasEnded, jobsFormat, Records, recordsName } from './records.js'
 import { Registry } from './registry.js'
-import { Timetable } from './timetable.js'
+import { Timetable } from './schedule.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
 /** The work of `once` has failed, or its record is of a release that this one cannot read. On the node that ran it, `cause` is what it threw. */

@@ -3,7 +3,7 @@ import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import type { Replica } from '../shared-map/replica.js'
 import type { ClusterClock } from './cluster-clock.js'
-import type { Timetable } from './timetable.js'
+import type { Timetable } from './schedule.js'
 import type { Records, RunRecord } from './records.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
 

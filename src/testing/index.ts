@@ -5,7 +5,7 @@
  * @module
  */
 export { seededRandom } from '../lib/random.js'
-export { checkEntityStore } from './check-entity-store.js'
+export { checkStore } from './check-store.js'
 export {
   type Interceptor,
   type LinkRule,

@@ -1,8 +1,8 @@
-import { type EntityStore, memoryStore, Refusal } from 'grapevine-rx/entities'
+import { type Store, memoryStore, Refusal } from 'grapevine-rx/entities'
 import { firstValueFrom, map, NEVER, timer } from 'rxjs'
 import { findingsOf } from '../../src/entities/inspection/findings.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'
-import type { EntityReport } from '../../src/entities/protocol/look-up.js'
+import type { EntityReport } from '../../src/entities/inspection/entity-status.js'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 import { commands, forms, Games } from './games.js'
 
@@ -104,7 +104,7 @@ it('a look-up names the backup, and the failed processes for which an entity wai
 
 it('a look-up says how long the store takes, or that it does not answer', async () => {
   const rows = memoryStore()
-  let load: EntityStore['load'] = (type, ids) => rows.load(type, ids)
+  let load: Store['load'] = (type, ids) => rows.load(type, ids)
   const games = new Games({ store: { ...rows, load: (type, ids) => load(type, ids) } })
   await games.settle(games.latest.dispatch('17', 'note', 'first'))
   const owner = games.latest.owner('17')!

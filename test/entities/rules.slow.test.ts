@@ -1,7 +1,7 @@
 // Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
 import { createMessages } from 'grapevine-rx/messages'
 import { timer } from 'rxjs'
-import type { Answer } from '../../src/entities/protocol/steps.js'
+import type { Answer } from '../../src/entities/cluster/rpcs.js'
 import { CounterFleet, ids } from './counter-fleet.js'
 import { interruptMove, type Plan } from './interrupted-move.js'
 

@@ -1,11 +1,11 @@
-import type * as Patches from '../../src/entities/protocol/patches.js'
+import type * as Patches from '../../src/entities/runtime/patches.js'
 import { forms, Games } from './games.js'
 
 /** For each of the next patches that arrive, whether the receiver has another state than the sender thinks. */
 const mockMisfits: boolean[] = []
 
-jest.mock('../../src/entities/protocol/patches.js', () => {
-  const actual = jest.requireActual<typeof Patches>('../../src/entities/protocol/patches.js')
+jest.mock('../../src/entities/runtime/patches.js', () => {
+  const actual = jest.requireActual<typeof Patches>('../../src/entities/runtime/patches.js')
   const applyUpdate: typeof actual.applyUpdate = (before, update) => {
     const isMisfit = typeof update === 'object' && update !== null && mockMisfits.shift() === true
     return actual.applyUpdate(isMisfit ? `"${before}` : before, update)

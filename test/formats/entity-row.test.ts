@@ -1,6 +1,6 @@
 import type { StoreRow } from 'grapevine-rx/entities'
-import { decodeRow, encodeRow, rowFormat } from '../../src/entities/stored/row.js'
-import { StoredGames } from '../entities/stored/stored-games.js'
+import { decodeRow, encodeRow, rowFormat } from '../../src/entities/database/row.js'
+import { StoredGames } from '../entities/database/stored-games.js'
 import { goldenExamples } from './golden.js'
 
 const golden = goldenExamples(rowFormat) as unknown as Record<string, StoreRow>

@@ -1,7 +1,7 @@
 import { type Observable, tap } from 'rxjs'
 import type { Json } from '../../src/index.js'
-import type { Topics } from '../../src/entities/protocol/steps.js'
-import { TypeMessages } from '../../src/entities/protocol/type-messages.js'
+import type { Topics } from '../../src/entities/cluster/rpcs.js'
+import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
 
 /** A request with one of its responses. For a step, these are its parts of the bundle and of the answers. */
 export interface Exchange {

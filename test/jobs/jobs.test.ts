@@ -11,7 +11,7 @@ import {
 } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
-import { Timetable } from '../../src/jobs/timetable.js'
+import { Timetable } from '../../src/jobs/schedule.js'
 import { countPerTurn } from '../support/turns.js'
 import { JobFleet } from './fleet.js'
 

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { Timetable } from '../../src/jobs/timetable.js'
+import { Timetable } from '../../src/jobs/schedule.js'
 
 const hourMs = 3_600_000
 

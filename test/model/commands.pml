@@ -1,4 +1,4 @@
-/* The steps of a command: src/entities/backup/holder/owner.ts, and `append` of src/entities/backup/holder/shard.ts. */
+/* The steps of a command: src/entities/replicated/shards/owner.ts, and `append` of src/entities/replicated/shards/shard.ts. */
 
 /* The owner changes its own copy first. Only an owner without a backup confirms at once. */
 #define CAN_APPLY(n) (process[n].serves != NONE && HAS_COPY(process[n]) && command[COMMANDS - 1].status == UNUSED)

@@ -1,4 +1,4 @@
-/* A process that leaves in good order: `hasHandedOver` of src/entities/backup/holder/holder.ts. */
+/* A process that leaves in good order: `hasHandedOver` of src/entities/replicated/shards/shard-host.ts. */
 
 #define IS_IN_TEAM(u, n) \
   (u <= TAKEOVERS && HAS(TEAMS_OF(process[n]), u) && HAS(takeover[u].team, n) && REACHES(u, n))

@@ -1,4 +1,4 @@
-/* Whether the votes that a takeover has counted are enough: src/entities/backup/takeover/poll.ts. */
+/* Whether the votes that a takeover has counted are enough: src/entities/replicated/failover/prepare-phase.ts. */
 
 hidden byte formedBy, teamSize, present, restarted, unheard;
 
@@ -34,7 +34,7 @@ inline countTeam(t, u) {
 #define HALF_IS_ENOUGH (2 * present == teamSize && (unheard == 0 || !RULE(halfNeedsRestart)))
 #define TEAM_HAS_QUORUM (2 * present > teamSize || HALF_IS_ENOUGH || !RULE(takeoverNeedsQuorum))
 
-/* The members that a vote without a configuration names: `mayKnow` of src/entities/placement/placement.ts. */
+/* The members that a vote without a configuration names: `mayKnow` of src/entities/cluster/placement.ts. */
 #define OLDER_THAN(n) (process[n].generation == 0 -> FIRST(n) : ALL_NAMES)
 #define NAMED_BY(n) \
   ((RULE(votesNameOlderMembers) -> OLDER_THAN(n) : 0) | (RULE(votesNamePromisedTeams) -> process[n].promisedTeams : 0))

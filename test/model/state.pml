@@ -91,7 +91,7 @@ hidden byte i, j;
 /* The takeovers whose teams are in the configuration that a process has, or that a takeover has found. */
 #define TEAMS_OF(it) (it.config == NONE -> 0 : ONLY(it.config) | (it.isReleased -> 0 : takeover[it.config].former))
 
-/* A request is for one process, and not for a later one with the same name: src/entities/protocol/bundles.ts. */
+/* A request is for one process, and not for a later one with the same name: src/entities/cluster/rpc-batcher.ts. */
 #define REACHES(t, n) (takeover[t].generation[n] == process[n].generation)
 #define IS_PROMISED(t, n) (process[n].promised == EPOCH(t))
 

@@ -1,6 +1,6 @@
 /*
- * The steps of takeover t at process n, in the order in which they happen. src/entities/backup/takeover/takeover.ts sends
- * them, and src/entities/backup/holder/shard.ts answers them.
+ * The steps of takeover t at process n, in the order in which they happen. src/entities/replicated/failover/failover.ts sends
+ * them, and src/entities/replicated/shards/shard.ts answers them.
  */
 
 /*

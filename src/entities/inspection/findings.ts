@@ -1,7 +1,7 @@
 // A look-up in words, which the command line and the dashboard share. Browsers get this file, too.
 import { formatDuration } from '../../core/lib/clock.js'
 import { formatBytes, formatCount, formatMs } from '../../lib/words.js'
-import type { Contents, EntityReport, Queue } from '../protocol/look-up.js'
+import type { Contents, EntityReport, Queue } from './entity-status.js'
 
 /** One line of a look-up. */
 export interface Finding {

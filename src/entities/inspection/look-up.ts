@@ -17,32 +17,32 @@ import type { GossipInstance } from '../../api/gossip.js'
 import type { AnyValues, Gossip, PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
 import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
-import type { Dispatcher } from '../caller/dispatcher.js'
+import type { Dispatcher } from '../client/dispatcher.js'
 import type { EntitiesContext } from '../context.js'
-import type { Form, HeldEntity } from '../form.js'
-import type { EntityRecord } from '../protocol/record.js'
-import { checkId } from '../protocol/commands.js'
+import type { Backend, HeldEntity } from '../backend.js'
+import type { EntityRecord } from '../runtime/record.js'
+import { checkId } from '../runtime/commands.js'
 import {
   type Contents,
   type EntityReport,
   type Holding,
   lookUpService,
   lookUpTimeoutMs,
-  type Sight,
-} from '../protocol/look-up.js'
-import { nameOf, ownerIn, shardOf } from '../protocol/teams.js'
+  type EntityStatus,
+} from './entity-status.js'
+import { nameOf, ownerIn, shardOf } from '../cluster/replica-set.js'
 import type { EntityEvent } from '../types.js'
 import { registryOf } from './registry.js'
 
 /** The longest id in UTF-8 fits. */
 const maxQuestionBytes = 4096
 
-const nothing: Sight = { queue: null, holding: null }
+const nothing: EntityStatus = { queue: null, holding: null }
 
 /** What a member has answered. `sight` is `undefined` if it has not answered in time. */
 interface Reply {
   readonly member: PeerName
-  readonly sight: Sight | undefined
+  readonly sight: EntityStatus | undefined
 }
 
 /**
@@ -53,7 +53,7 @@ export class LookUp {
   constructor(
     private readonly gossip: Gossip,
     private readonly type: string,
-    private readonly parts: { readonly form: Form; readonly dispatcher: Dispatcher },
+    private readonly parts: { readonly form: Backend; readonly dispatcher: Dispatcher },
     private readonly context: EntitiesContext,
   ) {}
 
@@ -133,7 +133,7 @@ export class LookUp {
     }
   }
 
-  #ownSight$(id: string): Observable<Sight> {
+  #ownSight$(id: string): Observable<EntityStatus> {
     const { form, dispatcher } = this.parts
     const queue = dispatcher.queueOf(id)
     return form.held$(id).pipe(

@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Gossip } from '../../index.js'
-import type { CommandCounter } from '../caller/command-counter.js'
-import type { EntityReport } from '../protocol/look-up.js'
+import type { CommandCounter } from '../client/command-counter.js'
+import type { EntityReport } from './entity-status.js'
 
 /** What the metrics and the inspector find of the entities of a node, by type. They need not load the code of entities for that. */
 export interface Registry {

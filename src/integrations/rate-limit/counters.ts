@@ -18,7 +18,7 @@ import {
 } from './buckets.js'
 import { LocalCounter, reportsOf } from './local-counter.js'
 import type { Command, Counter, Reading, Rules } from './rules.js'
-import { isUnanswered, isUndelivered, SilentOwners } from './silent-owners.js'
+import { isUnanswered, isUndelivered, SilentOwners } from './circuit-breaker.js'
 
 /** The options of both stores. */
 export interface RateLimitOptions {

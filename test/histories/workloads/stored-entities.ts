@@ -4,7 +4,7 @@
  */
 import { createEntities } from 'grapevine-rx/entities'
 import { interval, map, NEVER, takeUntil, takeWhile } from 'rxjs'
-import { type Fate, SimulatedDatabase, type StoreCall } from '../../entities/stored/simulated-database.js'
+import { type Fate, SimulatedDatabase, type StoreCall } from '../../storage/simulated-database.js'
 import type { History, Process } from '../history.js'
 import { isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'

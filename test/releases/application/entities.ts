@@ -1,5 +1,5 @@
 import type { Gossip } from 'grapevine-rx'
-import { type Commands, createEntities, type EntityStore, postgresStore, Refusal } from 'grapevine-rx/entities'
+import { type Commands, createEntities, type Store, postgresStore, Refusal } from 'grapevine-rx/entities'
 import pg from 'pg'
 import { note, patientMs, type Setting, watchedId } from './setting.js'
 
@@ -28,7 +28,7 @@ const commands = {
   },
 } satisfies Commands<Counter>
 
-const createCounters = (gossip: Gossip, type: CounterType, store?: EntityStore) => {
+const createCounters = (gossip: Gossip, type: CounterType, store?: Store) => {
   const counters = createEntities(gossip, type, {
     initial,
     commands,

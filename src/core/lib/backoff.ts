@@ -1,0 +1,17 @@
+import type { Random } from './random.js'
+
+/** The longest wait after the first failure, and after any later one. */
+export interface BackoffRange {
+  readonly firstMs: number
+  readonly maxMs: number
+}
+
+/**
+ * Exponential backoff with jitter: the wait after `failures` consecutive failures, in whole milliseconds. The limit begins at
+ * `firstMs` and doubles up to `maxMs`. The wait is a random time in the upper half of the limit, so that processes that have failed
+ * together do not retry together. This is "equal jitter" in Brooker, "Exponential Backoff And Jitter" (2015).
+ */
+export const backoffMs = (failures: number, { firstMs, maxMs }: BackoffRange, random: Random): number => {
+  const limitMs = Math.min(maxMs, firstMs * 2 ** (failures - 1))
+  return Math.ceil(limitMs * (1 - random() / 2))
+}

@@ -1,0 +1,52 @@
+import type { Observable } from 'rxjs'
+import type { Report } from '../../api/diagnostic.js'
+import type { Gossip, Namespace, PeerName } from '../../index.js'
+import type { Format } from '../../lib/format.js'
+import { show } from '../../lib/show.js'
+import { listingKey, messagesFormat, readListing } from '../../messages/delivery/listing.js'
+import { type Announcement, entitiesFormat } from './registration.js'
+import { messagesNamespace } from './type-messages.js'
+
+/**
+ * Recognizes the members that may hold entities of a type, and with which this process cannot share them. Taking such a member for
+ * absent would let an entity exist twice, or begin again.
+ */
+export class IncompatiblePeers {
+  readonly #listings: Namespace
+
+  constructor(
+    gossip: Gossip,
+    private readonly type: string,
+    private readonly hasStore: boolean,
+  ) {
+    this.#listings = gossip.namespace(`messages:${messagesNamespace}`)
+  }
+
+  /** Emits when `diagnose` may have another result for the same announcement. */
+  get changed$(): Observable<unknown> {
+    return this.#listings.values$(listingKey)
+  }
+
+  /** Says why a member is a stranger. `undefined` if it is none. */
+  diagnose(peer: PeerName, announcement: Announcement): Report | undefined {
+    if (announcement.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, announcement.version)
+    if (announcement.kind !== 'marker') return undefined
+    // Its voters could not answer, so a takeover would go on without them after its patience.
+    const listing = readListing(this.#listings.value(peer, listingKey))
+    if (listing?.isUnreadable) return this.#otherFormat(peer, messagesFormat, listing.format)
+    return announcement.marker.hasStore === this.hasStore ? undefined : this.#otherForm(peer)
+  }
+
+  #otherFormat(peer: PeerName, format: Format, version: unknown): Report {
+    const consequence = `this process does not use the entities ${show(this.type)} beside it`
+    return format.diagnose({ subject: peer, version, consequence, peer, key: this.type })
+  }
+
+  /** A store does not get the entities of a backup, nor the reverse. */
+  #otherForm(peer: PeerName): Report {
+    const message =
+      `the entities ${show(this.type)}: this process has them ${this.hasStore ? 'with' : 'without'} a store, unlike ${peer}; ` +
+      'a deploy cannot add or remove "store", so give the new entities another type name, or stop all old processes first'
+    return { kind: 'entities-mixed', message, peer, key: this.type }
+  }
+}

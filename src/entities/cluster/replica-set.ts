@@ -1,0 +1,34 @@
+/** The terms that all parts of entities share: shards, processes and teams. docs/internals/how-an-entity-moves.md explains them. */
+import type { PeerName } from '../../index.js'
+import { fnv, mixed } from '../../lib/hash.js'
+import { randomId } from '../../lib/random.js'
+
+/** Entities move in groups, because one takeover for each would take too long. */
+export const shardCount = 64
+
+export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
+
+/**
+ * One life of a node, such as `9f2c41d07be3 web-1:7000`: a random id, and its name. A restart under the same name is a new process, which
+ * holds nothing. It is a text, so that it can be compared and be a key.
+ */
+export type Process = string
+
+export const newProcess = (name: PeerName): Process => `${randomId(6)} ${name}`
+
+export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
+
+/** The voters of a shard, in this order: its owner, its backup, and a witness without a copy. A small cluster lacks the last ones. */
+export type ReplicaSet = readonly Process[]
+
+export const replicaSetSize = 3
+
+export const ownerIn = (team: ReplicaSet): Process | undefined => team[0]
+
+export const backupIn = (team: ReplicaSet): Process | undefined => team[1]
+
+/** The voters that have a copy. */
+export const replicasIn = (team: ReplicaSet): ReplicaSet => team.slice(0, 2)
+
+export const isSameReplicaSet = (a: ReplicaSet, b: ReplicaSet): boolean =>
+  a.length === b.length && a.every((process, i) => process === b[i])

@@ -1,0 +1,207 @@
+/** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
+import type { PeerName } from '../../index.js'
+import type { EntityStatus } from '../inspection/entity-status.js'
+import type { EntityRecord } from '../runtime/record.js'
+import type { StateUpdate } from '../runtime/patches.js'
+import type { DatabaseRpcs, DatabaseTopics } from '../database/rpcs.js'
+import type { Process, ReplicaSet } from './replica-set.js'
+
+/**
+ * A batch, a change or a bundle ends with the text that reaches this length, in characters. Requests that grew with the backlog would
+ * delay all others, and so make the backlog grow further.
+ */
+export const fullLength = 64 * 1024
+
+/** Each takeover of a shard begins a higher epoch. A process refuses each step of an epoch once it has promised a higher one. */
+export interface InEpoch {
+  readonly shard: number
+  readonly epoch: number
+}
+
+/**
+ * A random number that names one line of a shard's history. Within a branch, a newer copy has all confirmed changes of an older one. A
+ * takeover that cannot promise this begins a new branch.
+ */
+export type Branch = number
+
+// Commands
+
+/** The commands of one caller for one shard. The caller repeats a batch until it has the results, and only then sends the next. */
+export interface CommandBatch {
+  readonly shard: number
+  readonly caller: Process
+  readonly number: number
+  /** Each is an encoded `Call`. */
+  readonly calls: readonly string[]
+}
+
+/** Proves that a batch has been applied. A shard keeps the last receipt of each caller. */
+export interface DeduplicationRecord {
+  readonly caller: Process
+  readonly number: number
+  /** The JSON of a `Result[]`, for the first commands of the batch. The owner has not applied those that have no result. */
+  readonly results: string
+}
+
+/** The new parts of an entity. The others stay as they are. */
+export interface Written<State = string | null> {
+  readonly id: string
+  /** `null` deletes the entity. */
+  readonly state?: State | undefined
+  readonly timers?: EntityRecord['timers'] | undefined
+  readonly addedEvents?: EntityRecord['events'] | undefined
+}
+
+/** What an owner does to its copy in one step, and its backup after it. */
+export interface Change<State = string | null> {
+  readonly written?: readonly Written<State>[] | undefined
+  /** An event whose handler has succeeded. */
+  readonly delivered?: { readonly id: string; readonly key: string } | undefined
+  /** The entities whose commands have failed or changed nothing. Their idle time begins again. */
+  readonly used?: readonly string[] | undefined
+  /**
+   * Idle entities without a subscriber, and old tombstones. No trace remains, so a merge may restore them.
+   */
+  readonly evicted?: readonly string[] | undefined
+  readonly receipt?: DeduplicationRecord | undefined
+  /** The callers whose receipts end. */
+  readonly forgotten?: readonly Process[] | undefined
+}
+
+// Takeovers
+
+/** The voters of a shard. The next takeover needs a majority of each team. */
+export interface Config extends InEpoch {
+  readonly team: ReplicaSet
+  /** The teams that are being replaced. They count until the release. */
+  readonly formerTeams: readonly ReplicaSet[]
+}
+
+export const replicaSetsOf = ({ team, formerTeams }: Config): readonly ReplicaSet[] => [team, ...formerTeams]
+
+/** Describes the copy that a process holds. */
+export interface Head {
+  readonly process: Process
+  readonly branch: Branch
+  readonly epoch: number
+  /** Counts the changes in this epoch. */
+  readonly version: number
+  readonly isEmpty: boolean
+}
+
+/** How long the takeovers of a shard have waited for the voters of one configuration. */
+export interface Wait {
+  /** The epoch of that configuration, or 0 if the takeovers have found none. */
+  readonly epoch: number
+  readonly forMs: number
+}
+
+/** What a process knows of a shard at the moment of its promise. */
+export interface Vote {
+  readonly config?: Config | undefined
+  readonly head?: Head | undefined
+  /** From a process without a configuration: the members that may have one. A new process may not know all of them. */
+  readonly mayKnowMore?: readonly PeerName[] | undefined
+  readonly wait?: Wait | undefined
+}
+
+/** A process promises an epoch, unless it has promised that one or a higher one before. */
+export type PromiseResponse =
+  { readonly kind: 'promised'; readonly vote: Vote } | { readonly kind: 'outbid'; readonly epoch: number }
+
+/** Makes a process a holder, whose copy combines the sources. */
+export interface Installation {
+  readonly config: Config
+  readonly branch: Branch
+  readonly sources: readonly Head[]
+}
+
+/** The result of a takeover whose owner has begun to serve. Its holders have all confirmed changes of the branch. */
+export interface Release {
+  readonly config: Config
+  readonly branch: Branch
+}
+
+/** The requests that travel in bundles. */
+export interface ReplicationRpcs extends DatabaseRpcs {
+  run: {
+    request: CommandBatch
+    response: { readonly branch: Branch; readonly results: DeduplicationRecord['results'] }
+  }
+  append: { request: InEpoch & { readonly version: number; readonly change: Change<StateUpdate> }; response: undefined }
+  promise: {
+    request: InEpoch & { readonly team: ReplicaSet; readonly wait?: Wait | undefined }
+    response: PromiseResponse
+  }
+  install: { request: Installation; response: undefined }
+  accept: { request: Config; response: undefined }
+  learn: { request: Release; response: undefined }
+  /** From a voter that may have missed a takeover, with the epoch that it has promised and the branch of its copy. */
+  nudge: { request: InEpoch & { readonly branch: Branch | undefined }; response: Release }
+}
+
+/** How a step has ended. */
+export type Answer<T = undefined> =
+  | { readonly kind: 'done'; readonly response: T }
+  /** The step has had no effect, and never will. */
+  | { readonly kind: 'refused' }
+  /** The step may have had an effect. */
+  | { readonly kind: 'unconfirmed' }
+  /** Like `unconfirmed`, and the process has ended or become unreachable while it had the step. */
+  | { readonly kind: 'gone' }
+
+export const done: Answer = { kind: 'done', response: undefined }
+export const refused: Answer<never> = { kind: 'refused' }
+export const unconfirmed: Answer<never> = { kind: 'unconfirmed' }
+
+// Other requests and streams
+
+/** An entity on its way to a new holder. Its times of change and use are durations, so the clocks of the two machines do not matter. */
+export interface EntityRow {
+  readonly id: string
+  readonly state: EntityRecord['state']
+  readonly timers?: EntityRecord['timers'] | undefined
+  readonly events?: EntityRecord['events'] | undefined
+  readonly branch: Branch
+  readonly epoch: number
+  readonly version: number
+  readonly origin: string | undefined
+  readonly changedAgoMs: number
+  readonly usedAgoMs: number
+}
+
+/** A part of a copy. */
+export interface Page {
+  readonly entities: readonly EntityRow[]
+  readonly receipts: readonly (DeduplicationRecord & { readonly usedAgoMs: number })[]
+  readonly isLast: boolean
+}
+
+/** A confirmed state of an entity. The first one of a stream is whole. */
+export interface StateNotification {
+  readonly branch: Branch
+  readonly update: StateUpdate
+}
+
+export interface IdsPage {
+  readonly ids: readonly string[]
+  /** Whether further ids follow the last one. This page is then sorted. */
+  readonly hasMore: boolean
+}
+
+export interface Topics extends DatabaseTopics {
+  steps: {
+    request: { readonly to: Process; readonly kind: keyof ReplicationRpcs; readonly steps: readonly unknown[] }
+    response: readonly Answer<unknown>[]
+  }
+  /** For a look-up: what the process knows about the entity with this id. */
+  sight: { request: string; response: EntityStatus }
+  /** The next page of a copy. */
+  page: { request: InEpoch; response: Page }
+  /** A stream that emits as soon as the process serves the shard. */
+  serving: { request: { readonly to: Process; readonly shard: number }; response: true }
+  /** A stream of the confirmed states of the entity with this id. */
+  watch: { request: string; response: StateNotification }
+  /** A stream that emits one page of the ids of a shard, as soon as the process serves it. */
+  ids: { request: { readonly shard: number; readonly afterId: string }; response: IdsPage }
+}

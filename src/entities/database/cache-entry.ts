@@ -1,0 +1,46 @@
+import type { StoreFailure, Submission, SubmitResponse } from './rpcs.js'
+import type { Row } from './row.js'
+
+/** What a process keeps of an entity that it serves. It is only a cache and a queue: the row in the store is the truth. */
+export interface CacheEntry {
+  readonly id: string
+  /** The row as this process has last seen it. Another process may have changed it since. */
+  row: Row | undefined
+  /** The jobs for the next turn. */
+  jobs: Job[]
+  /** The method of the store that has failed for it, and has not succeeded since. Its row may be the cause, so it gets turns of its own. */
+  suspectIn: 'load' | 'save' | undefined
+  /** Whether it has had a command. Only then is its row worth caching, because each look loads it anyway. */
+  hasHadBatch: boolean
+  /** The key of the last event that this process has delivered, until the row has lost that event. */
+  deliveredKey: string | undefined
+  /** The last confirmed state, which all subscribers have. */
+  shownState: string | null
+  /** When a turn was last asked for, or an event was delivered, by the scheduler. */
+  usedMs: number
+}
+
+export const newCacheEntry = (id: string): CacheEntry => ({
+  id,
+  row: undefined,
+  jobs: [],
+  suspectIn: undefined,
+  hasHadBatch: false,
+  deliveredKey: undefined,
+  shownState: null,
+  usedMs: 0,
+})
+
+/** A request for a turn. Without a batch it is a look: the turn confirms the row, after its due timers. */
+export interface Job {
+  readonly batch: Submission | undefined
+  /** Is called once. */
+  readonly respond: (response: JobResponse) => void
+  /** By the scheduler. */
+  readonly sinceMs: number
+  conflicts: number
+}
+
+export type JobResponse = SubmitResponse | LookResponse
+
+export type LookResponse = { readonly kind: 'seen'; readonly wasDue: boolean } | StoreFailure

@@ -1,0 +1,77 @@
+import { merge, type Observable } from 'rxjs'
+import { CommandQueue } from '../client/command-queue.js'
+import type { EntitiesContext } from '../context.js'
+import type { Backend, HeldEntity, IdList } from '../backend.js'
+import { Database } from './database.js'
+import { EntityRoute } from './entity-route.js'
+import { heldInStore$ } from './held.js'
+import { Poller } from './poller.js'
+import { Server } from './server.js'
+import { StoreCaller } from './store-caller.js'
+import type { Store } from '../../storage/store.js'
+
+/** Entities with a store: the database is the second copy, and compare-and-set on the version of a row decides between owners. */
+export class DatabaseBackend implements Backend {
+  /** These entities have no shards. */
+  readonly farewell = { sharedShards: [] }
+  readonly changed$: Observable<unknown>
+  readonly idLists: readonly IdList[]
+  readonly #database: Database
+  readonly #server: Server
+  readonly #caller: StoreCaller
+  readonly #poller: Poller
+  /** Of the entities for which this process has commands. */
+  readonly #lanes = new Map<string, CommandQueue>()
+
+  constructor(
+    store: Store,
+    type: string,
+    private readonly context: EntitiesContext,
+  ) {
+    const database = new Database(store, type, context)
+    this.#database = database
+    this.#server = new Server(database, context)
+    this.#caller = new StoreCaller(database, context)
+    this.#poller = new Poller(database, this.#caller, context)
+    this.changed$ = this.#server.changed$
+    this.idLists = [this.#caller]
+  }
+
+  /** The store has all that is confirmed, so there is nothing to hand over. */
+  get hasHandedOver(): boolean {
+    return this.#server.isIdle
+  }
+
+  get outage(): Backend['outage'] {
+    return this.#caller.outage
+  }
+
+  laneOf(id: string): CommandQueue {
+    const { context } = this
+    const lane =
+      this.#lanes.get(id) ??
+      new CommandQueue(new EntityRoute(id, this.#caller, context), context, () => this.#lanes.delete(id))
+    this.#lanes.set(id, lane)
+    return lane
+  }
+
+  states$(id: string): Observable<string | null> {
+    return this.#caller.states$(id)
+  }
+
+  held$(id: string): Observable<HeldEntity> {
+    return heldInStore$(id, this.#database, this.context)
+  }
+
+  work$(): Observable<unknown> {
+    return merge(this.#server.work$(), this.#poller.work$())
+  }
+
+  retire(): void {
+    this.#server.retire()
+  }
+
+  end(): void {
+    // Nothing is lost: the next process that finds a row due fires its timers, and delivers its events.
+  }
+}

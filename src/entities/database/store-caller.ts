@@ -1,0 +1,108 @@
+import {
+  concat,
+  defer,
+  EMPTY,
+  catchError,
+  type Observable,
+  repeat,
+  subscribeOn,
+  switchMap,
+  take,
+  takeUntil,
+  timer,
+} from 'rxjs'
+import { type Emit, handle } from '../../core/lib/operators.js'
+import type { EntitiesContext } from '../context.js'
+import type { IdList } from '../backend.js'
+import type { Failure } from '../runtime/commands.js'
+import { applyUpdate } from '../runtime/patches.js'
+import type { IdsPage } from '../cluster/rpcs.js'
+import type { StoreFailure, DatabaseTopics } from './rpcs.js'
+import { backupIn, nameOf, type Process, shardOf } from '../cluster/replica-set.js'
+import { type Database, pageSize } from './database.js'
+
+const retryMs = 1000
+/** A substitute sees the owner's changes up to a second late, so a subscriber tries the owner again after this time. */
+const substituteMs = 10_000
+
+/** What the calls of this process for all entities share: the choice of a process, the numbers of batches, and the reads. */
+export class StoreCaller implements IdList {
+  #lastNumber = 0
+  #lastFailure: { readonly reason: string; readonly atMs: number } | undefined
+
+  constructor(
+    private readonly database: Database,
+    private readonly context: EntitiesContext,
+  ) {}
+
+  /** The last failure of the store, if a call that times out now may have met it. */
+  get outage(): (Failure & { readonly cause: string }) | undefined {
+    const { scheduler, timeoutMs } = this.context
+    const last = this.#lastFailure
+    if (last === undefined || scheduler.now() - last.atMs > timeoutMs) return undefined
+    return { code: 'STORE_FAILED', cause: last.reason }
+  }
+
+  noteFailure({ reason }: StoreFailure): void {
+    this.#lastFailure = { reason, atMs: this.context.scheduler.now() }
+  }
+
+  /** A row compares the numbers of all callers with one floor. By the clock, a new batch is nearly always above it. */
+  nextNumber(): number {
+    this.#lastNumber = Math.max(this.#lastNumber + 1, Math.floor(this.context.clock().wallMs) * 1000)
+    return this.#lastNumber
+  }
+
+  /** All later numbers will be above this floor. */
+  passFloor(floor: number): void {
+    this.#lastNumber = Math.max(this.#lastNumber, floor)
+  }
+
+  /** Where a call goes if the owner has failed: to this process if it can serve, and otherwise to the next of the team. */
+  substituteFor(owner: Process, id: string): Process {
+    const { placement } = this.context
+    if (placement.isSelfLive && owner !== placement.self) return placement.self
+    return backupIn(placement.teamOf(shardOf(id))) ?? owner
+  }
+
+  /** Each stream begins with a read of the store, so its first state is never older than the last one of its predecessor. */
+  states$(id: string): Observable<string | null> {
+    const { placement, scheduler } = this.context
+    const inTurn$ = (owner: Process): Observable<string | null> => {
+      const substitute$ = defer(() => this.#statesFrom$(this.substituteFor(owner, id), id))
+      return concat(this.#statesFrom$(owner, id), substitute$.pipe(takeUntil(timer(substituteMs, scheduler))))
+    }
+    const pause = { delay: () => timer(retryMs, scheduler) }
+    return placement
+      .ownerOf$(shardOf(id))
+      .pipe(switchMap((owner) => (owner === undefined ? EMPTY : inTurn$(owner).pipe(repeat(pause)))))
+  }
+
+  /** Each page has a turn of the event loop, because a store may answer at once. */
+  ids$(afterId: string): Observable<IdsPage> {
+    return this.database.list$(afterId).pipe(
+      subscribeOn(this.context.scheduler),
+      handle((reply, emit: Emit<IdsPage>) => {
+        if (reply.kind === 'store-failed') this.noteFailure(reply)
+        else emit({ ids: [...reply.value], hasMore: reply.value.size >= pageSize })
+      }),
+      repeat({ delay: () => timer(retryMs, this.context.scheduler) }),
+      take(1),
+    )
+  }
+
+  /** Completes when the process or its store has failed. */
+  #statesFrom$(process: Process, id: string): Observable<string | null> {
+    return defer(() => {
+      let state: string | null = null
+      const takeSighting = (sighting: DatabaseTopics['follow']['response'], emit: Emit<string | null>): void => {
+        if (sighting.kind === 'store-failed') return this.noteFailure(sighting)
+        const next = applyUpdate(state, sighting.update)
+        if (next === undefined) throw new Error('a patch does not fit')
+        state = next
+        emit(state)
+      }
+      return this.context.messages.stream$(nameOf(process), 'follow', id).pipe(handle(takeSighting))
+    }).pipe(catchError(() => EMPTY))
+  }
+}

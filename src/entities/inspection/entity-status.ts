@@ -1,0 +1,74 @@
+/** What the processes tell an operator about one entity. The dashboard gets these types, too. `null` stands for "none". */
+import * as t from 'io-ts'
+
+const orNull = <C extends t.Mixed>(codec: C) => t.union([codec, t.null])
+
+/** The commands for the entity that have no result yet, on the process that has dispatched them. */
+const Queue = t.type({
+  caller: t.string,
+  count: t.number,
+  /** The commands for other entities that wait in the same queue. */
+  others: t.number,
+  oldest: t.type({ name: t.string, ageMs: t.number }),
+})
+export type Queue = t.TypeOf<typeof Queue>
+
+const DurableStorage = t.union([
+  t.type({ kind: t.literal('backup'), name: orNull(t.string) }),
+  /** `loadMs` is how long the store has taken to read the row for this look-up, or `null` if it has not read it. */
+  t.type({ kind: t.literal('store'), loadMs: orNull(t.number) }),
+])
+export type DurableStorage = t.TypeOf<typeof DurableStorage>
+
+/** What the entity consists of. Apart from `state`, it has only names from the code, sizes and times. */
+const Contents = t.type({
+  /** `null` if the entity does not exist. */
+  stateBytes: orNull(t.number),
+  /** The stored JSON, if the entity exists and its type has `showStates`. */
+  state: orNull(t.string),
+  /** The earliest comes first. An overdue timer has a negative time. */
+  timers: t.array(t.type({ name: t.string, dueInMs: t.number })),
+  events: orNull(t.type({ count: t.number, oldest: t.type({ kind: t.string, ageMs: t.number }) })),
+})
+export type Contents = t.TypeOf<typeof Contents>
+
+/** The entity as one of its holders has it. `contents` is `null` if the store has not given a readable row. */
+const Holding = t.type({
+  holder: t.string,
+  isServing: t.boolean,
+  secondCopy: DurableStorage,
+  contents: orNull(Contents),
+})
+export type Holding = t.TypeOf<typeof Holding>
+
+/** What one process knows about the entity. */
+export interface EntityStatus {
+  readonly queue: Queue | null
+  readonly holding: Holding | null
+}
+
+/** The result of a look-up. */
+export const EntityReport = t.type({
+  type: t.string,
+  id: t.string,
+  shard: t.number,
+  /** The member that has asked all others. */
+  source: t.string,
+  /** The member to which the source sends the commands. */
+  owner: orNull(t.string),
+  /** From the process that serves the entity, or else from any that has a copy. */
+  holding: orNull(Holding),
+  /** The queue with the oldest command comes first. */
+  queues: t.array(Queue),
+  /** The live members that have not answered the source in time. */
+  silent: t.array(t.string),
+  /** The members that may hold entities of this type, and have failed. */
+  missing: t.array(t.string),
+})
+export type EntityReport = t.TypeOf<typeof EntityReport>
+
+/** The channels on which an observer asks a member for an `EntityReport`. */
+export const lookUpService = (type: string): string => `entity-look-up:${type}`
+
+/** How long a look-up waits for a member. */
+export const lookUpTimeoutMs = 3000

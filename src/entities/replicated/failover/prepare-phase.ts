@@ -1,0 +1,143 @@
+import {
+  type Answer,
+  type Config,
+  type Head,
+  type PromiseResponse,
+  replicaSetsOf,
+  type Vote,
+} from '../../cluster/rpcs.js'
+import { replicasIn, nameOf, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
+import type { PeerName } from '../../../index.js'
+
+/** What a poll does next. */
+export type Move =
+  /** Ask these processes, and wait for the next answer. The list is empty if the poll only waits. */
+  | { readonly kind: 'ask'; readonly processes: readonly Process[] }
+  /** No further answer is needed, or none can come. */
+  | { readonly kind: 'end' }
+
+/** What a poll knows before it asks. */
+export interface Start {
+  /** The new team. */
+  readonly team: ReplicaSet
+  /** The processes that may be asked. */
+  readonly live: readonly Process[]
+  /** Whether the poll waits for all of them in any case. */
+  readonly mustAskAll: boolean
+  /** The voters that an earlier poll has found. They have started before any answer to this one. */
+  readonly knownVoters: readonly Process[]
+}
+
+/**
+ * Collects the promises for one epoch, and says what they show. It sends nothing itself.
+ *
+ * It asks as few processes as it can, so that a process that hangs delays only the shards that it holds. That is safe, because a majority
+ * of a replaced team includes a voter that has the newer configuration, and the poll then asks on.
+ */
+export class PreparePhase {
+  /** The highest epoch that has outbid this poll. */
+  rivalEpoch: number | undefined
+  readonly #votes = new Map<Process, Vote>()
+  readonly #asked = new Set<Process>()
+  readonly #unanswered = new Set<Process>()
+
+  constructor(private readonly start: Start) {}
+
+  get team(): ReplicaSet {
+    return this.start.team
+  }
+
+  /** The processes that have promised. */
+  get present(): Process[] {
+    return [...this.#votes.keys()]
+  }
+
+  /** The newest configuration in the votes. Within an epoch, that is the one without the former teams. */
+  get config(): Config | undefined {
+    const configs = [...this.#votes.values()].flatMap(({ config }) => config ?? [])
+    return configs.sort((a, b) => b.epoch - a.epoch || a.formerTeams.length - b.formerTeams.length)[0]
+  }
+
+  /** The voters of all teams in that configuration. */
+  get voters(): Process[] {
+    const { config } = this
+    return config === undefined ? [] : replicaSetsOf(config).flat()
+  }
+
+  /** The newest copy of each branch. */
+  get heads(): Head[] {
+    const heads = [...this.#votes.values()].flatMap(({ head }) => head ?? [])
+    heads.sort((a, b) => b.epoch - a.epoch || b.version - a.version)
+    return heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
+  }
+
+  /** The members that may know a newer state and have not promised. A shard without a configuration is new, unless they know better. */
+  get needed(): PeerName[] {
+    if (this.config !== undefined) return [...new Set(this.#absentVoters.map(nameOf))]
+    const present = this.present.map(nameOf)
+    const named = [...this.#votes.values()].flatMap(({ mayKnowMore = [] }) => mayKnowMore)
+    return [...new Set(named)].filter((name) => !present.includes(name))
+  }
+
+  /** Whether it has found a configuration, and all voters that it still needs have provably ended. */
+  get lacksOnlyRestartedVoters(): boolean {
+    return this.config !== undefined && this.#absentVoters.every((voter) => this.#hasRestarted(voter))
+  }
+
+  noteAsked(process: Process): void {
+    this.#asked.add(process)
+    this.#unanswered.add(process)
+  }
+
+  noteAnswer(process: Process, answer: Answer<PromiseResponse>): void {
+    this.#unanswered.delete(process)
+    if (answer.kind !== 'done') return
+    const { response } = answer
+    if (response.kind === 'promised') this.#votes.set(process, response.vote)
+    else this.rivalEpoch = Math.max(response.epoch, this.rivalEpoch ?? 0)
+  }
+
+  /** Asks in widening circles: the old and the new holders; if a majority is missing, the other voters; and then all. */
+  nextMove(): Move {
+    if (this.rivalEpoch !== undefined) return { kind: 'end' }
+    const { config, voters } = this
+    const { team, live, mustAskAll } = this.start
+    const mayHaveBranches = mustAskAll || this.heads.length > 1
+    const isEnough = config !== undefined && this.#absentVoters.length === 0
+    // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
+    const holders = [...replicasIn(team), ...replicasIn(config?.team ?? [])]
+    const circles = [mayHaveBranches ? live : holders, ...(isEnough ? [] : [voters, live])]
+    for (const circle of circles) {
+      const processes = live.filter((process) => circle.includes(process) && !this.#asked.has(process))
+      const isOpen = processes.length > 0 || circle.some((process) => this.#unanswered.has(process))
+      if (isOpen) return { kind: 'ask', processes }
+    }
+    return { kind: 'end' }
+  }
+
+  /** The voters that have not promised, in those teams of the configuration that lack a majority. */
+  get #absentVoters(): Process[] {
+    const { config } = this
+    const teams = config === undefined ? [] : replicaSetsOf(config)
+    return teams.filter((team) => !this.#hasMajorityOf(team)).flatMap((team) => this.#absentOf(team))
+  }
+
+  #absentOf(team: ReplicaSet): Process[] {
+    return team.filter((process) => !this.#votes.has(process))
+  }
+
+  /** Half of a team is enough if the other half has restarted, and so cannot vote elsewhere. */
+  #hasMajorityOf(team: ReplicaSet): boolean {
+    const absent = this.#absentOf(team)
+    if (2 * absent.length < team.length) return true
+    return 2 * absent.length === team.length && absent.every((process) => this.#hasRestarted(process))
+  }
+
+  /**
+   * Whether another process has promised under the name of an absent voter, after that voter had started. A vote from before then may
+   * be the late answer of its predecessor. Generations would not tell, because a node may raise its own at any time.
+   */
+  #hasRestarted(voter: Process): boolean {
+    return this.start.knownVoters.includes(voter) && this.present.some((other) => nameOf(other) === nameOf(voter))
+  }
+}

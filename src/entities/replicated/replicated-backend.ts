@@ -1,0 +1,93 @@
+import { debounceTime, EMPTY, merge, type Observable, of, switchMap } from 'rxjs'
+import { written$ } from '../../api/own-values.js'
+import type { Gossip, Namespace } from '../../index.js'
+import { CommandQueue } from '../client/command-queue.js'
+import { ShardRoute } from './shard-route.js'
+import type { EntitiesContext } from '../context.js'
+import type { Backend, HeldEntity, IdList } from '../backend.js'
+import { ShardHost, type ShardCounts } from './shards/shard-host.js'
+import type { Shard } from './shards/shard.js'
+import type { Deregistration } from '../cluster/registration.js'
+import { absent } from '../runtime/record.js'
+import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
+import { placeShards$ } from './failover/place-shards.js'
+
+/** The counts wait until no shard has moved for this long. Each write causes gossip, which would slow down moves that are late already. */
+const countsDelayMs = 3000
+
+/** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
+export class ReplicatedBackend implements Backend {
+  readonly changed$: Observable<unknown>
+  readonly #holder: ShardHost
+  readonly #routes: readonly ShardRoute[]
+  readonly #lanes: readonly CommandQueue[]
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly keys: Namespace,
+    private readonly type: string,
+    private readonly context: EntitiesContext,
+  ) {
+    this.#holder = new ShardHost(context)
+    this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
+    this.#lanes = this.#routes.map((route) => new CommandQueue(route, context))
+    this.changed$ = merge(this.#holder.changed$, context.placement.changed$)
+  }
+
+  get hasHandedOver(): boolean {
+    return this.#holder.hasHandedOver
+  }
+
+  get farewell(): Deregistration {
+    return this.#holder.farewell
+  }
+
+  get idLists(): readonly IdList[] {
+    return this.#routes
+  }
+
+  laneOf(id: string): CommandQueue {
+    return this.#lanes[shardOf(id)] as CommandQueue
+  }
+
+  states$(id: string): Observable<string | null> {
+    return (this.#routes[shardOf(id)] as ShardRoute).states$(id)
+  }
+
+  held$(id: string): Observable<HeldEntity> {
+    const { copy, config, owner } = this.#holder.shards[shardOf(id)] as Shard
+    if (copy === undefined) return EMPTY
+    const backup = backupIn(config?.team ?? [])
+    return of({
+      isServing: owner !== undefined,
+      secondCopy: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
+      record: copy.entities.get(id) ?? absent,
+    })
+  }
+
+  work$(): Observable<unknown> {
+    const counts$ = this.#holder.changed$.pipe(
+      debounceTime(countsDelayMs, this.context.scheduler),
+      switchMap(() => written$(this.keys, () => this.#publishCounts(this.#holder.counts))),
+    )
+    // The counts come first, because a lone process takes its shards in the turn in which it begins.
+    return merge(counts$, placeShards$(this.#holder.shards, this.context))
+  }
+
+  retire(): void {
+    this.#holder.close()
+  }
+
+  end(): void {
+    if (this.#holder.hasEntities) {
+      const detail = 'this process ends, and no other process has taken all of them'
+      this.context.reports.warn('entities-not-handed-over', detail)
+    }
+    if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
+  }
+
+  /** One key holds the counts of all types. `undefined` removes those of this type. */
+  #publishCounts(counts: ShardCounts | undefined): void {
+    this.keys.set('shards', { ...(this.keys.get('shards') as object), [this.type]: counts })
+  }
+}

@@ -1,0 +1,223 @@
+import {
+  bindCallback,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  type Observable,
+  observeOn,
+  of,
+  repeat,
+  startWith,
+  type Subscription,
+  switchMap,
+  takeWhile,
+} from 'rxjs'
+import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
+import type { EntitiesContext } from '../../context.js'
+import { Alarms } from '../../runtime/alarms.js'
+import { Outbox } from '../../runtime/outbox.js'
+import { firstTimerMs, lengthOfEvents } from '../../runtime/record.js'
+import type { Respond } from '../../cluster/rpc-batcher.js'
+import type { StateUpdate } from '../../runtime/patches.js'
+import {
+  type Answer,
+  type CommandBatch,
+  type Change,
+  done,
+  fullLength,
+  refused,
+  type StateNotification,
+  type IdsPage,
+  unconfirmed,
+} from '../../cluster/rpcs.js'
+import type { Process } from '../../cluster/replica-set.js'
+import type { ShardReplica } from './shard-replica.js'
+import { sweepOf } from './sweep.js'
+import { Turn } from './turn.js'
+
+const maxSweepIntervalMs = 30_000
+const maxAlarmsPerTurn = 200
+/** If commands do not wait for the backup, it gets the changes of this time together. A request costs more than ten changes in it. */
+const lateBackupMs = 100
+
+/**
+ * Serves one shard for one epoch. Unless `waitForBackup` is off, it confirms nothing before the backup has it, not even a read: the
+ * backup's answer proves that no other owner has taken over. Subscribers and the handlers of events always wait for that answer.
+ */
+export class Owner {
+  /** The changes of state that the backup has, by id. */
+  readonly #confirmed = new KeyedSubject<StateUpdate>()
+  readonly #alarms: Alarms
+  readonly #outbox: Outbox
+  readonly #work: Subscription
+  /** The characters of the changes that the backup has not confirmed yet. */
+  #unconfirmedLength = 0
+  #isStopped = false
+
+  /**
+   * @param copy The backup has it, too, so its events count as confirmed.
+   * @param resign Is called when the backup refuses or fails. It must stop this owner.
+   */
+  constructor(
+    private readonly shard: number,
+    private readonly copy: ShardReplica,
+    readonly backup: Process | undefined,
+    private readonly context: EntitiesContext,
+    private readonly resign: () => void,
+  ) {
+    const { idleMs, scheduler } = context
+    this.#alarms = new Alarms(context)
+    this.#outbox = new Outbox(context, (id, key) => this.#commit({ delivered: { id, key } }, () => undefined))
+    for (const [id, entity] of copy.scheduled) {
+      this.#alarms.set(id, firstTimerMs(entity))
+      this.#outbox.add(id, entity.events)
+    }
+    const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler).pipe(exhaustMap(() => this.#sweep$()))
+    const timers$ = this.#alarms.next$().pipe(
+      switchMap(() => this.#fireDueTimers$()),
+      repeat(),
+    )
+    this.#work = merge(sweeps$, timers$).subscribe()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#work.unsubscribe()
+    this.#outbox.close()
+  }
+
+  /** Applies a batch unless it is a repetition, and responds with its results. */
+  run(batch: CommandBatch, respond: Respond<'run'>): void {
+    const { copy, context } = this
+    const last = copy.receipts.get(batch.caller)?.receipt
+    if (last !== undefined && batch.number < last.number) return respond(unconfirmed) // the caller has given it up
+    const turn = new Turn(copy, context)
+    const { caller, number, calls } = batch
+    const receipt = number === last?.number ? last : { caller, number, results: turn.run(calls) }
+    this.#setAlarms(turn)
+    const { written, used } = turn.change
+    const change = { written, used, receipt }
+    const results = { kind: 'done', response: { branch: copy.branch, results: receipt.results } } as const
+    this.#warnOfWeakBackup()
+    // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
+    if (context.waitForBackup || this.#unconfirmedLength >= fullLength) {
+      this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : unconfirmed))
+    } else {
+      this.#commit(change, () => undefined)
+      respond(results)
+    }
+  }
+
+  /** The confirmed state of an entity after its due timers, and then its changes. */
+  watch$(id: string): Observable<StateNotification> {
+    const { copy, context } = this
+    const changes$ = this.#confirmed.of$(id)
+    const updates$ = defer(() => {
+      const turn = new Turn(copy, context)
+      turn.fireTimers(id)
+      const state = turn.lives.get(id)?.state ?? null
+      this.#setAlarms(turn)
+      // A read does not count as a use, or a list of all entities would keep the idle ones.
+      const { written } = turn.change
+      return this.#whenConfirmed$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
+    })
+    // The first subscription keeps the entity from being evicted while the backup confirms the read.
+    return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: copy.branch, update })))
+  }
+
+  /** Emits a page of ids, unless this process turns out to be the owner no longer. */
+  ids$(afterId: string): Observable<IdsPage> {
+    return defer(() => {
+      const page = this.copy.idsAfter(afterId)
+      return this.#whenConfirmed$({}).pipe(map(() => page))
+    })
+  }
+
+  #fireDueTimers$(): Observable<unknown> {
+    const turn = new Turn(this.copy, this.context)
+    while (!turn.isFull && turn.lives.size < maxAlarmsPerTurn) {
+      const id = this.#alarms.takeDue()
+      if (id === undefined) break
+      turn.fireTimers(id)
+    }
+    this.#setAlarms(turn)
+    const { written = [] } = turn.change
+    // The next timers wait for the backup, which bounds the changes in flight.
+    return written.length === 0 ? EMPTY : this.#commit$({ written })
+  }
+
+  #setAlarms({ lives }: Turn): void {
+    for (const [id, { dueMs }] of lives) this.#alarms.set(id, dueMs)
+  }
+
+  /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
+  #commit(whole: Change, respond: Respond<'append'>): void {
+    if (this.#isStopped) return respond(refused)
+    const { shard, copy, backup, context } = this
+    const change = copy.asPatches(whole)
+    copy.apply(whole, context.scheduler.now())
+    const length = lengthOf(whole)
+    this.#unconfirmedLength += length
+    const takeAnswer: Respond<'append'> = (answer) => {
+      this.#unconfirmedLength -= length
+      if (answer.kind === 'done') this.#publish(change)
+      else if (!this.#isStopped) this.resign()
+      respond(answer)
+    }
+    if (backup === undefined) return takeAnswer(done)
+    const step = { shard, epoch: copy.epoch, version: copy.version, change }
+    const collectMs = context.waitForBackup ? 0 : lateBackupMs
+    context.bundles.ask(backup, 'append', step, takeAnswer, { length, collectMs })
+  }
+
+  #commit$(change: Change): Observable<Answer> {
+    return bindCallback((respond: Respond<'append'>) => this.#commit(change, respond))()
+  }
+
+  /** Emits if the backup takes the change. Even for an empty change, that proves that this process is still the owner. */
+  #whenConfirmed$(change: Change): Observable<unknown> {
+    return this.#commit$(change).pipe(filter(({ kind }) => kind === 'done'))
+  }
+
+  /** Passes a confirmed change to subscribers and handlers. After a stop, the next owner delivers its events. */
+  #publish({ written = [] }: Change<StateUpdate>): void {
+    for (const { id, state, addedEvents } of written) {
+      if (state !== undefined) this.#confirmed.next(id, state)
+      if (addedEvents !== undefined && !this.#isStopped) this.#outbox.add(id, addedEvents)
+    }
+  }
+
+  /** Sweeps a part in each turn of the event loop. */
+  #sweep$(): Observable<unknown> {
+    const part$ = defer(() => {
+      const change = sweepOf(this.copy, (id) => this.#confirmed.isObserved(id), this.context)
+      if (change === undefined) return of({ hasMore: false })
+      return this.#commit$(change).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
+    })
+    return part$.pipe(
+      observeOn(this.context.scheduler),
+      repeat(),
+      takeWhile(({ hasMore }) => hasMore),
+    )
+  }
+
+  #warnOfWeakBackup(): void {
+    const { placement, reports } = this.context
+    if (this.backup === undefined)
+      reports.warn('entities-no-backup', 'they have no backup, because no other process can hold one')
+    else if (placement.lacksZones && placement.candidates.length > 1)
+      reports.warn('entities-one-zone', 'all processes that hold them are in one zone, so its loss takes both copies')
+  }
+}
+
+const lengthOf = ({ written = [], receipt }: Change): number => {
+  let length = receipt?.results.length ?? 0
+  for (const { id, state, addedEvents = [] } of written)
+    length += id.length + (state?.length ?? 0) + lengthOfEvents(addedEvents)
+  return length
+}

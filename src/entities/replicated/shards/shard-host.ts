@@ -1,0 +1,104 @@
+import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
+import type { EntitiesContext } from '../../context.js'
+import type { Deregistration } from '../../cluster/registration.js'
+import { refused, type Topics } from '../../cluster/rpcs.js'
+import { backupIn, shardCount, shardOf } from '../../cluster/replica-set.js'
+import type { Owner } from './owner.js'
+import { Shard } from './shard.js'
+
+/** How the shards are spread, for the metrics and the dashboard. */
+export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
+
+/** The holding side of a process: it has a `Shard` for each number, with or without a copy, and passes each request to its shard. */
+export class ShardHost {
+  readonly shards: readonly Shard[]
+  /** Emits when the configuration or the owner of a shard has changed. */
+  readonly changed$: Observable<unknown>
+  readonly #closed = new Subject<void>()
+
+  constructor(private readonly context: EntitiesContext) {
+    const { messages, bundles } = context
+    this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
+    this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
+    bundles.answer({
+      run: (batch, respond) => {
+        const { owner } = this.#at(batch.shard)
+        if (owner === undefined) respond(refused)
+        else owner.run(batch, respond)
+      },
+      append: (step, respond) => respond(this.#at(step.shard).append(step)),
+      promise: (step, respond) => respond(this.#at(step.shard).promise(step)),
+      install: (step, respond) => this.#at(step.config.shard).install$(step).subscribe(respond),
+      accept: (config, respond) => respond(this.#at(config.shard).accept(config)),
+      learn: (release, respond) => respond(this.#at(release.config.shard).learn(release)),
+      nudge: (step, respond) => respond(this.#at(step.shard).nudge(step)),
+    })
+    messages.answer('page', (step, { peer }) => this.#at(step.shard).page(step, peer))
+    messages.answerStream('serving', (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
+    messages.answerStream('watch', (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
+    messages.answerStream('ids', ({ shard, afterId }) =>
+      this.#whileServing$(shard, (owner) => owner.ids$(afterId)).pipe(take(1)),
+    )
+  }
+
+  get counts(): ShardCounts {
+    const { self } = this.context.placement
+    const owners = this.shards.flatMap(({ owner }) => owner ?? [])
+    return {
+      owned: owners.length,
+      backedUp: this.shards.filter(({ config }) => config !== undefined && backupIn(config.team) === self).length,
+      withoutBackup: owners.filter(({ backup }) => backup === undefined).length,
+    }
+  }
+
+  get hasEntities(): boolean {
+    return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > copy.tombstones.size)
+  }
+
+  get farewell(): Deregistration {
+    const { self } = this.context.placement
+    const shared = this.shards.filter(({ teams }) => teams.flat().some((voter) => voter !== self))
+    return { sharedShards: shared.map(({ number }) => number) }
+  }
+
+  /** Whether this process may end: no takeover needs it, or no other process is left to take over. */
+  get hasHandedOver(): boolean {
+    const { self, live, candidates, missing } = this.context.placement
+    const votingShards = this.shards.filter(({ isVoter }) => isVoter)
+    if (votingShards.length === 0 && !candidates.includes(self)) return true
+    const isAlone = live.every((process) => process === self)
+    const servesAlone = votingShards.every(({ owner }) => owner !== undefined && owner.backup === undefined)
+    // A failed process may only be cut off, and return in time.
+    const isWorthWaiting = this.hasEntities && missing.length > 0
+    return isAlone && servesAlone && !isWorthWaiting
+  }
+
+  close(): void {
+    for (const shard of this.shards) shard.close()
+    this.#closed.next()
+  }
+
+  #at(shard: number): Shard {
+    return this.shards[shard] as Shard
+  }
+
+  #whenServing$({ to, shard }: Topics['serving']['request']): Observable<true> {
+    if (to !== this.context.placement.self) return EMPTY
+    return this.#at(shard)
+      .wantedOwner$()
+      .pipe(
+        first((owner) => owner !== undefined),
+        map(() => true),
+      )
+  }
+
+  /** A stream of the owner of a shard, whenever this process is that owner. */
+  #whileServing$<T>(shard: number, streamOf$: (owner: Owner) => Observable<T>): Observable<T> {
+    return this.#at(shard)
+      .wantedOwner$()
+      .pipe(
+        switchMap((owner) => (owner === undefined ? EMPTY : streamOf$(owner))),
+        takeUntil(this.#closed),
+      )
+  }
+}

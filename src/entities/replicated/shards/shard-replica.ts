@@ -1,0 +1,216 @@
+import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../../runtime/record.js'
+import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
+import type { Branch, Change, EntityRow, Page, DeduplicationRecord, IdsPage, Written } from '../../cluster/rpcs.js'
+import type { Process } from '../../cluster/replica-set.js'
+
+/** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
+export interface Entity extends EntityRecord {
+  /** The branch, epoch and version of the copy at the last change. They never repeat, not even after an eviction. */
+  readonly branch: Branch
+  readonly epoch: number
+  readonly version: number
+  /** The stamp of the state that this branch has found and changed. `undefined` if it began from the initial state. */
+  readonly origin: string | undefined
+  readonly changedMs: number
+  readonly usedMs: number
+}
+
+/** Names one state of an entity among those of all branches. */
+const stampOf = ({ branch, epoch, version }: Entity): string => `${branch}/${epoch}/${version}`
+
+/** Whether `one` is the same state as `other`, or follows from it. */
+const continues = (one: Entity, other: Entity): boolean => {
+  if (one.branch !== other.branch) return one.origin === stampOf(other)
+  return one.epoch === other.epoch ? one.version >= other.version : one.epoch > other.epoch
+}
+
+/** A turn of the event loop may handle a page of each shard, so pages are small. */
+const maxPageRows = 200
+const maxPageLength = 128 * 1024
+const maxIdsLength = 512 * 1024
+
+/** One of the two copies of a shard: its entities, and the last receipt of each caller. */
+export class ShardReplica {
+  /** In the order of use, so the idle ones come first. */
+  readonly entities = new Map<string, Entity>()
+  /** The entities that have a timer or an undelivered event. A new owner reads only these. */
+  readonly scheduled = new Map<string, Entity>()
+  /** The ids of the deleted entities that have no undelivered event, in the order of use. */
+  readonly tombstones = new Set<string>()
+  readonly receipts = new Map<Process, { readonly receipt: DeduplicationRecord; readonly usedMs: number }>()
+  branch: Branch = 0
+  epoch = 0
+  /** Counts the changes in this epoch. */
+  version = 0
+
+  get isEmpty(): boolean {
+    return this.entities.size === 0 && this.receipts.size === 0
+  }
+
+  beginEpoch(epoch: number, branch: Branch): void {
+    this.epoch = epoch
+    this.branch = branch
+    this.version = 0
+  }
+
+  /** The owner and the backup apply the same changes in the same order. */
+  apply({ written = [], used = [], delivered, evicted = [], receipt, forgotten = [] }: Change, nowMs: number): void {
+    this.version += 1
+    for (const one of written) this.#putLast(one.id, this.#after(one, nowMs))
+    if (delivered !== undefined) this.#removeEventsUpTo(delivered.id, delivered.key, nowMs)
+    for (const id of used) {
+      const entity = this.entities.get(id)
+      if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
+    }
+    for (const id of evicted) this.#remove(id)
+    if (receipt !== undefined) this.receipts.set(receipt.caller, { receipt, usedMs: nowMs })
+    for (const caller of forgotten) this.receipts.delete(caller)
+  }
+
+  /** A change for a process that has this copy: each large state is a patch of the present one. */
+  asPatches(change: Change): Change<StateUpdate> {
+    const asPatch = (one: Written): Written<StateUpdate> => {
+      const state = one.state === undefined ? undefined : updateBetween(this.#stateOf(one.id), one.state)
+      return state === one.state ? one : { ...one, state }
+    }
+    return { ...change, written: change.written?.map(asPatch) }
+  }
+
+  /** The reverse of `asPatches`. Returns `undefined` if a patch does not fit this copy. */
+  fromPatches(change: Change<StateUpdate>): Change | undefined {
+    const written: Written[] = []
+    for (const one of change.written ?? []) {
+      const state = one.state === undefined ? undefined : applyUpdate(this.#stateOf(one.id), one.state)
+      if (state === undefined && one.state !== undefined) return undefined
+      written.push(state === one.state ? (one as Written) : { ...one, state })
+    }
+    return { ...change, written }
+  }
+
+  /** The first ids after a given one. The order of the map changes with each use, so a list that needs several pages is sorted. */
+  idsAfter(afterId: string): IdsPage {
+    const ids: string[] = []
+    let length = 0
+    for (const [id, { state }] of this.entities) {
+      if (state === null || id <= afterId) continue
+      ids.push(id)
+      length += id.length
+    }
+    if (length <= maxIdsLength) return { ids, hasMore: false }
+    ids.sort()
+    while (length > maxIdsLength) length -= (ids.pop() as string).length
+    return { ids, hasMore: true }
+  }
+
+  /** The copy must not change until the last page has been taken. */
+  *pages(nowMs: number): Generator<Page, undefined> {
+    let page = emptyPage()
+    let length = 0
+    const isFull = (): boolean => page.entities.length + page.receipts.length >= maxPageRows || length >= maxPageLength
+    const takePage = (): Page => {
+      const full = page
+      page = emptyPage()
+      length = 0
+      return full
+    }
+    for (const { receipt, usedMs } of this.receipts.values()) {
+      page.receipts.push({ ...receipt, usedAgoMs: Math.floor(nowMs - usedMs) })
+      length += receipt.results.length
+      if (isFull()) yield takePage()
+    }
+    for (const [id, entity] of this.entities) {
+      page.entities.push(rowOf(id, entity, nowMs))
+      length += id.length + (entity.state?.length ?? 0) + lengthOfEvents(entity.events)
+      if (isFull()) yield takePage()
+    }
+    yield { ...page, isLast: true }
+  }
+
+  /**
+   * Adds a page of another copy. Pages of several branches may have the same entity. Then the state that continues the other one stays,
+   * or else the one that was changed later, so a side of a partition that was idle undoes nothing.
+   *
+   * @returns The ids of the entities that have lost commands in this way.
+   */
+  merge({ entities, receipts }: Page, nowMs: number): string[] {
+    for (const { usedAgoMs, ...receipt } of receipts) {
+      const heldNumber = this.receipts.get(receipt.caller)?.receipt.number ?? 0
+      if (receipt.number > heldNumber) this.receipts.set(receipt.caller, { receipt, usedMs: nowMs - usedAgoMs })
+    }
+    const conflicts: string[] = []
+    for (const row of entities) {
+      const arrived = entityOf(row, nowMs)
+      const held = this.entities.get(row.id)
+      if (held === undefined || continues(arrived, held)) this.#putLast(row.id, arrived)
+      else if (!continues(held, arrived)) {
+        conflicts.push(row.id)
+        if (arrived.changedMs > held.changedMs) this.#putLast(row.id, arrived)
+      }
+    }
+    return conflicts
+  }
+
+  #stateOf(id: string): string | null {
+    return this.entities.get(id)?.state ?? null
+  }
+
+  #after({ id, state, timers, addedEvents }: Written, nowMs: number): Entity {
+    const before = this.entities.get(id)
+    // Only another release has other timers for the same state. That is no change that a merge could lose.
+    const hasOnlyTimers = state === undefined && addedEvents === undefined
+    if (before !== undefined && hasOnlyTimers) return { ...before, timers: timers ?? before.timers, usedMs: nowMs }
+    const { branch, epoch, version } = this
+    const record = before ?? absent
+    const isFirstInBranch = before !== undefined && before.branch !== branch
+    return {
+      state: state === undefined ? record.state : state,
+      timers: timers ?? record.timers,
+      events: addedEvents === undefined ? record.events : [...record.events, ...addedEvents],
+      branch,
+      epoch,
+      version,
+      origin: isFirstInBranch ? stampOf(before) : before?.origin,
+      changedMs: nowMs,
+      usedMs: nowMs,
+    }
+  }
+
+  #removeEventsUpTo(id: string, key: string, nowMs: number): void {
+    const entity = this.entities.get(id)
+    if (entity !== undefined) this.#putLast(id, { ...entity, events: eventsAfter(entity.events, key), usedMs: nowMs })
+  }
+
+  #putLast(id: string, entity: Entity): void {
+    this.#remove(id)
+    this.entities.set(id, entity)
+    if (entity.events.length > 0 || hasTimers(entity)) this.scheduled.set(id, entity)
+    else if (entity.state === null) this.tombstones.add(id)
+  }
+
+  #remove(id: string): void {
+    this.entities.delete(id)
+    this.scheduled.delete(id)
+    this.tombstones.delete(id)
+  }
+}
+
+const hasTimers = ({ timers }: Entity): boolean => timers !== absent.timers && Object.keys(timers).length > 0
+
+const emptyPage = () => ({ entities: [] as EntityRow[], receipts: [] as Page['receipts'][number][], isLast: false })
+
+/** A row leaves out timers and events if it has none. */
+const rowOf = (id: string, entity: Entity, nowMs: number): EntityRow => {
+  const { state, branch, epoch, version, origin } = entity
+  const timers = hasTimers(entity) ? entity.timers : undefined
+  const events = entity.events.length > 0 ? entity.events : undefined
+  const changedAgoMs = Math.floor(nowMs - entity.changedMs)
+  const usedAgoMs = Math.floor(nowMs - entity.usedMs)
+  return { id, state, timers, events, branch, epoch, version, origin, changedAgoMs, usedAgoMs }
+}
+
+const entityOf = (row: EntityRow, nowMs: number): Entity => {
+  const { state, timers = absent.timers, events = absent.events, branch, epoch, version, origin } = row
+  const changedMs = nowMs - row.changedAgoMs
+  const usedMs = nowMs - row.usedAgoMs
+  return { state, timers, events, branch, epoch, version, origin, changedMs, usedMs }
+}

@@ -1,0 +1,44 @@
+/** What an owner removes from its copy as time passes. */
+import type { EntitiesContext } from '../../context.js'
+import type { Change } from '../../cluster/rpcs.js'
+import type { Process } from '../../cluster/replica-set.js'
+import type { ShardReplica } from './shard-replica.js'
+
+/** Twice the longest time for which a caller may repeat a batch. */
+const receiptLifeMs = 600_000
+/** By then, each process knows of a partition that began before the deletion. */
+const tombstoneLifeMs = 600_000
+const maxEntitiesPerSweep = 200
+
+/** The next part of a sweep, or `undefined` if nothing is left. */
+export const sweepOf = (
+  copy: ShardReplica,
+  isWatched: (id: string) => boolean,
+  { scheduler, idleMs, placement }: EntitiesContext,
+): Change | undefined => {
+  const nowMs = scheduler.now()
+  const idle = unusedSince(nowMs - idleMs, copy.entities.keys(), copy)
+  // The other side of a partition would bring a deleted entity back, so its tombstone stays while any holder is missing.
+  const keepsTombstones = placement.missing.length > 0
+  const isNeeded = (id: string): boolean =>
+    copy.scheduled.has(id) || isWatched(id) || (keepsTombstones && copy.tombstones.has(id))
+  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneLifeMs, copy.tombstones, copy)
+  const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
+  // These go to the end of the order of use, so the next sweeps do not pass them again.
+  const used = idle.filter(isNeeded)
+  const forgotten = callersSilentSince(nowMs - receiptLifeMs, copy)
+  return evicted.length + used.length + forgotten.length > 0 ? { evicted, used, forgotten } : undefined
+}
+
+/** @param ids In the order of use. */
+const unusedSince = (sinceMs: number, ids: Iterable<string>, { entities }: ShardReplica): string[] => {
+  const unused: string[] = []
+  for (const id of ids) {
+    if ((entities.get(id)?.usedMs ?? Infinity) > sinceMs || unused.length === maxEntitiesPerSweep) break
+    unused.push(id)
+  }
+  return unused
+}
+
+const callersSilentSince = (sinceMs: number, { receipts }: ShardReplica): Process[] =>
+  [...receipts].filter(([, { usedMs }]) => usedMs <= sinceMs).map(([caller]) => caller)

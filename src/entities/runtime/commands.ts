@@ -1,0 +1,60 @@
+/** A command on its way to the owner, and its result on the way back. Both travel as JSON texts. */
+import type { Json } from '../../index.js'
+import { show } from '../../lib/show.js'
+import type { RemoteError } from '../../messages/index.js'
+import { EntityError, type Refusal } from '../errors.js'
+import { textOf } from './json-string.js'
+
+/** What a caller asks of an entity. */
+export interface Call {
+  readonly id: string
+  readonly name: string
+  /** Whether the handler of an entity with many waiting events has sent the command: see `Outbox`. */
+  readonly mayExceedEventLimit: boolean
+  readonly input: unknown
+}
+
+/** The compact form of a `Call`. It lacks the last item if the command has no input. */
+type CallOnWire = [id: string, name: string, mayExceedEventLimit: 0 | 1, input?: Json]
+
+/** Throws if the input is not JSON, or is too large. */
+export const encodeCall = ({ id, name, mayExceedEventLimit, input }: Call): string => {
+  const head = `${JSON.stringify(id)},${JSON.stringify(name)},${mayExceedEventLimit ? 1 : 0}`
+  return input === undefined ? `[${head}]` : `[${head},${textOf(input)}]`
+}
+
+export const decodeCall = (text: string): Call => {
+  const [id, name, mayExceedEventLimit, input] = JSON.parse(text) as CallOnWire
+  return { id, name, mayExceedEventLimit: mayExceedEventLimit === 1, input }
+}
+
+export type Result =
+  { readonly reply?: unknown } | { readonly refusal: Pick<Refusal, 'code' | 'message' | 'data'> } | Failure
+
+/** Becomes an `EntityError` on the calling node. */
+export interface Failure {
+  readonly code: EntityError['code']
+  readonly cause: RemoteError | string
+}
+
+/** @param call Names what has failed, such as `the command "join"`. */
+export const errorOf = ({ code, cause }: Failure, call: string, id: string | undefined): EntityError => {
+  const subject = id === undefined ? call : `${call} of the entity ${show(id)}`
+  return typeof cause === 'string'
+    ? new EntityError(`${subject} failed: ${cause}`, { code, id })
+    : new EntityError(`${subject} failed: ${cause.message}`, { code, id }, cause)
+}
+
+/** In UTF-8. A key of PostgreSQL holds fewer bytes than 1,000 characters can have. */
+const maxIdBytes = 2000
+const maxIdLength = 1000
+/** A database cannot store these characters. */
+const notPlainText = /[\0\p{Surrogate}]/u
+
+/** Throws an `EntityError` unless the id is valid. */
+export const checkId = (id: string, call: string): void => {
+  const fits = (): boolean => id.length > 0 && id.length <= maxIdLength && Buffer.byteLength(id) <= maxIdBytes
+  if (typeof id === 'string' && fits() && !notPlainText.test(id)) return
+  const cause = `an id must be a string of 1 to ${maxIdLength} characters and at most ${maxIdBytes} bytes, without NUL or a lone surrogate`
+  throw errorOf({ code: 'INVALID_ID', cause }, call, id)
+}

@@ -1,0 +1,134 @@
+/**
+ * Calls the synchronous functions of the application, and checks what they return. All states are JSON texts here, so a function that
+ * changes its argument and then throws has changed nothing.
+ */
+import type { Json } from '../../index.js'
+import { isThenable } from '../../lib/arguments.js'
+import { reasonOf, show } from '../../lib/show.js'
+import { remoteErrorOf } from '../../messages/calls/request-error.js'
+import { Refusal } from '../errors.js'
+import type { Failure } from './commands.js'
+import { textOf } from './json-string.js'
+import type { Settings } from '../settings.js'
+import type { CommandContext, Outcome } from '../types.js'
+
+/** Ends a command with a `Failure`. Its `cause` is what the application has thrown, if it has. */
+export class CommandFailure extends Error {
+  constructor(
+    readonly code: Failure['code'],
+    reason: string,
+    options?: ErrorOptions,
+  ) {
+    super(reason, options)
+  }
+
+  static because(code: Failure['code'], thrown: unknown): CommandFailure {
+    return new CommandFailure(code, reasonOf(thrown), { cause: thrown })
+  }
+
+  get failure(): Failure {
+    const { code, message, cause } = this
+    if (cause === undefined) return { code, cause: message }
+    try {
+      return { code, cause: JSON.parse(textOf(remoteErrorOf(cause))) as Failure['cause'] }
+    } catch {
+      // The data of the error cannot travel.
+      return { code, cause: message.slice(0, 1000) }
+    }
+  }
+}
+
+/** What a command wants, as JSON texts. */
+export interface Effect {
+  /** The given state itself, unless the command has changed it. A migration alone is no change. */
+  readonly state: string | null
+  readonly events: readonly string[]
+  /** A `Result`. */
+  readonly result: string
+}
+
+/** The state as this release sees it. Throws a `Stop`. */
+export const migrated = (state: string, { migrate }: Pick<Settings, 'migrate'>): string => {
+  if (migrate === undefined) return state
+  try {
+    // As a text, the result shares nothing with the defaults that `migrate` may have put into it.
+    return textOf(atOnce(migrate(JSON.parse(state))))
+  } catch (thrown) {
+    throw CommandFailure.because('MIGRATION_FAILED', thrown)
+  }
+}
+
+/** Runs one command. Throws its `Refusal`, or a `Stop`. */
+export const effectOf = (
+  { name, input }: { readonly name: string; readonly input: unknown },
+  state: string | null,
+  about: CommandContext,
+  settings: Settings,
+): Effect => {
+  const command = settings.commands.get(name)
+  if (command === undefined) throw new CommandFailure('UNKNOWN_COMMAND', 'the release of its owner has no such command')
+  let decoded: unknown
+  try {
+    decoded = command.codec.decode(input as Json)
+  } catch (thrown) {
+    throw new CommandFailure('INVALID_INPUT', reasonOf(thrown))
+  }
+  const givenText = state === null ? settings.initialText : migrated(state, settings)
+  const given: unknown = JSON.parse(givenText)
+  try {
+    const outcome = checkOutcome(atOnce(command.run(given, decoded, about)))
+    const result = outcome.reply === undefined ? '{}' : `{"reply":${textOf(atOnce(outcome.reply))}}`
+    const events = eventTextsOf(outcome)
+    if (outcome.delete === true) return { state: null, events, result }
+    const text = textOf(outcome.state === undefined ? given : outcome.state)
+    const isCreated = state === null && outcome.state !== undefined
+    if (!isCreated && text === givenText) return { state, events, result }
+    // No later command could repair or delete a state that `migrate` rejects.
+    migrated(text, settings)
+    return { state: text, events, result }
+  } catch (thrown) {
+    throw thrown instanceof Refusal || thrown instanceof CommandFailure
+      ? thrown
+      : CommandFailure.because('COMMAND_FAILED', thrown)
+  }
+}
+
+/** Throws for a promise. Its rejection would otherwise end the process. */
+const atOnce = <T>(result: T): T => {
+  if (!isThenable(result)) return result
+  result.then(undefined, () => undefined)
+  throw new Error('it must be synchronous, but has given a promise')
+}
+
+const outcomeKeys = new Set(['state', 'delete', 'reply', 'events'])
+
+/** A command that returns the bare state would otherwise change nothing in silence. */
+const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
+  const isObject = Object.prototype.toString.call(outcome) === '[object Object]'
+  const hasKnownKeys = isObject && Object.keys(outcome).every((key) => outcomeKeys.has(key))
+  if (!hasKnownKeys || typeof (outcome.delete ?? false) !== 'boolean')
+    throw new Error(`a command must return { state, reply, events } or { delete: true }, not ${show(outcome)}`)
+  if (outcome.delete === true && outcome.state !== undefined)
+    throw new Error('a command must return either "state" or "delete", not both')
+  return outcome
+}
+
+const noEvents: readonly string[] = []
+
+const eventTextsOf = ({ events }: Outcome<unknown>): readonly string[] => {
+  if (events === undefined) return noEvents
+  const hasKind = (event: unknown): boolean => typeof (Object(event) as { kind?: unknown }).kind === 'string'
+  if (!Array.isArray(events) || !events.every(hasKind))
+    throw new Error(`"events" must be a list of objects with a "kind", not ${show(events)}`)
+  return (JSON.parse(textOf(events)) as Json[]).map((event) => JSON.stringify(event))
+}
+
+/** When a timer is due, in whole Unix ms, or `Infinity`. Throws if this release lacks the timer, or its function fails. */
+export const dueMsOf = (name: string, state: unknown, { timers }: Settings): number => {
+  const timer = timers.get(name)
+  if (timer === undefined) throw new Error('this release has no such timer')
+  const dueMs: unknown = atOnce(timer(state)) ?? Infinity
+  if (typeof dueMs !== 'number' || Number.isNaN(dueMs))
+    throw new Error(`a timer must return a time in Unix ms or null, not ${show(dueMs)}`)
+  return dueMs > Number.MAX_SAFE_INTEGER ? Infinity : Math.max(0, Math.ceil(dueMs))
+}

@@ -1,0 +1,68 @@
+// Tests the store for SQLite on a Node that has node:sqlite. With the argument `create FILE`, it only creates the table when told to.
+import { NotSavedError, sqliteStore } from 'grapevine-rx/entities'
+import { checkStore } from 'grapevine-rx/testing'
+import assert from 'node:assert/strict'
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { DatabaseSync } from 'node:sqlite'
+
+const [task, file] = process.argv.slice(2)
+
+const write = (id, expectedVersion = 0, state = '1') => ({
+  id,
+  expectedVersion,
+  version: expectedVersion + 1,
+  state,
+  dueMs: null,
+  meta: '{}',
+})
+
+async function createWhenTold() {
+  process.send('ready')
+  await once(process, 'message')
+  await sqliteStore(new DatabaseSync(file)).createTable()
+  process.disconnect()
+}
+
+const checks = {
+  async 'several processes create the table at once'() {
+    const children = Array.from({ length: 4 }, () => fork(process.argv[1], ['create', file]))
+    await Promise.all(children.map((child) => once(child, 'message')))
+    const exits = children.map((child) => once(child, 'exit'))
+    for (const child of children) child.send('go')
+    for (const [code] of await Promise.all(exits)) assert.equal(code, 0)
+  },
+
+  'the store keeps the rules of a store': (store) => checkStore(store),
+
+  'a manual UPDATE raises the version'(store, admin) {
+    store.save('manual', [write('a')])
+    admin.exec(`UPDATE grapevine_entities SET state = '7' WHERE type = 'manual'`)
+    assert.deepEqual(store.save('manual', [write('a', 1)]), [])
+  },
+
+  'a save with a rejected row says that it has written nothing'(store, admin) {
+    admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_entities WHEN new.state = '13'
+      BEGIN SELECT RAISE(ABORT, 'unlucky'); END`)
+    assert.throws(() => store.save('rejected', [write('a'), write('b', 0, '13')]), NotSavedError)
+    assert.deepEqual(store.load('rejected', ['a', 'b']), [])
+  },
+
+  'a save gives up while another process writes, and works afterwards'(store, admin) {
+    admin.exec('BEGIN IMMEDIATE')
+    assert.throws(() => store.save('busy', [write('a')]), NotSavedError)
+    admin.exec('ROLLBACK')
+    assert.deepEqual(store.save('busy', [write('a')]), ['a'])
+  },
+}
+
+async function checkAll() {
+  const store = sqliteStore(new DatabaseSync(file))
+  const admin = new DatabaseSync(file)
+  for (const [title, check] of Object.entries(checks)) {
+    await check(store, admin)
+    console.log(title)
+  }
+}
+
+await (task === 'create' ? createWhenTold() : checkAll())

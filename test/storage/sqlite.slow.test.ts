@@ -1,0 +1,21 @@
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
+
+afterAll(() => rmSync(folder, { recursive: true }))
+
+// Node 20 has no node:sqlite.
+test('the store for SQLite passes its checks on Node 22', () => {
+  const program = ['--import=tsx', 'test/storage/sqlite-program.mjs', 'check', join(folder, 'entities.db')]
+  const output = execFileSync('npx', ['--yes', '--package', 'node@22', 'node', '--no-warnings', ...program])
+  expect(String(output).trim().split('\n')).toEqual([
+    'several processes create the table at once',
+    'the store keeps the rules of a store',
+    'a manual UPDATE raises the version',
+    'a save with a rejected row says that it has written nothing',
+    'a save gives up while another process writes, and works afterwards',
+  ])
+}, 120_000)
