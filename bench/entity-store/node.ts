@@ -1,6 +1,7 @@
 // One node with counters in PostgreSQL, in its own process. `main.ts` calls its commands.
 import pg from 'pg'
-import { createEntities, postgresStore } from '../../src/entities/index.js'
+import { createEntities } from '../../src/entities/index.js'
+import { postgresStore } from '../../src/storage/index.js'
 import { createGossip } from '../../src/index.js'
 import { serve } from '../messages/processes.js'
 

@@ -14,6 +14,7 @@ export {
   type Tap,
   type Traffic,
 } from './link.js'
+export { memoryStore } from './memory-store.js'
 export { NodeTime, SimulatedCore, simulationEpochMs } from './node-time.js'
 export { VirtualScheduler } from './virtual-scheduler.js'
 export { SimulatedNetwork, SimulatedTransport } from './simulated-network.js'

@@ -1,6 +1,6 @@
 import type { Diagnostic } from 'grapevine-rx'
-import { type Commands, createEntities, type Entities, type EntitiesOptions, memoryStore } from 'grapevine-rx/entities'
-import { type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
+import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
+import { memoryStore, type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
 
 /** The options that select each form of entities. Each call begins with nothing stored. */
 export const forms = [

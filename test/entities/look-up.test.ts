@@ -1,4 +1,6 @@
-import { type Store, memoryStore, Refusal } from 'grapevine-rx/entities'
+import { Refusal } from 'grapevine-rx/entities'
+import type { Store } from 'grapevine-rx/storage'
+import { memoryStore } from 'grapevine-rx/testing'
 import { firstValueFrom, map, NEVER, timer } from 'rxjs'
 import { findingsOf } from '../../src/entities/inspection/findings.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'

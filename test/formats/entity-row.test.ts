@@ -1,4 +1,4 @@
-import type { StoreRow } from 'grapevine-rx/entities'
+import type { StoreRow } from 'grapevine-rx/storage'
 import { decodeRow, encodeRow, rowFormat } from '../../src/entities/database/row.js'
 import { StoredGames } from '../entities/database/stored-games.js'
 import { goldenExamples } from './golden.js'

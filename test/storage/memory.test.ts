@@ -1,6 +1,6 @@
 import { ifError } from 'node:assert'
-import { type Store, memoryStore, postgresStore, sqliteStore } from 'grapevine-rx/entities'
-import { checkStore } from 'grapevine-rx/testing'
+import { type Store, postgresStore, sqliteStore } from 'grapevine-rx/storage'
+import { checkStore, memoryStore } from 'grapevine-rx/testing'
 import { map, mergeMap, type Observable } from 'rxjs'
 import { type Awaitable, awaited$ } from '../../src/lib/awaited.js'
 

@@ -1,4 +1,4 @@
-import { type StoreWrite, NotSavedError, postgresStore } from 'grapevine-rx/entities'
+import { type StoreWrite, NotSavedError, postgresStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import pg from 'pg'
 import { usePostgres } from '../support/postgres.js'

@@ -1,4 +1,5 @@
-import { type Store, memoryStore, NotSavedError, type StoreRow, type StoreWrite } from 'grapevine-rx/entities'
+import { type Store, NotSavedError, type StoreRow, type StoreWrite } from 'grapevine-rx/storage'
+import { memoryStore } from 'grapevine-rx/testing'
 import { AsyncSubject, NEVER, type Observable, observeOn, type SchedulerLike } from 'rxjs'
 
 /** A call of a store's method. */

@@ -1,5 +1,5 @@
 // Tests the store for SQLite on a Node that has node:sqlite. With the argument `create FILE`, it only creates the table when told to.
-import { NotSavedError, sqliteStore } from 'grapevine-rx/entities'
+import { NotSavedError, sqliteStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'

@@ -1,4 +1,4 @@
-import { postgresStore, type SqliteDatabase, sqliteStore } from 'grapevine-rx/entities'
+import { postgresStore, type SqliteDatabase, sqliteStore } from 'grapevine-rx/storage'
 import { createRequire } from 'node:module'
 import pg from 'pg'
 

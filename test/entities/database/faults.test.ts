@@ -1,4 +1,4 @@
-import type { Store } from 'grapevine-rx/entities'
+import type { Store } from 'grapevine-rx/storage'
 import { EMPTY } from 'rxjs'
 import { commands } from '../games.js'
 import { StoredGames } from './stored-games.js'

@@ -1,6 +1,7 @@
 // One node with ledgers in PostgreSQL, for processes.slow.test.ts. Its arguments are its port, the port of its seed, and the database.
 import { createGossip } from 'grapevine-rx'
-import { createEntities, type EntityError, postgresStore } from 'grapevine-rx/entities'
+import { createEntities, type EntityError } from 'grapevine-rx/entities'
+import { postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 
 /** Appends a token to a ledger. With `closeAfterMs`, a timer then emits an event. */

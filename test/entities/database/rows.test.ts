@@ -1,6 +1,6 @@
 import { ConfigError } from 'grapevine-rx'
-import { createEntities, memoryStore, Refusal } from 'grapevine-rx/entities'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { createEntities, Refusal } from 'grapevine-rx/entities'
+import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, timer } from 'rxjs'
 import { commands, type Game, type GameOptions, Games, initial } from '../games.js'
 import { StoredGames } from './stored-games.js'

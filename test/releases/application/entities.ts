@@ -1,5 +1,6 @@
 import type { Gossip } from 'grapevine-rx'
-import { type Commands, createEntities, type Store, postgresStore, Refusal } from 'grapevine-rx/entities'
+import { type Commands, createEntities, Refusal } from 'grapevine-rx/entities'
+import { type Store, postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 import { note, patientMs, type Setting, watchedId } from './setting.js'
 

@@ -1,4 +1,4 @@
-import type { StoreRow, Store, StoreWrite } from './store.js'
+import type { StoreRow, Store, StoreWrite } from '../storage/store.js'
 
 /**
  * A store for tests, which keeps its rows in this process. Give the same store to all nodes of a simulated cluster.
