@@ -53,9 +53,9 @@ const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observab
   const { lock, timeoutMs } = job.options
   const { atMs, attempt, nextMs = Infinity } = claim
   const id = job.idOf(atMs)
-  const facts = { name: job.name, id, scheduledAt: new Date(job.timetable ? atMs : job.registeredAt), attempt }
+  const facts = { name: job.name, id, scheduledAt: new Date(job.schedule ? atMs : job.registeredAt), attempt }
   job.write({ ...claim, state: 'started' })
-  const lateMs = job.timetable === undefined ? 0 : clock.nowMs() - atMs
+  const lateMs = job.schedule === undefined ? 0 : clock.nowMs() - atMs
   if (lateMs > lateAfterMs) job.report('job-late', `"${id}" starts ${formatDuration(lateMs)} late`)
   if (attempt > 1) job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one was interrupted`)
 

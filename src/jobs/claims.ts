@@ -27,7 +27,7 @@ const maxSleepMs = ({ key }: Job): number => 10_000 - (mixed(fnv(key)) % 5000)
 /** The second node in line waits this long, the fourth twice as long, and so on. */
 const turnMs = 500
 /** How long the first attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
-const firstPatienceMs = 60_000
+const firstGracePeriodMs = 60_000
 
 /** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe again after each change. */
 export const claims$ = (job: Job): Observable<RunRecord> =>
@@ -47,7 +47,7 @@ const step$ = (job: Job): Observable<RunRecord> => {
     return timer(maxSleepMs(job), space.scheduler).pipe(ignoreElements())
   }
   const record = records.get(job.key)
-  if (record === undefined && job.timetable !== undefined) return begin$(job)
+  if (record === undefined && job.schedule !== undefined) return begin$(job)
   // The answers to a confirmation bring the present time of each peer.
   if (clock.isInFuture(record?.atMs ?? 0)) return replica.confirm$(job.key).pipe(switchMap(() => begin$(job, record)))
   const dueMs = dueMsOf(job, record)
@@ -65,10 +65,10 @@ const step$ = (job: Job): Observable<RunRecord> => {
 }
 
 /** The scheduled time of the first run that has not ended, or `Infinity`. */
-const dueMsOf = ({ timetable, registeredAt }: Job, record: RunRecord | undefined): number => {
+const dueMsOf = ({ schedule, registeredAt }: Job, record: RunRecord | undefined): number => {
   if (record === undefined || !hasEnded(record)) return record?.atMs ?? 0
   // If a deploy has changed the expression, its times before the deploy are not missed runs.
-  return timetable?.after(Math.max(record.atMs, Math.min(registeredAt, (record.nextMs ?? Infinity) - 1))) ?? Infinity
+  return schedule?.after(Math.max(record.atMs, Math.min(registeredAt, (record.nextMs ?? Infinity) - 1))) ?? Infinity
 }
 
 /** Writes the first record of a schedule, by which later nodes know of its first run. It may replace a record in the future. */
@@ -97,8 +97,8 @@ type Loss = 'left' | 'ended' | 'silent'
 /** Emits when the runner has lost its run. A failed node whose port has accepted all connections may only be blocked by the job. */
 const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
   const { gossip, space, replica } = job.context
-  const patienceMs = job.options.timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
-  const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
+  const gracePeriodMs = job.options.timeoutMs ?? firstGracePeriodMs * 2 ** Math.min(record.interruptions, 10)
+  const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${gracePeriodMs / 1000} s`
   const absence$ = combineLatest([gossip.peers$, space.isCurrent$(record.node)]).pipe(
     map(([peers, isCurrent]): Loss | 'running' => {
       const { status, lastFailure } = peers.get(record.node) ?? {}
@@ -117,7 +117,7 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
     tap((loss) => reportSilence(job, loss === 'silent' ? message : undefined)),
     switchMap((loss) => {
       if (loss === 'running') return EMPTY
-      return loss === 'silent' ? timer(patienceMs, space.scheduler).pipe(map(() => loss)) : of(loss)
+      return loss === 'silent' ? timer(gracePeriodMs, space.scheduler).pipe(map(() => loss)) : of(loss)
     }),
   )
 }
@@ -154,7 +154,7 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
     return isOwn && !isLast ? Math.max(0, waitMs - lateMs) : waitMs
   }
   const needs = `is ready${role === undefined ? '' : `, has the role "${role}"`} and has registered it`
-  const advice = job.timetable === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
+  const advice = job.schedule === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
   const waiting$ = timer(10_000, space.scheduler).pipe(
     tap(() => job.report('job-late', `"${job.idOf(dueMs)}" waits for a node that ${needs}${advice}`)),
     ignoreElements(),
@@ -171,7 +171,7 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observabl
     job.fail(open, `${interruptions} attempts were interrupted, the last one on ${open.node}`)
     return EMPTY
   }
-  const atMs = open?.atMs ?? job.timetable?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
+  const atMs = open?.atMs ?? job.schedule?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
   reportSkipped(job, dueMs, atMs, 'they are more than "catchUpMs" late: its runs take too long, or no node was there')
   const counts = { round: round + 1, attempt: attempt + 1, interruptions }
   const claim = { ...newRecord(job, atMs), ...counts }
@@ -182,15 +182,15 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observabl
 /** Reports the times of this node that a claim by another expression has passed over. The claimer cannot know them. */
 export const reportGap = (job: Job): void => {
   const gap = job.context.records.last(job.key)?.gap
-  if (job.timetable === undefined || gap === undefined || gap.untilMs === job.checkedGapMs) return
+  if (job.schedule === undefined || gap === undefined || gap.untilMs === job.checkedGapMs) return
   const { fromMs, untilMs } = gap
   job.checkedGapMs = untilMs
-  const dueMs = job.timetable.after(Math.max(fromMs, job.registeredAt))
+  const dueMs = job.schedule.after(Math.max(fromMs, job.registeredAt))
   reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
 }
 
-const newRecord = ({ context: { gossip, replica, records }, key, timetable }: Job, atMs: number): RunRecord => {
-  const nextMs = timetable?.after(atMs) ?? Infinity
+const newRecord = ({ context: { gossip, replica, records }, key, schedule }: Job, atMs: number): RunRecord => {
+  const nextMs = schedule?.after(atMs) ?? Infinity
   const runner = { node: gossip.name, processId: replica.id, predecessors: [] }
   const counts = { epoch: records.nextEpoch(key), round: 0, attempt: 0, interruptions: 0 }
   return {

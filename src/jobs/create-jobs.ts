@@ -9,7 +9,7 @@ import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
 import { byProgress, hasEnded, jobsFormat, Records, recordsName } from './records.js'
 import { Registry } from './registry.js'
-import { Timetable } from './schedule.js'
+import { Schedule } from './schedule.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
 /** The work of `once` has failed, or its record is of a release that this one cannot read. On the node that ran it, `cause` is what it threw. */
@@ -43,12 +43,12 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const pendingOnce = new Map<string, Promise<void>>()
   let closed: Promise<void> | undefined
 
-  const register = (name: string, work: JobWork, options: OnceOptions, timetable?: Timetable): Job => {
+  const register = (name: string, work: JobWork, options: OnceOptions, schedule?: Schedule): Job => {
     if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes)
       throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
-    const job = new Job(context, name, work, options, timetable)
+    const job = new Job(context, name, work, options, schedule)
     registry.add(job)
     return job
   }
@@ -80,8 +80,8 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
         )
       }
       checkOptions('schedule', options, { ...jobRules, timezone: aText, catchUpMs: numberIn(0) })
-      const timetable = new Timetable(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
-      return register(name, work, options, timetable)
+      const schedule = new Schedule(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
+      return register(name, work, options, schedule)
     },
 
     once: async (name, work, options = {}) => {

@@ -3,7 +3,7 @@ import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import type { Replica } from '../shared-map/replica.js'
 import type { ClusterClock } from './cluster-clock.js'
-import type { Timetable } from './schedule.js'
+import type { Schedule } from './schedule.js'
 import type { Records, RunRecord } from './records.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
@@ -34,16 +34,16 @@ export class Job extends Subscription {
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
 
-  /** @param timetable Left out for `once`. */
+  /** @param schedule Left out for `once`. */
   constructor(
     readonly context: JobContext,
     readonly name: string,
     readonly work: JobWork,
     readonly options: OnceOptions,
-    readonly timetable?: Timetable,
+    readonly schedule?: Schedule,
   ) {
     super()
-    this.key = `${timetable === undefined ? 'once' : 'schedule'}:${name}`
+    this.key = `${schedule === undefined ? 'once' : 'schedule'}:${name}`
     this.#registeredMs = context.space.clock().monotonicMs
   }
 
@@ -67,7 +67,7 @@ export class Job extends Subscription {
   }
 
   idOf(atMs: number): string {
-    return this.timetable === undefined ? this.name : `${this.name}@${isoOf(atMs)}`
+    return this.schedule === undefined ? this.name : `${this.name}@${isoOf(atMs)}`
   }
 
   write(record: RunRecord): void {

@@ -6,7 +6,7 @@ import { messageOf, show } from '../lib/show.js'
 const minuteMs = 60_000
 const dayMs = 86_400_000
 
-/** A parsed expression takes 80 kB, so timetables share the latest ones and keep none. */
+/** A parsed expression takes 80 kB, so schedules share the latest ones and keep none. */
 const parsed = new BoundedMap<string, Cron>(4)
 
 const nextMatch = (expression: string, timezone: string, afterMs: number): number => {
@@ -23,7 +23,7 @@ const nextMatch = (expression: string, timezone: string, afterMs: number): numbe
  * An expression without a wildcard in its time of day names fixed times, and each is due once on the days when the clocks change: a
  * repeated time at its first occurrence, and missing times at the moment of the change, 1 ms apart. Other expressions follow the clock.
  */
-export class Timetable {
+export class Schedule {
   readonly #hasFixedTimes: boolean
   /** A waiting job repeats its question, and time zones are slow. */
   #latest = { afterMs: NaN, nextMs: NaN }

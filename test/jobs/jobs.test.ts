@@ -11,7 +11,7 @@ import {
 } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
-import { Timetable } from '../../src/jobs/schedule.js'
+import { Schedule } from '../../src/jobs/schedule.js'
 import { countPerTurn } from '../support/turns.js'
 import { JobFleet } from './fleet.js'
 
@@ -65,7 +65,7 @@ test('a thousand waiting schedules do not wake together, and a late subscriber g
   expect(turns).toEqual([1000, 1])
 
   const looksByMs = new Map<number, number>()
-  const after = jest.spyOn(Timetable.prototype, 'after').mockImplementation(() => {
+  const after = jest.spyOn(Schedule.prototype, 'after').mockImplementation(() => {
     looksByMs.set(cluster.scheduler.now(), (looksByMs.get(cluster.scheduler.now()) ?? 0) + 1)
     return Infinity
   })

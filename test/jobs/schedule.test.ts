@@ -1,13 +1,13 @@
 import fc from 'fast-check'
-import { Timetable } from '../../src/jobs/schedule.js'
+import { Schedule } from '../../src/jobs/schedule.js'
 
 const hourMs = 3_600_000
 
-/** The times of a timetable in a period, in UTC and without their date. */
-const timesOf = (timetable: Timetable, from: string, hours: number): string[] => {
+/** The times of a schedule in a period, in UTC and without their date. */
+const timesOf = (schedule: Schedule, from: string, hours: number): string[] => {
   const times: string[] = []
   const endMs = Date.parse(from) + hours * hourMs
-  for (let ms = timetable.after(Date.parse(from)); ms < endMs; ms = timetable.after(ms)) {
+  for (let ms = schedule.after(Date.parse(from)); ms < endMs; ms = schedule.after(ms)) {
     times.push(new Date(ms).toISOString().replace(/^.*T|(:00\.000)?Z$/g, ''))
   }
   return times
@@ -34,13 +34,13 @@ test.each<[string, keyof typeof days, string[]]>([
   ['15,45 2 * * *', 'spring on Lord Howe', ['15:30', '15:45']],
 ])('each fixed time of %j is due once in %s', (expression, day, times) => {
   const [timezone, from] = days[day]
-  expect(timesOf(new Timetable(expression, timezone, 0), from, 20)).toEqual(times)
+  expect(timesOf(new Schedule(expression, timezone, 0), from, 20)).toEqual(times)
 })
 
 test.each(['0 * * * *', '@hourly'])('%j is due every hour, also when the clocks change', (expression) => {
-  const timetable = new Timetable(expression, 'Europe/Berlin', 0)
-  expect(timesOf(timetable, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-  expect(timesOf(timetable, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  const schedule = new Schedule(expression, 'Europe/Berlin', 0)
+  expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
 })
 
 test('the next time and the time to catch up with do not depend on when a node asks [slow]', () => {
@@ -52,13 +52,13 @@ test('the next time and the time to catch up with do not depend on when a node a
   const day = fc.constantFrom(...Object.values(days))
   fc.assert(
     fc.property(day, someOf(0, 30), someOf(0, 2, 3, 23), offsets, ([timezone, from], minutes, hours, offsetMs) => {
-      const timetable = new Timetable(`${minutes.join()} ${hours.join()} * * *`, timezone, 0)
-      const firstMs = timetable.after(Date.parse(from) - 24 * hourMs - 1)
+      const schedule = new Schedule(`${minutes.join()} ${hours.join()} * * *`, timezone, 0)
+      const firstMs = schedule.after(Date.parse(from) - 24 * hourMs - 1)
       const nowMs = Date.parse(from) + offsetMs
       let newestMs = firstMs
       let ms = firstMs
-      for (; ms <= nowMs; ms = timetable.after(ms)) if (ms < nowMs) newestMs = ms
-      expect([timetable.after(nowMs), timetable.catchUp(firstMs, nowMs)]).toEqual([ms, newestMs])
+      for (; ms <= nowMs; ms = schedule.after(ms)) if (ms < nowMs) newestMs = ms
+      expect([schedule.after(nowMs), schedule.catchUp(firstMs, nowMs)]).toEqual([ms, newestMs])
     }),
     { numRuns: 40 },
   )
