@@ -7,20 +7,20 @@ import type { Deregistration } from './cluster/registration.js'
 import type { IdsPage } from './cluster/rpcs.js'
 
 /**
- * What differs between entities with a backup and entities with a store: where a call goes, and how a change is confirmed. Both forms
+ * What differs between entities with a backup and entities with a store: where a call goes, and how a change is committed. Both backends
  * share the caller's queue, the running of commands and timers, the delivery of events, and the subscribers of states.
  */
 export interface Backend {
   /** The queue of this process for the commands of an entity. */
-  laneOf(id: string): CommandQueue
+  commandQueueOf(id: string): CommandQueue
   /**
-   * The confirmed states of an entity as JSON, or `null` while it does not exist. The first has each command that was confirmed before
+   * The committed states of an entity as JSON, or `null` while it does not exist. The first has each command that was committed before
    * the subscription. The stream follows the entity from owner to owner, never goes back, and never ends.
    */
   states$(id: string): Observable<string | null>
   /** Together, these lists have each id once. */
   readonly idLists: readonly IdList[]
-  /** Why calls fail at present, if the form knows a cause other than a missing owner. */
+  /** Why calls fail at present, if the backend knows a cause other than a missing owner. */
   readonly outage?: (Failure & { readonly cause: string }) | undefined
   /** For a look-up: emits the entity once if this process is one of its holders, and completes. It changes nothing. */
   held$(id: string): Observable<HeldEntity>
@@ -38,7 +38,7 @@ export interface Backend {
   end(): void
 }
 
-/** An entity as this process has it now, with changes that are not confirmed yet. */
+/** An entity as this process has it now, with changes that are not committed yet. */
 export interface HeldEntity {
   readonly isServing: boolean
   readonly secondCopy: DurableStorage

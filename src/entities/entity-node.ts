@@ -37,7 +37,7 @@ export class EntityNode {
   readonly context: EntitiesContext
   readonly dispatcher: Dispatcher
   readonly reader: Reader
-  readonly #form: Backend
+  readonly #backend: Backend
   readonly #keys: Namespace
   /** All that ends with the entities. */
   readonly #subscriptions = new Subscription()
@@ -55,12 +55,12 @@ export class EntityNode {
   ) {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings)
-    this.#form =
+    this.#backend =
       settings.store === undefined
         ? new ReplicatedBackend(gossip, this.#keys, type, this.context)
         : new DatabaseBackend(settings.store, type, this.context)
-    this.dispatcher = new Dispatcher(this.#form, counterOf(gossip, type, settings), this.context)
-    this.reader = new Reader(this.#form, this.context, this.closed$)
+    this.dispatcher = new Dispatcher(this.#backend, counterOf(gossip, type, settings), this.context)
+    this.reader = new Reader(this.#backend, this.context, this.closed$)
     this.#start()
   }
 
@@ -98,10 +98,10 @@ export class EntityNode {
   #start(): void {
     const { gossip, context } = this
     const { placement, reports } = context
-    const lookUp = new LookUp(gossip, this.type, { form: this.#form, dispatcher: this.dispatcher }, context)
+    const lookUp = new LookUp(gossip, this.type, { backend: this.#backend, dispatcher: this.dispatcher }, context)
     const lookUps$ = context.isLossy ? EMPTY : lookUp.serve$()
     const serve$ = this.#keys.membersKnown$.pipe(
-      switchMap(() => merge(placement.follow$(), this.#form.work$(), lookUps$)),
+      switchMap(() => merge(placement.follow$(), this.#backend.work$(), lookUps$)),
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(reports.work$().subscribe())
@@ -132,18 +132,18 @@ export class EntityNode {
   /** Completes when no entity needs this process, and all its commands have their results. */
   #handover$(): Observable<unknown> {
     const { scheduler } = this.context
-    return merge(this.#form.changed$, this.dispatcher.becameIdle$).pipe(
+    return merge(this.#backend.changed$, this.dispatcher.becameIdle$).pipe(
       startWith(undefined),
       auditTime(0, scheduler),
-      first(() => this.dispatcher.isIdle && this.#form.hasHandedOver),
+      first(() => this.dispatcher.isIdle && this.#backend.hasHandedOver),
       tap(() => this.#retire()),
     )
   }
 
   /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
   #retire(): void {
-    this.#form.retire()
-    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#form.farewell)
+    this.#backend.retire()
+    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#backend.farewell)
   }
 
   #end(): void {
@@ -151,7 +151,7 @@ export class EntityNode {
     this.#subscriptions.unsubscribe()
     reports.flush()
     this.#retire()
-    this.#form.end()
+    this.#backend.end()
     this.dispatcher.close()
     messages.close()
     this.#closed.next()

@@ -70,7 +70,7 @@ export class Reports {
     this.node.report(entitiesFormat.diagnose({ subject, version, consequence, peer, key: this.type }))
   }
 
-  /** Notes that a shard may have lost confirmed commands. Losses are collected for a moment, and never left out. */
+  /** Notes that a shard may have lost committed commands. Losses are collected for a moment, and never left out. */
   noteLoss(shard: number, reason: string): void {
     const shards = this.#lostShards.get(reason) ?? new Set()
     shards.add(shard)

@@ -15,7 +15,7 @@ import {
 } from '../lib/arguments.js'
 import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
-import { textOf } from './runtime/json-string.js'
+import { toJsonString } from './runtime/json-string.js'
 import type { Store } from '../storage/store.js'
 import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
@@ -26,7 +26,7 @@ type Handler = (event: EntityEvent, context: EventContext) => Awaitable<unknown>
 
 /** The options with their defaults. {@link EntitiesOptions} explains them. */
 export interface Settings {
-  readonly initialText: string
+  readonly initialJson: string
   readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
   readonly timers: ReadonlyMap<string, Timer>
   readonly handlers: ReadonlyMap<string, Handler>
@@ -74,7 +74,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
   checkNames('timers', timers, functions)
   const codecOf = (schema: Schema[string] | undefined) => (schema === undefined ? anyValue : valueCodecOf(schema))
   return {
-    initialText: initialTextOf(options.initial),
+    initialJson: initialJsonOf(options.initial),
     commands: new Map([...functions].map(([name, run]) => [name, { run, codec: codecOf(schemas.get(name)) }])),
     timers,
     handlers: tableOf<Handler>('onEvent', options.onEvent, aFunction),
@@ -108,9 +108,9 @@ const checkNames = (option: string, table: ReadonlyMap<string, unknown>, command
   if (unknown !== undefined) throw new ConfigError(`option "${option}" names ${show(unknown)}, which is no command`)
 }
 
-const initialTextOf = (initial: unknown): string => {
+const initialJsonOf = (initial: unknown): string => {
   try {
-    return textOf(initial)
+    return toJsonString(initial)
   } catch (cause) {
     throw new ConfigError(`option "initial" is invalid: ${reasonOf(cause)}`, { cause })
   }

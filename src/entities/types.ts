@@ -95,7 +95,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    */
   readonly timers?: NoInfer<Timers<S, C>> | undefined
   /**
-   * Each event reaches the handler of its kind at least once, after its command is confirmed. The events of an entity start in their
+   * Each event reaches the handler of its kind at least once, after its command is committed. The events of an entity start in their
    * order, each after the one before has succeeded. A handler that fails or outlasts `timeoutMs` is reported and called again.
    *
    * A handler may return a value, a promise, an Observable that completes, or a promise of one. It may dispatch commands, also to its
@@ -143,14 +143,14 @@ export interface EntitiesOptions<S, C = Commands<S>> {
 }
 
 /**
- * The entities of one type, with the state `S` and the commands `C`. Each confirmed command is applied once, and all nodes see one order
+ * The entities of one type, with the state `S` and the commands `C`. Each committed command is applied once, and all nodes see one order
  * of the commands of an entity. An id has 1 to 1,000 characters and at most 2,000 bytes, without NUL or a lone surrogate.
  *
  * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
  */
 export interface Entities<S, C> extends AsyncDisposable {
   /**
-   * Runs a command on the owner of an entity, and resolves with the reply once the outcome is confirmed. While the entity moves, the
+   * Runs a command on the owner of an entity, and resolves with the reply once the outcome is committed. While the entity moves, the
    * command waits. The commands of one node for one entity keep their order. Each call is a new command: to make a repetition safe, give
    * the input an id, and let the command skip an id that it has in its state.
    *
@@ -160,7 +160,7 @@ export interface Entities<S, C> extends AsyncDisposable {
    */
   dispatch<Name extends keyof C & string>(id: string, name: Name, ...input: InputOf<C[Name]>): Promise<ReplyOf<C[Name]>>
   /**
-   * The frozen state of an entity, with each command that was confirmed before this call. It is `undefined` if the entity does not
+   * The frozen state of an entity, with each command that was committed before this call. It is `undefined` if the entity does not
    * exist. Rejects with an `EntityError`.
    */
   read(id: string): Promise<S | undefined>

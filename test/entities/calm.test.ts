@@ -38,7 +38,7 @@ test('a peak of nine times the load is refused early, and normal service returns
     for (let second = 0; second < seconds; second++) {
       for (let i = 0; i < perSecond; i++) {
         docs!.dispatch(`doc${sent++ % 600}`, 'add').then(
-          () => outcomes.push('confirmed'),
+          () => outcomes.push('committed'),
           (error: unknown) => outcomes.push((error as EntityError).code),
         )
       }
@@ -51,7 +51,7 @@ test('a peak of nine times the load is refused early, and normal service returns
   const after = await offer(20, 5)
   await offer(20, 10)
   expect(peak).toContain('BACKLOG')
-  expect(after.filter((outcome) => outcome === 'confirmed').length).toBeGreaterThanOrEqual(18 * 5)
+  expect(after.filter((outcome) => outcome === 'committed').length).toBeGreaterThanOrEqual(18 * 5)
 })
 
 test('a scale-up from 6 to 12 on a tight CPU with 20 commands a second settles within 30 s, and no command times out [slow]', async () => {

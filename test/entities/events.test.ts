@@ -1,10 +1,10 @@
 import type { EventContext } from 'grapevine-rx/entities'
 import { NEVER, Observable, of, Subject } from 'rxjs'
-import { commands, forms, type Game, Games } from './games.js'
+import { commands, backends, type Game, Games } from './games.js'
 
 type News = { readonly text: string }
 
-describe.each(forms)('the events of entities $form', ({ optionsOf }) => {
+describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
   /** Games whose handler records each call, and then does what the test wants. */
   const gamesWith = (handle: (text: string, context: EventContext) => unknown, options = {}) => {
     const calls: { text: string; key: string }[] = []

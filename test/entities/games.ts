@@ -2,10 +2,10 @@ import type { Diagnostic } from 'grapevine-rx'
 import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
 import { memoryStore, type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
 
-/** The options that select each form of entities. Each call begins with nothing stored. */
-export const forms = [
-  { form: 'with a backup', optionsOf: (): GameOptions => ({}) },
-  { form: 'with a store', optionsOf: (): GameOptions => ({ store: memoryStore() }) },
+/** The options that select each backend of entities. Each call begins with nothing stored. */
+export const backends = [
+  { backend: 'with a backup', optionsOf: (): GameOptions => ({}) },
+  { backend: 'with a store', optionsOf: (): GameOptions => ({ store: memoryStore() }) },
 ]
 
 export interface Game {

@@ -1,6 +1,6 @@
 import { ConfigError, type Json } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
-import { type GameOptions, Games, forms } from './games.js'
+import { type GameOptions, Games, backends } from './games.js'
 
 const ids = ['a', 'b', 'c', 'd', 'e', 'f']
 const bothVersions =
@@ -18,7 +18,7 @@ const startLater = (games: Games, marker: Json = laterMarker) => {
 const note = (games: Games, host: string, line: string): Promise<unknown[]> =>
   games.cluster.settle(Promise.all(ids.map((id) => games.on(host).dispatch(id, 'note', line).catch(String))), 120_000)
 
-describe.each(forms)('entities $form', ({ optionsOf }) => {
+describe.each(backends)('entities $backend', ({ optionsOf }) => {
   test.each<[string, GameOptions]>([
     ['a holder', {}],
     ['a caller without the role', { role: 'holder' }],

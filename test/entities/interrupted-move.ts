@@ -34,7 +34,7 @@ export const interruptMove = async ({
       .dispatch(id, 'add', 1)
       .then(
         (count) =>
-          replies.get(id)!.has(count) ? broken.add('a confirmed command was lost') : replies.get(id)!.add(count),
+          replies.get(id)!.has(count) ? broken.add('a committed command was lost') : replies.get(id)!.add(count),
         () => doubts.set(id, doubts.get(id)! + 1),
       )
   const addEverywhere = (hosts: readonly string[] = cluster.names): void => {
@@ -87,7 +87,7 @@ export const interruptMove = async ({
     const count = counts[i]
     const { size } = replies.get(id)!
     if (typeof count !== 'number') broken.add('an entity does not answer')
-    else if (count < Math.max(...replies.get(id)!)) broken.add('a confirmed command was lost')
+    else if (count < Math.max(...replies.get(id)!)) broken.add('a committed command was lost')
     else if (count > size + doubts.get(id)!) broken.add('a command was applied twice')
   }
   return [...broken, ...fleet.problems.filter((kind) => !['entities-waiting', 'entities-no-backup'].includes(kind))]

@@ -6,7 +6,7 @@ import { findingsOf } from '../../src/entities/inspection/findings.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'
 import type { EntityReport } from '../../src/entities/inspection/entity-status.js'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
-import { commands, forms, Games } from './games.js'
+import { commands, backends, Games } from './games.js'
 
 const reportOf = (games: Games, host: string, id: string): Promise<EntityReport> => {
   const lookUp = registryOf(games.cluster.gossip(host)).lookUps.get('game')!
@@ -26,7 +26,7 @@ const hostsOf = (games: Games, id: string) => {
   return { owner, one, other }
 }
 
-describe.each(forms)('the look-up of an entity $form', ({ optionsOf }) => {
+describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => {
   it('names the process that runs the commands, and hides the state', async () => {
     const games = new Games(optionsOf())
     for (const id of ['1', '2', '3', '4', '5', '6']) {
@@ -122,7 +122,7 @@ it('a look-up says how long the store takes, or that it does not answer', async 
   })
 })
 
-describe.each(forms)('the metrics of commands $form', ({ optionsOf }) => {
+describe.each(backends)('the metrics of commands $backend', ({ optionsOf }) => {
   it('count each call by its result from the start, sum up the times, and outlast a close', async () => {
     const refuse = (): never => {
       throw new Refusal('FULL')

@@ -3,7 +3,7 @@ import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 describe('with holders on three machines', () => {
-  test('switching one off loses no confirmed command, and commands go on within 10 s [slow]', async () => {
+  test('switching one off loses no committed command, and commands go on within 10 s [slow]', async () => {
     const fleet = new CounterFleet([])
     fleet.startOnMachines(['m1', 'm2', 'm3'])
     await fleet.addToAll('m1a')
@@ -14,7 +14,7 @@ describe('with holders on three machines', () => {
   })
 
   test.each([0, 20, 300])(
-    'switching one off %i ms into a deploy loses no confirmed command [slow]',
+    'switching one off %i ms into a deploy loses no committed command [slow]',
     async (afterMs) => {
       const fleet = new CounterFleet([], {}, { link: { latencyMs: 10 } })
       fleet.startOnMachines(['m1', 'm2', 'm3'])

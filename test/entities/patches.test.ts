@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../src/entities/runtime/patches.js'
-import { forms, Games } from './games.js'
+import { backends, Games } from './games.js'
 
 /** Lines repeat, and have characters that take two code units, so that matches are ambiguous and may split a pair. */
 const line = fc
@@ -47,8 +47,8 @@ test.each<[string, (lines: string[]) => string[]]>([
   expect(JSON.stringify(update).length).toBeLessThan(1500)
 })
 
-test.each(forms)(
-  'a small change of a large entity $form sends few bytes, however many subscribe',
+test.each(backends)(
+  'a small change of a large entity $backend sends few bytes, however many subscribe',
   async ({ optionsOf }) => {
     const games = new Games(optionsOf())
     const lengths: number[] = []

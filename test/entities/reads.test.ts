@@ -1,8 +1,8 @@
 import { type Commands, Refusal } from 'grapevine-rx/entities'
 import { firstValueFrom } from 'rxjs'
-import { commands, forms, type Game, Games, initial } from './games.js'
+import { commands, backends, type Game, Games, initial } from './games.js'
 
-describe.each(forms)('entities $form', ({ optionsOf }) => {
+describe.each(backends)('entities $backend', ({ optionsOf }) => {
   const gamesWithNote = (note: Commands<Game>[string]) =>
     new Games({ ...optionsOf(), commands: { ...commands, note: note as typeof commands.note } })
 
@@ -42,7 +42,7 @@ describe.each(forms)('entities $form', ({ optionsOf }) => {
     expect([await games.logOf('x'), initial.log]).toEqual([['ada', 'bob'], []])
   })
 
-  test('the subscribers of a node share one frozen value, and a late one begins with each confirmed command', async () => {
+  test('the subscribers of a node share one frozen value, and a late one begins with each committed command', async () => {
     const games = new Games(optionsOf())
     const reader = games.cluster.names.find((host) => host !== games.hostOfOwner('x'))!
     const owner = games.hostOfOwner('x')

@@ -1,12 +1,12 @@
 import type { Commands, EntityEvent } from 'grapevine-rx/entities'
-import { commands, forms, type Game, type GameOptions, Games, initial } from './games.js'
+import { commands, backends, type Game, type GameOptions, Games, initial } from './games.js'
 
 /** A release from before `finish` and its timer, and without a handler. */
 const { finish: _, ...oldCommands } = commands
 const old: GameOptions = { commands: oldCommands as typeof commands, timers: {} }
 const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
 
-describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
+describe.each(backends)('releases of entities $backend', ({ optionsOf }) => {
   test('an older release never confirms a command that it lacks', async () => {
     const games = new Games({ ...optionsOf(), ...old })
     games.start('new', { commands })
@@ -14,10 +14,10 @@ describe.each(forms)('releases of entities $form', ({ optionsOf }) => {
     const outcomes = new Set<string>()
     for (const id of ids) {
       const error = (await games.settle(games.latest.dispatch(id, 'finish'))) as { code: string } | undefined
-      outcomes.add(`${error?.code ?? 'confirmed'}: ${(await games.logOf(id))?.join()}`)
+      outcomes.add(`${error?.code ?? 'committed'}: ${(await games.logOf(id))?.join()}`)
     }
     outcomes.delete('UNKNOWN_COMMAND: undefined')
-    expect(outcomes).toEqual(new Set(['confirmed: finished']))
+    expect(outcomes).toEqual(new Set(['committed: finished']))
     expect(await games.settle(games.on('a').dispatch('x', 'finish'))).toMatchObject({ code: 'UNKNOWN_COMMAND' })
   })
 

@@ -1,6 +1,6 @@
-import { commands, forms, type Game, Games } from './games.js'
+import { commands, backends, type Game, Games } from './games.js'
 
-describe.each(forms)('the timers of entities $form', ({ optionsOf }) => {
+describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
   test('a timer fires by itself at its time, once, and a command can move or end it', async () => {
     const games = new Games(optionsOf())
     const ended = new Map<string, number>()

@@ -1,5 +1,5 @@
 import type * as Patches from '../../src/entities/runtime/patches.js'
-import { forms, Games } from './games.js'
+import { backends, Games } from './games.js'
 
 /** For each of the next patches that arrive, whether the receiver has another state than the sender thinks. */
 const mockMisfits: boolean[] = []
@@ -13,7 +13,7 @@ jest.mock('../../src/entities/runtime/patches.js', () => {
   return { ...actual, applyUpdate }
 })
 
-test.each(forms)('entities $form recover from a patch that does not fit its receiver', async ({ optionsOf }) => {
+test.each(backends)('entities $backend recover from a patch that does not fit its receiver', async ({ optionsOf }) => {
   const games = new Games(optionsOf())
   const seen: string[] = []
   await games.settle(games.latest.dispatch('x', 'note', 'x'.repeat(2000)))

@@ -13,7 +13,7 @@ test.each(Object.entries(golden))('the row of %s is read and written as it is', 
 test('entities deliver the event of a golden row, and fire its timer', async () => {
   const news = jest.fn()
   const games = new StoredGames({ onEvent: { news } }, ['a'])
-  games.database.edit('game', '17', golden['a game with a timer, an event and a receipt']!)
+  games.database.edit('game', '17', golden['a game with a timer, an event and a deduplication record']!)
   await games.cluster.advanceByAsync(21_000)
   expect(news.mock.calls).toEqual([
     [

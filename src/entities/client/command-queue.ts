@@ -7,8 +7,8 @@ import { nameOf, type Process } from '../cluster/replica-set.js'
 /** A call of `dispatch` that has no result yet. */
 export interface Command {
   /** Its encoded `Call`. */
-  readonly text: string
-  readonly lane: CommandQueue
+  readonly json: string
+  readonly queue: CommandQueue
   /** By the scheduler. */
   readonly deadlineMs: number
   /** Is called once. */
@@ -34,7 +34,7 @@ export interface OpenBatch {
 /** With `failure`, the route knows why an attempt has failed. */
 export type BatchResponse = Answer<string> & { readonly failure?: Failure }
 
-/** Where the batches of a lane go. */
+/** Where the batches of a command queue go. */
 export interface Route {
   /** The process for a first attempt. Without one, that attempt waits for `servingOwner$`, too. */
   readonly owner: Process | undefined
@@ -58,7 +58,7 @@ const maxBacklogShare = 1 / 3
  * The commands of this process for one shard, or with a store for one entity. One numbered batch is in flight at a time, so the owner
  * can recognize a repetition.
  *
- * A lane is idle, has a batch in flight, or waits until its route names an owner that serves. It never sends commands to try its luck.
+ * A command queue is idle, has a batch in flight, or waits until its route names an owner that serves. It never sends commands to try its luck.
  */
 export class CommandQueue {
   /** The commands without a result, in their order. */
@@ -72,14 +72,14 @@ export class CommandQueue {
   /** The pace at which the owner works off a backlog: the faster of the last two batches, so that a single pause does not count. */
   #msPerCommand = 0
 
-  /** @param becameIdle Is called when the lane has neither a command nor a batch in flight any more. */
+  /** @param becameIdle Is called when the command queue has neither a command nor a batch in flight any more. */
   constructor(
     private readonly route: Route,
     private readonly context: Pick<EntitiesContext, 'scheduler' | 'timeoutMs'>,
     private readonly becameIdle: () => void = () => undefined,
   ) {}
 
-  /** Whether a further command would be confirmed in time. */
+  /** Whether a further command would be committed in time. */
   get hasRoom(): boolean {
     return this.#commands.size * this.#msPerCommand <= this.#maxBacklogMs
   }
@@ -128,7 +128,7 @@ export class CommandQueue {
     let length = 0
     for (const command of this.#commands) {
       commands.push(command)
-      length += command.text.length
+      length += command.json.length
       if (commands.length === maxBatchCommands || length >= fullLength) break
     }
     const isFull = commands.length < this.#commands.size

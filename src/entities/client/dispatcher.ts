@@ -14,7 +14,7 @@ import { backlog, type Command, type CommandQueue } from './command-queue.js'
 
 /** The memory for waiting commands, in characters. */
 const maxWaitingLength = 256 * 1024 * 1024
-/** What a waiting command takes beside its text. */
+/** What a waiting command takes beside its string. */
 const overheadLength = 200
 
 /** A command with what a look-up says about it. */
@@ -23,7 +23,7 @@ interface NamedCommand extends Command {
   readonly name: string
 }
 
-/** The calling side of a process: it checks each command, gives it to its lane, ends it at its timeout, and counts its result. */
+/** The calling side of a process: it checks each command, gives it to its command queue, ends it at its timeout, and counts its result. */
 export class Dispatcher {
   /** The commands without a result. All have the same timeout, so this is the order of their deadlines, and one timer is enough. */
   readonly #waiting = new Set<NamedCommand>()
@@ -36,7 +36,7 @@ export class Dispatcher {
   readonly becameIdle$ = this.#becameIdle.asObservable()
 
   constructor(
-    private readonly form: Backend,
+    private readonly backend: Backend,
     private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
   ) {
@@ -57,7 +57,7 @@ export class Dispatcher {
   dispatch(id: string, name: string, input: unknown): Promise<unknown> {
     const { scheduler, timeoutMs } = this.context
     return new Promise((resolve, reject) => {
-      const { text, lane } = this.#admit(id, name, input)
+      const { json, queue } = this.#admit(id, name, input)
       const startMs = scheduler.now()
       const settle = (result: Result): void => {
         if ('code' in result) reject(commandError(result, id, name))
@@ -67,11 +67,19 @@ export class Dispatcher {
         this.counter.count(name, codeOf(result), scheduler.now() - startMs)
         this.#remove(command)
       }
-      const command: NamedCommand = { id, name, text, lane, deadlineMs: startMs + timeoutMs, settle, mayHaveRun: false }
+      const command: NamedCommand = {
+        id,
+        name,
+        json,
+        queue,
+        deadlineMs: startMs + timeoutMs,
+        settle,
+        mayHaveRun: false,
+      }
       this.#waiting.add(command)
-      this.#waitingLength += text.length + overheadLength
+      this.#waitingLength += json.length + overheadLength
       this.#dispatched.next()
-      lane.add(command)
+      queue.add(command)
     })
   }
 
@@ -85,7 +93,7 @@ export class Dispatcher {
     return {
       caller: nameOf(placement.self),
       count: own.length,
-      others: waiting.filter(({ lane }) => lane === oldest.lane).length - own.length,
+      others: waiting.filter(({ queue }) => queue === oldest.queue).length - own.length,
       oldest: { name: oldest.name, ageMs: Math.round(scheduler.now() + timeoutMs - oldest.deadlineMs) },
     }
   }
@@ -93,13 +101,13 @@ export class Dispatcher {
   close(): void {
     this.#timeouts.unsubscribe()
     for (const command of this.#waiting)
-      command.lane.settle(command, command.mayHaveRun ? unknownOutcome('this node has closed') : closed)
+      command.queue.settle(command, command.mayHaveRun ? unknownOutcome('this node has closed') : closed)
   }
 
   /** Throws if the command fails before it has to wait. */
-  #admit(id: string, name: string, input: unknown): Pick<Command, 'text' | 'lane'> {
+  #admit(id: string, name: string, input: unknown): Pick<Command, 'json' | 'queue'> {
     try {
-      return { text: this.#encode(id, name, input), lane: this.#laneWithRoomFor(id, name) }
+      return { json: this.#encode(id, name, input), queue: this.#queueWithRoomFor(id, name) }
     } catch (error) {
       if (error instanceof EntityError) this.counter.count(name, error.code, 0)
       throw error
@@ -123,9 +131,9 @@ export class Dispatcher {
   }
 
   /** Throws if the command would only lengthen a backlog. An early refusal lets the backlog end soon after its cause. */
-  #laneWithRoomFor(id: string, name: string): CommandQueue {
-    const lane = this.#waitingLength < maxWaitingLength ? this.form.laneOf(id) : undefined
-    if (lane?.hasRoom === true) return lane
+  #queueWithRoomFor(id: string, name: string): CommandQueue {
+    const queue = this.#waitingLength < maxWaitingLength ? this.backend.commandQueueOf(id) : undefined
+    if (queue?.hasRoom === true) return queue
     const detail = 'this node refuses commands, because they come faster than their owners confirm them'
     this.context.reports.warn('entities-backlog', detail)
     throw commandError(backlog, id, name)
@@ -133,17 +141,17 @@ export class Dispatcher {
 
   #remove(command: NamedCommand): void {
     this.#waiting.delete(command)
-    this.#waitingLength -= command.text.length + overheadLength
+    this.#waitingLength -= command.json.length + overheadLength
     if (this.isIdle) this.#becameIdle.next()
   }
 
   #expire(): void {
     const { context } = this
     const nowMs = context.scheduler.now()
-    const unconfirmed = unknownOutcome(`no confirmation came within ${context.timeoutMs} ms`)
+    const inDoubt = unknownOutcome(`no confirmation came within ${context.timeoutMs} ms`)
     for (const command of this.#waiting) {
       if (command.deadlineMs > nowMs) break
-      command.lane.settle(command, command.mayHaveRun ? unconfirmed : notApplied(unavailable(context)))
+      command.queue.settle(command, command.mayHaveRun ? inDoubt : notApplied(unavailable(context)))
     }
   }
 }

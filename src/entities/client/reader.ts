@@ -31,18 +31,18 @@ export class Reader {
 
   /** @param closed$ Emits when the entities of this node have ended, also to a late subscriber. */
   constructor(
-    private readonly form: Backend,
+    private readonly backend: Backend,
     private readonly context: EntitiesContext,
     private readonly closed$: Observable<unknown>,
   ) {
-    this.#initial = deepFreeze(JSON.parse(context.initialText) as Json)
+    this.#initial = deepFreeze(JSON.parse(context.initialJson) as Json)
   }
 
   state$(id: string): Observable<unknown> {
-    const { initialText } = this.context
+    const { initialJson } = this.context
     return this.#seen$(id).pipe(
-      distinctUntilChanged((a, b) => (a.text ?? initialText) === (b.text ?? initialText)),
-      map((seen) => (seen.text === null ? this.#initial : valueOf(seen, id))),
+      distinctUntilChanged((a, b) => (a.json ?? initialJson) === (b.json ?? initialJson)),
+      map((seen) => (seen.json === null ? this.#initial : valueOf(seen, id))),
       inContextOfSubscriber(),
       takeUntil(this.closed$),
     )
@@ -53,7 +53,7 @@ export class Reader {
   }
 
   async *ids(): AsyncGenerator<string> {
-    const cursors = this.form.idLists.map((list) => ({ list, afterId: '' }))
+    const cursors = this.backend.idLists.map((list) => ({ list, afterId: '' }))
     while (cursors.length > 0) {
       const asked = cursors.splice(0, parallelPages).map(async ({ list, afterId }) => {
         const { ids, hasMore } = await this.#firstInTime(list.ids$(afterId), 'the list of ids', undefined)
@@ -76,7 +76,7 @@ export class Reader {
     return defer(() => {
       checkId(id, aRead)
       const watch =
-        this.#watches.get(id) ?? new Watch(this.form.states$(id), this.context, () => this.#watches.delete(id))
+        this.#watches.get(id) ?? new Watch(this.backend.states$(id), this.context, () => this.#watches.delete(id))
       this.#watches.set(id, watch)
       return watch.seen$
     })
@@ -84,7 +84,7 @@ export class Reader {
 
   #firstInTime<T>(answer$: Observable<T>, call: string, id: string | undefined): Promise<T> {
     const { context } = this
-    const tooLate$ = throwError(() => errorOf(this.form.outage ?? unavailable(context), call, id))
+    const tooLate$ = throwError(() => errorOf(this.backend.outage ?? unavailable(context), call, id))
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
     return firstValueFrom(
       answer$.pipe(

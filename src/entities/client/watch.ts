@@ -4,10 +4,10 @@ import { migrated, type CommandFailure } from '../runtime/user-code.js'
 import type { Failure } from '../runtime/commands.js'
 import type { Settings } from '../settings.js'
 
-/** A confirmed state, as all subscribers of this node share it. */
+/** A committed state, as all subscribers of this node share it. */
 export interface Seen {
   /** As the owner has it. `null` if the entity does not exist. */
-  readonly text: string | null
+  readonly json: string | null
   /** Migrated and frozen. The reader migrates, because the owner may run another release. */
   readonly value?: Json
   /** Why the state has no value. */
@@ -17,7 +17,7 @@ export interface Seen {
 /**
  * The one stream that this node has for an entity, however many subscribe.
  *
- * Each subscriber must begin with a state that has all commands which were confirmed before it came. So a new subscriber opens the
+ * Each subscriber must begin with a state that has all commands which were committed before it came. So a new subscriber opens the
  * stream again, and all others go on with the new one. Subscribers that come while a stream is opening share the next opening.
  */
 export class Watch {
@@ -28,7 +28,7 @@ export class Watch {
   /** The opening that the latest subscriber needs. */
   #neededOpening = 0
   #isOpening = false
-  #last: Seen = { text: null }
+  #last: Seen = { json: null }
 
   readonly seen$ = new Observable<Seen>((subscriber) => {
     const needed = this.#opening + 1
@@ -53,12 +53,12 @@ export class Watch {
     this.#stream.unsubscribe()
     this.#isOpening = true
     this.#opening += 1
-    this.#stream = this.states$.subscribe((text) => this.#take(text))
+    this.#stream = this.states$.subscribe((json) => this.#take(json))
   }
 
-  #take(text: string | null): void {
+  #take(json: string | null): void {
     const opening = this.#opening
-    if (text !== this.#last.text) this.#last = seenOf(text, this.settings)
+    if (json !== this.#last.json) this.#last = seenOf(json, this.settings)
     this.#states.next({ opening, seen: this.#last })
     // A subscriber may have opened the stream again.
     if (opening === this.#opening) this.#isOpening = false
@@ -72,11 +72,11 @@ export class Watch {
   }
 }
 
-const seenOf = (text: string | null, settings: Pick<Settings, 'migrate'>): Seen => {
-  if (text === null) return { text }
+const seenOf = (json: string | null, settings: Pick<Settings, 'migrate'>): Seen => {
+  if (json === null) return { json }
   try {
-    return { text, value: deepFreeze(JSON.parse(migrated(text, settings)) as Json) }
+    return { json, value: deepFreeze(JSON.parse(migrated(json, settings)) as Json) }
   } catch (stop) {
-    return { text, failure: (stop as CommandFailure).failure }
+    return { json, failure: (stop as CommandFailure).failure }
   }
 }

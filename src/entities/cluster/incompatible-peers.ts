@@ -34,7 +34,7 @@ export class IncompatiblePeers {
     // Its voters could not answer, so a takeover would go on without them after its patience.
     const listing = readListing(this.#listings.value(peer, listingKey))
     if (listing?.isUnreadable) return this.#otherFormat(peer, messagesFormat, listing.format)
-    return announcement.marker.hasStore === this.hasStore ? undefined : this.#otherForm(peer)
+    return announcement.marker.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
   }
 
   #otherFormat(peer: PeerName, format: Format, version: unknown): Report {
@@ -43,7 +43,7 @@ export class IncompatiblePeers {
   }
 
   /** A store does not get the entities of a backup, nor the reverse. */
-  #otherForm(peer: PeerName): Report {
+  #otherBackend(peer: PeerName): Report {
     const message =
       `the entities ${show(this.type)}: this process has them ${this.hasStore ? 'with' : 'without'} a store, unlike ${peer}; ` +
       'a deploy cannot add or remove "store", so give the new entities another type name, or stop all old processes first'

@@ -13,7 +13,7 @@ import {
 } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
-import { type Answer, fullLength, refused, type ReplicationRpcs, unconfirmed } from './rpcs.js'
+import { type Answer, fullLength, refused, type ReplicationRpcs, inDoubt } from './rpcs.js'
 import { nameOf, type Process } from './replica-set.js'
 import type { TypeMessages } from './type-messages.js'
 
@@ -62,7 +62,7 @@ export class RpcBatcher {
   /** The response to the last bundle with each key, while it is in flight. */
   readonly #inFlight = new Map<string, Observable<unknown>>()
 
-  /** @param timeoutMs Steps without an answer count as `unconfirmed` after this time. */
+  /** @param timeoutMs Steps without an answer count as `inDoubt` after this time. */
   constructor(
     private readonly messages: TypeMessages,
     private readonly scheduler: SchedulerLike,
@@ -123,7 +123,7 @@ export class RpcBatcher {
     this.#inFlight.set(key, answered)
     answered.subscribe((answers) => {
       if (this.#inFlight.get(key) === answered) this.#inFlight.delete(key)
-      waiting.forEach((respond, i) => respond((answers[i] ?? unconfirmed) as Answer<never>))
+      waiting.forEach((respond, i) => respond((answers[i] ?? inDoubt) as Answer<never>))
     })
     this.messages
       .request$(nameOf(to), 'steps', { to, kind, steps }, this.timeoutMs)
@@ -134,9 +134,9 @@ export class RpcBatcher {
 
 /** What the failure of a request means for its steps. */
 const answerFor = (error: unknown): Answer<never> => {
-  if (!(error instanceof RequestError)) return unconfirmed
+  if (!(error instanceof RequestError)) return inDoubt
   if (error.hasRun === 'no') return refused
-  return error.code === 'GONE' ? { kind: 'gone' } : unconfirmed
+  return error.code === 'GONE' ? { kind: 'gone' } : inDoubt
 }
 
 type StepHandler = (request: unknown, respond: (answer: Answer<unknown>) => void) => TeardownLogic
@@ -144,7 +144,7 @@ type StepHandler = (request: unknown, respond: (answer: Answer<unknown>) => void
 /** Emits the answers to all steps of a bundle together. */
 const answersTo$ = (steps: readonly unknown[], handler: StepHandler) =>
   new Observable<readonly Answer<unknown>[]>((subscriber) => {
-    const answers: Answer<unknown>[] = steps.map(() => unconfirmed)
+    const answers: Answer<unknown>[] = steps.map(() => inDoubt)
     let unanswered = steps.length
     steps.forEach((step, i) => {
       const work = handler(step, (answer) => {
@@ -158,7 +158,7 @@ const answersTo$ = (steps: readonly unknown[], handler: StepHandler) =>
     })
   })
 
-/** Leaves out the results of batches that do not fit into one response. The sender takes a missing answer as `unconfirmed`, and asks again. */
+/** Leaves out the results of batches that do not fit into one response. The sender takes a missing answer as `inDoubt`, and asks again. */
 const withinLimit = (answers: readonly Answer<unknown>[]): readonly Answer<unknown>[] => {
   let length = 0
   for (const [i, answer] of answers.entries()) {

@@ -19,7 +19,7 @@ export interface InEpoch {
 }
 
 /**
- * A random number that names one line of a shard's history. Within a branch, a newer copy has all confirmed changes of an older one. A
+ * A random number that names one line of a shard's history. Within a branch, a newer copy has all committed changes of an older one. A
  * takeover that cannot promise this begins a new branch.
  */
 export type Branch = number
@@ -35,7 +35,7 @@ export interface CommandBatch {
   readonly calls: readonly string[]
 }
 
-/** Proves that a batch has been applied. A shard keeps the last receipt of each caller. */
+/** Proves that a batch has been applied. A shard keeps the last deduplication record of each caller. */
 export interface DeduplicationRecord {
   readonly caller: Process
   readonly number: number
@@ -63,8 +63,8 @@ export interface Change<State = string | null> {
    * Idle entities without a subscriber, and old tombstones. No trace remains, so a merge may restore them.
    */
   readonly evicted?: readonly string[] | undefined
-  readonly receipt?: DeduplicationRecord | undefined
-  /** The callers whose receipts end. */
+  readonly deduplicationRecord?: DeduplicationRecord | undefined
+  /** The callers whose deduplication records end. */
   readonly forgotten?: readonly Process[] | undefined
 }
 
@@ -116,7 +116,7 @@ export interface Installation {
   readonly sources: readonly Head[]
 }
 
-/** The result of a takeover whose owner has begun to serve. Its holders have all confirmed changes of the branch. */
+/** The result of a takeover whose owner has begun to serve. Its holders have all committed changes of the branch. */
 export interface Release {
   readonly config: Config
   readonly branch: Branch
@@ -146,13 +146,13 @@ export type Answer<T = undefined> =
   /** The step has had no effect, and never will. */
   | { readonly kind: 'refused' }
   /** The step may have had an effect. */
-  | { readonly kind: 'unconfirmed' }
-  /** Like `unconfirmed`, and the process has ended or become unreachable while it had the step. */
+  | { readonly kind: 'inDoubt' }
+  /** Like `inDoubt`, and the process has ended or become unreachable while it had the step. */
   | { readonly kind: 'gone' }
 
 export const done: Answer = { kind: 'done', response: undefined }
 export const refused: Answer<never> = { kind: 'refused' }
-export const unconfirmed: Answer<never> = { kind: 'unconfirmed' }
+export const inDoubt: Answer<never> = { kind: 'inDoubt' }
 
 // Other requests and streams
 
@@ -173,11 +173,11 @@ export interface EntityRow {
 /** A part of a copy. */
 export interface Page {
   readonly entities: readonly EntityRow[]
-  readonly receipts: readonly (DeduplicationRecord & { readonly usedAgoMs: number })[]
+  readonly deduplicationRecords: readonly (DeduplicationRecord & { readonly usedAgoMs: number })[]
   readonly isLast: boolean
 }
 
-/** A confirmed state of an entity. The first one of a stream is whole. */
+/** A committed state of an entity. The first one of a stream is whole. */
 export interface StateNotification {
   readonly branch: Branch
   readonly update: StateUpdate
@@ -200,7 +200,7 @@ export interface Topics extends DatabaseTopics {
   page: { request: InEpoch; response: Page }
   /** A stream that emits as soon as the process serves the shard. */
   serving: { request: { readonly to: Process; readonly shard: number }; response: true }
-  /** A stream of the confirmed states of the entity with this id. */
+  /** A stream of the committed states of the entity with this id. */
   watch: { request: string; response: StateNotification }
   /** A stream that emits one page of the ids of a shard, as soon as the process serves it. */
   ids: { request: { readonly shard: number; readonly afterId: string }; response: IdsPage }

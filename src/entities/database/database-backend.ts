@@ -21,7 +21,7 @@ export class DatabaseBackend implements Backend {
   readonly #caller: StoreCaller
   readonly #poller: Poller
   /** Of the entities for which this process has commands. */
-  readonly #lanes = new Map<string, CommandQueue>()
+  readonly #queues = new Map<string, CommandQueue>()
 
   constructor(
     store: Store,
@@ -37,7 +37,7 @@ export class DatabaseBackend implements Backend {
     this.idLists = [this.#caller]
   }
 
-  /** The store has all that is confirmed, so there is nothing to hand over. */
+  /** The store has all that is committed, so there is nothing to hand over. */
   get hasHandedOver(): boolean {
     return this.#server.isIdle
   }
@@ -46,13 +46,13 @@ export class DatabaseBackend implements Backend {
     return this.#caller.outage
   }
 
-  laneOf(id: string): CommandQueue {
+  commandQueueOf(id: string): CommandQueue {
     const { context } = this
-    const lane =
-      this.#lanes.get(id) ??
-      new CommandQueue(new EntityRoute(id, this.#caller, context), context, () => this.#lanes.delete(id))
-    this.#lanes.set(id, lane)
-    return lane
+    const queue =
+      this.#queues.get(id) ??
+      new CommandQueue(new EntityRoute(id, this.#caller, context), context, () => this.#queues.delete(id))
+    this.#queues.set(id, queue)
+    return queue
   }
 
   states$(id: string): Observable<string | null> {

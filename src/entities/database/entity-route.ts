@@ -4,7 +4,7 @@ import type { BatchResponse, OpenBatch, Route } from '../client/command-queue.js
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { Failure } from '../runtime/commands.js'
-import { refused, unconfirmed } from '../cluster/rpcs.js'
+import { refused, inDoubt } from '../cluster/rpcs.js'
 import type { StoreFailure } from './rpcs.js'
 import { ownerIn, type Process, shardOf } from '../cluster/replica-set.js'
 import type { StoreCaller } from './store-caller.js'
@@ -69,8 +69,8 @@ export class EntityRoute implements Route {
       id,
       caller: placement.self,
       number: batch.number,
-      calls: batch.commands.map(({ text }) => text),
-      isRepeat: batch.isInDoubt,
+      calls: batch.commands.map(({ json }) => json),
+      isRetry: batch.isInDoubt,
       canServe: placement.isSelfLive,
       isSuspect,
     }
@@ -97,7 +97,7 @@ export class EntityRoute implements Route {
         this.#isSuspect = false
         return { kind: 'done', response: response.results }
       case 'too-old':
-        this.caller.passFloor(response.floor)
+        this.caller.passWatermark(response.watermark)
         // A batch that has certainly not been applied gets a new number.
         return batch.isInDoubt
           ? { kind: 'done', response: JSON.stringify(batch.commands.map(() => forgotten)) }
@@ -117,7 +117,7 @@ export class EntityRoute implements Route {
     const nowMs = scheduler.now()
     this.#isSuspect ||= isSuspect
     this.#storeFailsSinceMs = Math.min(this.#storeFailsSinceMs, nowMs)
-    const answer = isInDoubt ? unconfirmed : refused
+    const answer = isInDoubt ? inDoubt : refused
     if (nowMs - this.#storeFailsSinceMs < minOutageShare * timeoutMs) return answer
     return { ...answer, failure: { code: 'STORE_FAILED', cause: `${reason}; it was not applied` } }
   }

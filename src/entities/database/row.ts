@@ -6,8 +6,8 @@ import type { StoreRow } from '../../storage/store.js'
 
 export const rowFormat = new Format('entity-row', 1)
 
-/** Proves that a batch has been applied. A row keeps the last receipt of each caller. */
-const receipt = t.type({
+/** Proves that a batch has been applied. A row keeps the last deduplication record of each caller. */
+const deduplicationRecord = t.type({
   caller: t.string,
   number: t.number,
   /** The JSON of a `Result[]`, for the first commands of the batch. */
@@ -19,31 +19,34 @@ const receipt = t.type({
 const meta = t.intersection([
   t.type({ format: t.literal(rowFormat.version) }),
   t.partial({
-    floor: t.number,
-    receipts: t.array(receipt),
+    watermark: t.number,
+    deduplicationRecords: t.array(deduplicationRecord),
     timers: t.record(t.string, t.number),
-    events: t.array(t.type({ key: t.string, atMs: t.number, text: t.string })),
+    events: t.array(t.type({ key: t.string, atMs: t.number, json: t.string })),
   }),
 ])
 
-export type RowReceipt = t.TypeOf<typeof receipt>
+export type RowDeduplicationRecord = t.TypeOf<typeof deduplicationRecord>
 
 /** An entity with all that its row holds. */
 export interface Row extends EntityRecord, Pick<StoreRow, 'version' | 'dueMs'> {
-  readonly receipts: readonly RowReceipt[]
-  /** The highest number among the receipts that the row has dropped. A batch up to this number may have been applied. */
-  readonly floor: number
+  readonly deduplicationRecords: readonly RowDeduplicationRecord[]
+  /** The highest number among the deduplication records that the row has dropped. A batch up to this number may have been applied. */
+  readonly watermark: number
 }
 
 /** An id that has never been written. */
-export const noRow: Row = { ...absent, version: 0, dueMs: null, receipts: [], floor: 0 }
+export const noRow: Row = { ...absent, version: 0, dueMs: null, deduplicationRecords: [], watermark: 0 }
 
-/** The empty parts are left out, so an old tombstone has nothing but its floor. */
-export const encodeRow = (id: string, { version, state, dueMs, floor, receipts, timers, events }: Row): StoreRow => {
+/** The empty parts are left out, so an old tombstone has nothing but its watermark. */
+export const encodeRow = (
+  id: string,
+  { version, state, dueMs, watermark, deduplicationRecords, timers, events }: Row,
+): StoreRow => {
   const parts = {
     format: rowFormat.version,
-    floor,
-    ...(receipts.length > 0 && { receipts }),
+    watermark,
+    ...(deduplicationRecords.length > 0 && { deduplicationRecords }),
     ...(Object.keys(timers).length > 0 && { timers }),
     ...(events.length > 0 && { events }),
   }
@@ -61,8 +64,13 @@ export const decodeRow = (stored: StoreRow): DecodedRow => {
   const hasValidColumns =
     Number.isSafeInteger(version) && version > 0 && (state === null || parsed(state) !== undefined)
   if (!hasValidColumns || !meta.is(json)) return { kind: 'unreadable', format: versionOf(json) }
-  const { floor = 0, receipts = noRow.receipts, timers = noRow.timers, events = noRow.events } = json
-  return { kind: 'row', row: { version, state, dueMs, floor, receipts, timers, events } }
+  const {
+    watermark = 0,
+    deduplicationRecords = noRow.deduplicationRecords,
+    timers = noRow.timers,
+    events = noRow.events,
+  } = json
+  return { kind: 'row', row: { version, state, dueMs, watermark, deduplicationRecords, timers, events } }
 }
 
 /** `undefined` unless the value is a JSON text. */

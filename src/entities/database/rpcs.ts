@@ -11,7 +11,7 @@ export interface Submission {
   /** Each is an encoded `Call`. */
   readonly calls: readonly string[]
   /** Whether an earlier attempt may have been applied, or still may be. */
-  readonly isRepeat: boolean
+  readonly isRetry: boolean
   /** Whether the caller could serve the batch itself. */
   readonly canServe: boolean
   /** Whether the store has failed for this entity. Such a batch shares neither its request nor its save with others. */
@@ -30,8 +30,8 @@ export interface StoreFailure {
 export type SubmitResponse =
   /** The JSON of a `Result[]`, for the first commands of the batch. The others have not been applied. */
   | { readonly kind: 'results'; readonly results: string }
-  /** The row no longer knows whether it has applied a batch with a number up to `floor`. This attempt has not been applied. */
-  | { readonly kind: 'too-old'; readonly floor: number }
+  /** The row no longer knows whether it has applied a batch with a number up to `watermark`. This attempt has not been applied. */
+  | { readonly kind: 'too-old'; readonly watermark: number }
   /** This release lacks a command of the batch, and leaves all of it to the caller. */
   | { readonly kind: 'unknown-command' }
   /** The store has failed for this entity before. The caller must send the batch again, with `isSuspect`. */
@@ -46,6 +46,6 @@ export interface DatabaseRpcs {
 }
 
 export interface DatabaseTopics {
-  /** A stream of the confirmed states of the entity with this id. The first one is whole. It ends after a failure. */
+  /** A stream of the committed states of the entity with this id. The first one is whole. It ends after a failure. */
   follow: { request: string; response: { readonly kind: 'state'; readonly update: StateUpdate } | StoreFailure }
 }

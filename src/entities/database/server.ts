@@ -26,11 +26,11 @@ import type { Database } from './database.js'
 import { Deliveries } from './deliveries.js'
 import type { Transaction } from './transaction.js'
 import { noRow, type Row } from './row.js'
-import { type Job, type LookResponse, newCacheEntry, type CacheEntry } from './cache-entry.js'
+import { type TurnRequest, type ReadResponse, newCacheEntry, type CacheEntry } from './cache-entry.js'
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
 
-type Sighting = DatabaseTopics['follow']['response']
+type Notification = DatabaseTopics['follow']['response']
 
 const tickMs = 1000
 const maxSweepIntervalMs = 30_000
@@ -40,14 +40,14 @@ const maxSweepIntervalMs = 30_000
  * only means that the callers try this process first, so its cached rows are usually current.
  */
 export class Server implements TurnListener {
-  readonly #slots = new Map<string, CacheEntry>()
-  /** The entities that have a job, or are in a turn. */
+  readonly #entries = new Map<string, CacheEntry>()
+  /** The entities that have a request, or are in a turn. */
   readonly #busy = new Set<CacheEntry>()
   readonly #shared: TurnQueue
   readonly #lone: TurnQueue
   readonly #deliveries: Deliveries
   readonly #alarms: Alarms
-  readonly #sightings = new KeyedSubject<Sighting>()
+  readonly #notifications = new KeyedSubject<Notification>()
   readonly #changed = new Subject<void>()
   readonly #retired = new Subject<void>()
   #isRetired = false
@@ -89,26 +89,26 @@ export class Server implements TurnListener {
     )
   }
 
-  /** Takes no further job or event. */
+  /** Takes no further request or event. */
   retire(): void {
     this.#isRetired = true
     this.#deliveries.close()
     this.#retired.next()
   }
 
-  confirmed(slot: CacheEntry, row: Row, draft: Transaction): void {
-    const { id, shownState } = slot
-    slot.shownState = row.state
-    if (this.#sightings.isObserved(id) && row.state !== shownState)
-      this.#sightings.next(id, { kind: 'state', update: updateBetween(shownState, row.state) })
-    if (!this.#isRetired) this.#deliveries.take(slot, row, draft)
+  committed(entry: CacheEntry, row: Row, transaction: Transaction): void {
+    const { id, publishedState } = entry
+    entry.publishedState = row.state
+    if (this.#notifications.isObserved(id) && row.state !== publishedState)
+      this.#notifications.next(id, { kind: 'state', update: updateBetween(publishedState, row.state) })
+    if (!this.#isRetired) this.#deliveries.take(entry, row, transaction)
     this.#alarms.set(id, row.dueMs ?? Infinity)
   }
 
-  released(slot: CacheEntry): void {
-    if (slot.jobs.length > 0) return this.#enqueue(slot)
-    this.#busy.delete(slot)
-    this.#forgetIfUseless(slot)
+  turnEnded(entry: CacheEntry): void {
+    if (entry.requests.length > 0) return this.#enqueue(entry)
+    this.#busy.delete(entry)
+    this.#forgetIfUseless(entry)
     if (this.#busy.size === 0) this.#changed.next()
   }
 
@@ -118,81 +118,81 @@ export class Server implements TurnListener {
 
   #submit(batch: Submission, respond: Respond<'submit'>): void {
     if (!this.#canServe) return respond(refused)
-    const slot = this.#use(batch.id)
+    const entry = this.#use(batch.id)
     // A bundle is answered as a whole, so this batch would delay the others of its bundle.
-    if (slot.suspectIn !== undefined && !batch.isSuspect)
+    if (entry.suspectIn !== undefined && !batch.isSuspect)
       return respond({ kind: 'done', response: { kind: 'suspect' } })
-    if (batch.isSuspect) slot.suspectIn ??= 'load'
-    if (batch.isSuspect && this.#shared.remove(slot)) this.#lone.add(slot)
-    slot.hasHadBatch = true
-    this.#add(slot, batch, (response) => respond({ kind: 'done', response: response as SubmitResponse }))
+    if (batch.isSuspect) entry.suspectIn ??= 'load'
+    if (batch.isSuspect && this.#shared.remove(entry)) this.#lone.add(entry)
+    entry.hasHadCommand = true
+    this.#add(entry, batch, (response) => respond({ kind: 'done', response: response as SubmitResponse }))
   }
 
   #wake(id: string, respond: Respond<'wake'>): void {
     if (!this.#canServe) return respond(refused)
-    this.#look(this.#use(id), (response) =>
-      respond(response.kind === 'seen' ? { kind: 'done', response: { wasDue: response.wasDue } } : refused),
+    this.#read(this.#use(id), (response) =>
+      respond(response.kind === 'read' ? { kind: 'done', response: { wasDue: response.wasDue } } : refused),
     )
   }
 
-  /** The confirmed state of an entity after its due timers, and then its changes. */
-  #follow$(id: string): Observable<Sighting> {
-    const slot = this.#use(id)
-    const looked$ = new Observable<LookResponse>((subscriber) =>
-      this.#look(slot, (response) => subscriber.next(response)),
+  /** The committed state of an entity after its due timers, and then its changes. */
+  #follow$(id: string): Observable<Notification> {
+    const entry = this.#use(id)
+    const read$ = new Observable<ReadResponse>((subscriber) =>
+      this.#read(entry, (response) => subscriber.next(response)),
     )
-    const whole = (): Sighting => ({ kind: 'state', update: slot.shownState })
-    return looked$.pipe(
+    const whole = (): Notification => ({ kind: 'state', update: entry.publishedState })
+    return read$.pipe(
       switchMap((response) =>
-        response.kind === 'seen' ? this.#sightings.of$(id).pipe(startWith(whole())) : of(response),
+        response.kind === 'read' ? this.#notifications.of$(id).pipe(startWith(whole())) : of(response),
       ),
       takeWhile(({ kind }) => kind === 'state', true),
       takeUntil(this.#retired),
-      finalize(() => this.#forgetIfUseless(slot)),
+      finalize(() => this.#forgetIfUseless(entry)),
     )
   }
 
   #use(id: string): CacheEntry {
-    const slot = this.#slots.get(id) ?? newCacheEntry(id)
-    this.#slots.set(id, slot)
-    slot.usedMs = this.context.scheduler.now()
-    return slot
+    const entry = this.#entries.get(id) ?? newCacheEntry(id)
+    this.#entries.set(id, entry)
+    entry.usedMs = this.context.scheduler.now()
+    return entry
   }
 
-  #look(slot: CacheEntry, respond: (response: LookResponse) => void = () => undefined): void {
-    this.#add(slot, undefined, (response) => respond(response as LookResponse))
+  #read(entry: CacheEntry, respond: (response: ReadResponse) => void = () => undefined): void {
+    this.#add(entry, undefined, (response) => respond(response as ReadResponse))
   }
 
-  #add(slot: CacheEntry, batch: Job['batch'], respond: Job['respond']): void {
-    slot.jobs.push({ batch, respond, sinceMs: this.context.scheduler.now(), conflicts: 0 })
-    if (this.#busy.has(slot)) return
-    this.#busy.add(slot)
-    this.#enqueue(slot)
+  #add(entry: CacheEntry, batch: TurnRequest['batch'], respond: TurnRequest['respond']): void {
+    entry.requests.push({ batch, respond, sinceMs: this.context.scheduler.now(), conflicts: 0 })
+    if (this.#busy.has(entry)) return
+    this.#busy.add(entry)
+    this.#enqueue(entry)
   }
 
-  #enqueue(slot: CacheEntry): void {
-    const queue = slot.suspectIn === undefined ? this.#shared : this.#lone
-    queue.add(slot)
+  #enqueue(entry: CacheEntry): void {
+    const queue = entry.suspectIn === undefined ? this.#shared : this.#lone
+    queue.add(entry)
   }
 
   /** The owner fires a timer on time. Without it, the timer waits for the next poll. */
   #wakeDue(): void {
     for (let id = this.#alarms.takeDue(); id !== undefined; id = this.#alarms.takeDue())
-      if (this.#canServe && this.#isOwnerOf(id)) this.#look(this.#use(id))
+      if (this.#canServe && this.#isOwnerOf(id)) this.#read(this.#use(id))
   }
 
   #tick(): void {
     this.#shared.expire()
     this.#lone.expire()
-    for (const slot of this.#deliveries.unsaved) if (!this.#busy.has(slot)) this.#look(slot)
-    for (const id of this.#sightings.keys()) this.#refresh(this.#use(id))
+    for (const entry of this.#deliveries.unsaved) if (!this.#busy.has(entry)) this.#read(entry)
+    for (const id of this.#notifications.keys()) this.#refresh(this.#use(id))
     this.#changed.next()
   }
 
   /** Another process may have changed a watched row. If this process cannot tell, the subscribers must turn to another. */
-  #refresh(slot: CacheEntry): void {
-    this.#look(slot, (response) => {
-      if (response.kind === 'store-failed') this.#sightings.next(slot.id, response)
+  #refresh(entry: CacheEntry): void {
+    this.#read(entry, (response) => {
+      if (response.kind === 'store-failed') this.#notifications.next(entry.id, response)
     })
   }
 
@@ -200,26 +200,26 @@ export class Server implements TurnListener {
   #sweep(): void {
     const { scheduler, idleMs, timeoutMs } = this.context
     const nowMs = scheduler.now()
-    for (const slot of this.#slots.values()) {
-      const { id, usedMs } = slot
-      if (this.#busy.has(slot) || this.#sightings.isObserved(id)) continue
+    for (const entry of this.#entries.values()) {
+      const { id, usedMs } = entry
+      if (this.#busy.has(entry) || this.#notifications.isObserved(id)) continue
       const isIdle = nowMs - usedMs >= idleMs && !this.#deliveries.has(id)
-      if (isIdle || (nowMs - usedMs > timeoutMs && !this.#isOwnerOf(id))) this.#forget(slot)
+      if (isIdle || (nowMs - usedMs > timeoutMs && !this.#isOwnerOf(id))) this.#forget(entry)
     }
   }
 
   /** Otherwise a read of each entity would leave the whole table in memory. */
-  #forgetIfUseless(slot: CacheEntry): void {
-    const { id, row, hasHadBatch, suspectIn } = slot
-    if (this.#slots.get(id) !== slot || this.#busy.has(slot) || suspectIn !== undefined) return
-    if (this.#sightings.isObserved(id) || this.#deliveries.has(id)) return
-    if (row === noRow || (!hasHadBatch && (row?.dueMs ?? null) === null)) this.#forget(slot)
+  #forgetIfUseless(entry: CacheEntry): void {
+    const { id, row, hasHadCommand, suspectIn } = entry
+    if (this.#entries.get(id) !== entry || this.#busy.has(entry) || suspectIn !== undefined) return
+    if (this.#notifications.isObserved(id) || this.#deliveries.has(id)) return
+    if (row === noRow || (!hasHadCommand && (row?.dueMs ?? null) === null)) this.#forget(entry)
   }
 
-  #forget(slot: CacheEntry): void {
-    this.#slots.delete(slot.id)
-    this.#deliveries.drop(slot)
-    this.#alarms.set(slot.id, Infinity)
+  #forget(entry: CacheEntry): void {
+    this.#entries.delete(entry.id)
+    this.#deliveries.drop(entry)
+    this.#alarms.set(entry.id, Infinity)
   }
 
   #isOwnerOf(id: string): boolean {

@@ -47,15 +47,15 @@ export class StoreCaller implements IdList {
     this.#lastFailure = { reason, atMs: this.context.scheduler.now() }
   }
 
-  /** A row compares the numbers of all callers with one floor. By the clock, a new batch is nearly always above it. */
+  /** A row compares the numbers of all callers with one watermark. By the clock, a new batch is nearly always above it. */
   nextNumber(): number {
     this.#lastNumber = Math.max(this.#lastNumber + 1, Math.floor(this.context.clock().wallMs) * 1000)
     return this.#lastNumber
   }
 
-  /** All later numbers will be above this floor. */
-  passFloor(floor: number): void {
-    this.#lastNumber = Math.max(this.#lastNumber, floor)
+  /** All later numbers will be above this watermark. */
+  passWatermark(watermark: number): void {
+    this.#lastNumber = Math.max(this.#lastNumber, watermark)
   }
 
   /** Where a call goes if the owner has failed: to this process if it can serve, and otherwise to the next of the team. */
@@ -95,14 +95,17 @@ export class StoreCaller implements IdList {
   #statesFrom$(process: Process, id: string): Observable<string | null> {
     return defer(() => {
       let state: string | null = null
-      const takeSighting = (sighting: DatabaseTopics['follow']['response'], emit: Emit<string | null>): void => {
-        if (sighting.kind === 'store-failed') return this.noteFailure(sighting)
-        const next = applyUpdate(state, sighting.update)
+      const takeNotification = (
+        notification: DatabaseTopics['follow']['response'],
+        emit: Emit<string | null>,
+      ): void => {
+        if (notification.kind === 'store-failed') return this.noteFailure(notification)
+        const next = applyUpdate(state, notification.update)
         if (next === undefined) throw new Error('a patch does not fit')
         state = next
         emit(state)
       }
-      return this.context.messages.stream$(nameOf(process), 'follow', id).pipe(handle(takeSighting))
+      return this.context.messages.stream$(nameOf(process), 'follow', id).pipe(handle(takeNotification))
     }).pipe(catchError(() => EMPTY))
   }
 }

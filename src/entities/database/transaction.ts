@@ -3,7 +3,7 @@ import { Activation, retryMsOf } from '../runtime/activation.js'
 import { eventsAfter } from '../runtime/record.js'
 import { type Call, decodeCall } from '../runtime/commands.js'
 import type { Submission, SubmitResponse } from './rpcs.js'
-import type { Row, RowReceipt } from './row.js'
+import type { Row, RowDeduplicationRecord } from './row.js'
 
 /** A process has at least this long to deliver an event, before the row is due and another process may begin, too. */
 export const deliveryMs = 5000
@@ -15,14 +15,14 @@ const maxOutputLength = 1024 * 1024
 
 /**
  * What one turn makes of one row. It runs the due timers, and then each batch that it is given. It does not wait and leaves the row as it
- * is, so after a conflict the turn can begin again with another draft.
+ * is, so after a conflict the turn can begin again with another transaction.
  */
 export class Transaction {
-  readonly #life: Activation
+  readonly #activation: Activation
   readonly #nowMs: number
   /** The events of the row that this process has not delivered. */
   readonly #undelivered: Row['events']
-  #receipts: Row['receipts']
+  #deduplicationRecords: Row['deduplicationRecords']
 
   /** @param deliveredKey Names the last event that this process has delivered. The next row lacks the events up to it. */
   constructor(
@@ -33,24 +33,24 @@ export class Transaction {
   ) {
     this.#nowMs = Math.floor(context.clock().wallMs)
     this.#undelivered = deliveredKey === undefined ? row.events : eventsAfter(row.events, deliveredKey)
-    this.#receipts = row.receipts
-    this.#life = new Activation({ ...row, events: this.#undelivered }, { id, nowMs: this.#nowMs }, context)
-    this.#life.fireTimers()
+    this.#deduplicationRecords = row.deduplicationRecords
+    this.#activation = new Activation({ ...row, events: this.#undelivered }, { id, nowMs: this.#nowMs }, context)
+    this.#activation.fireTimers()
   }
 
   /** Whether a command or a timer has changed the entity. */
   get hasEffect(): boolean {
-    return this.#life.state !== this.row.state || this.#life.events !== this.#undelivered
+    return this.#activation.state !== this.row.state || this.#activation.events !== this.#undelivered
   }
 
   /** What its timers have cost: see `maxTimerWork`. */
   get timerWork(): number {
-    return this.#life.timerWork
+    return this.#activation.timerWork
   }
 
   /** The characters of its state and its new events. */
   get length(): number {
-    return this.#life.length
+    return this.#activation.length
   }
 
   get wasDue(): boolean {
@@ -60,35 +60,43 @@ export class Transaction {
   /** Applies a batch, unless it may have been applied before. */
   run(batch: Submission): SubmitResponse {
     const { caller, number } = batch
-    const last = this.#receipts.find((receipt) => receipt.caller === caller)
+    const last = this.#deduplicationRecords.find((deduplicationRecord) => deduplicationRecord.caller === caller)
     if (last?.number === number) return { kind: 'results', results: last.results }
-    // A caller's receipt is newer than all that the row has dropped for this caller, so the floor matters only without one.
-    const floor = last?.number ?? this.row.floor
-    if (number <= floor) return { kind: 'too-old', floor }
+    // A caller's deduplication record is newer than all that the row has dropped for this caller, so the watermark matters only without one.
+    const watermark = last?.number ?? this.row.watermark
+    if (number <= watermark) return { kind: 'too-old', watermark }
     const calls = batch.calls.map(decodeCall)
     if (batch.canServe && calls.some(({ name }) => !this.context.commands.has(name))) return { kind: 'unknown-command' }
-    const { state, events } = this.#life
+    const { state, events } = this.#activation
     const results = this.#resultsOf(calls)
-    const hasEffect = this.#life.state !== state || this.#life.events !== events
+    const hasEffect = this.#activation.state !== state || this.#activation.events !== events
     // The original of a repeated batch may still be on its way, and could have an effect on a later state.
-    if (hasEffect || batch.isRepeat) this.#addReceipt({ caller, number, results })
+    if (hasEffect || batch.isRetry) this.#addDeduplicationRecord({ caller, number, results })
     return { kind: 'results', results }
   }
 
   /** The row to be saved, or `row` itself if nothing has to be written. */
   finish(): Row {
     const { row } = this
-    const { state, timers, events } = this.#life
-    const isExpired = ({ untilMs }: RowReceipt): boolean => untilMs <= this.#nowMs
-    const receipts = this.#receipts.filter((receipt) => !isExpired(receipt))
-    const dueMs = this.#dueMsWith(receipts)
+    const { state, timers, events } = this.#activation
+    const isExpired = ({ untilMs }: RowDeduplicationRecord): boolean => untilMs <= this.#nowMs
+    const deduplicationRecords = this.#deduplicationRecords.filter(
+      (deduplicationRecord) => !isExpired(deduplicationRecord),
+    )
+    const dueMs = this.#dueMsWith(deduplicationRecords)
     const isMisdated = this.wasDue ? dueMs !== row.dueMs : dueMs < (row.dueMs ?? Infinity)
-    const hasNews = this.#receipts !== row.receipts || timers !== row.timers || events.length !== row.events.length
+    const hasNews =
+      this.#deduplicationRecords !== row.deduplicationRecords ||
+      timers !== row.timers ||
+      events.length !== row.events.length
     if (!this.hasEffect && !hasNews && !isMisdated) return row
-    const floor = Math.max(row.floor, ...this.#receipts.filter(isExpired).map(({ number }) => number))
+    const watermark = Math.max(
+      row.watermark,
+      ...this.#deduplicationRecords.filter(isExpired).map(({ number }) => number),
+    )
     // By the clock, the versions of a purged row do not come again, and a tombstone shows its age.
     const version = Math.max(row.version + 1, this.#nowMs * 1000)
-    return { version, state, timers, events, receipts, floor, dueMs: dueMs < Infinity ? dueMs : null }
+    return { version, state, timers, events, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
   }
 
   #resultsOf(calls: readonly Call[]): string {
@@ -96,28 +104,31 @@ export class Transaction {
     let resultsLength = 0
     let outputLength = 0
     for (const call of calls) {
-      const result = this.#life.run(call)
+      const result = this.#activation.run(call)
       results.push(result)
       resultsLength += result.length
-      outputLength += this.#life.length
+      outputLength += this.#activation.length
       if (resultsLength >= maxResultsLength || outputLength >= maxOutputLength) break
     }
     return `[${results.join()}]`
   }
 
-  /** The number of a batch is the time of its caller in microseconds. A receipt outlasts that time, so one fast caller raises no floor above the others. */
-  #addReceipt(receipt: Omit<RowReceipt, 'untilMs'>): void {
-    const untilMs = Math.ceil(Math.max(this.#nowMs, receipt.number / 1000) + 2 * this.context.timeoutMs)
-    this.#receipts = [...this.#receipts.filter(({ caller }) => caller !== receipt.caller), { ...receipt, untilMs }]
+  /** The number of a batch is the time of its caller in microseconds. A deduplication record outlasts that time, so one fast caller raises no watermark above the others. */
+  #addDeduplicationRecord(deduplicationRecord: Omit<RowDeduplicationRecord, 'untilMs'>): void {
+    const untilMs = Math.ceil(Math.max(this.#nowMs, deduplicationRecord.number / 1000) + 2 * this.context.timeoutMs)
+    this.#deduplicationRecords = [
+      ...this.#deduplicationRecords.filter(({ caller }) => caller !== deduplicationRecord.caller),
+      { ...deduplicationRecord, untilMs },
+    ]
   }
 
   /** When the row next needs a process, or `Infinity`. */
-  #dueMsWith(receipts: Row['receipts']): number {
-    const { state, events, dueMs: timerMs } = this.#life
+  #dueMsWith(deduplicationRecords: Row['deduplicationRecords']): number {
+    const { state, events, dueMs: timerMs } = this.#activation
     const [firstEvent] = events
     if (firstEvent !== undefined) return Math.min(timerMs, retryMsOf(firstEvent.atMs, this.#nowMs, deliveryMs))
-    // The replies in the receipts are data of the entity, so a tombstone is written once more without them.
-    const isTombstoneWithReplies = state === null && receipts.length > 0
-    return isTombstoneWithReplies ? Math.max(...receipts.map(({ untilMs }) => untilMs)) : timerMs
+    // The replies in the deduplication records are data of the entity, so a tombstone is written once more without them.
+    const isTombstoneWithReplies = state === null && deduplicationRecords.length > 0
+    return isTombstoneWithReplies ? Math.max(...deduplicationRecords.map(({ untilMs }) => untilMs)) : timerMs
   }
 }

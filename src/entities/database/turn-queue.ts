@@ -8,14 +8,14 @@ import { notSaved, Turn, type TurnListener } from './turn.js'
 /** How many turns may run at a time, and how many entities each may have. */
 export interface TurnLimits {
   readonly maxTurns: number
-  readonly maxSlots: number
+  readonly maxEntities: number
 }
 
-/** While these turns wait for the store, jobs collect for the next. That is the group commit: the busier, the larger the saves. */
-export const sharedTurns: TurnLimits = { maxTurns: 2, maxSlots: pageSize }
+/** While these turns wait for the store, requests collect for the next. That is the group commit: the busier, the larger the saves. */
+export const sharedTurns: TurnLimits = { maxTurns: 2, maxEntities: pageSize }
 
 /** These leave some connections of a pool of 10 to polls and to other types. */
-export const loneTurns: TurnLimits = { maxTurns: 4, maxSlots: 1 }
+export const loneTurns: TurnLimits = { maxTurns: 4, maxEntities: 1 }
 
 /** The entities that wait for a turn, in the order of their arrival. */
 export class TurnQueue {
@@ -30,35 +30,35 @@ export class TurnQueue {
     private readonly context: EntitiesContext,
   ) {}
 
-  /** The entity must have jobs, and must not be in a turn or in another queue. */
-  add(slot: CacheEntry): void {
-    this.#waiting.add(slot)
+  /** The entity must have requests, and must not be in a turn or in another queue. */
+  add(entry: CacheEntry): void {
+    this.#waiting.add(entry)
     this.#planTurns()
   }
 
   /** Returns whether the entity has waited here. */
-  remove(slot: CacheEntry): boolean {
-    return this.#waiting.delete(slot)
+  remove(entry: CacheEntry): boolean {
+    return this.#waiting.delete(entry)
   }
 
-  /** Gives up the jobs that have waited for longer than a call of the store may take. They would only delay later ones. */
+  /** Gives up the requests that have waited for longer than a call of the store may take. They would only delay later ones. */
   expire(): void {
     const { timeoutMs } = this.database
     const sinceMs = this.context.scheduler.now() - timeoutMs
     const reason = `the store is so slow that calls wait for over ${timeoutMs} ms before they begin`
-    for (const slot of this.#waiting) {
-      const expired = slot.jobs.filter((job) => job.sinceMs < sinceMs)
+    for (const entry of this.#waiting) {
+      const expired = entry.requests.filter((request) => request.sinceMs < sinceMs)
       if (expired.length === 0) continue
       this.context.reports.warn('entities-store', reason, 'queue')
-      slot.jobs = slot.jobs.filter((job) => job.sinceMs >= sinceMs)
-      const isEmpty = slot.jobs.length === 0
-      if (isEmpty) this.#waiting.delete(slot)
-      for (const job of expired) job.respond(notSaved(reason))
-      if (isEmpty) this.listener.released(slot)
+      entry.requests = entry.requests.filter((request) => request.sinceMs >= sinceMs)
+      const isEmpty = entry.requests.length === 0
+      if (isEmpty) this.#waiting.delete(entry)
+      for (const request of expired) request.respond(notSaved(reason))
+      if (isEmpty) this.listener.turnEnded(entry)
     }
   }
 
-  /** Runs turns while it has a subscriber. Each begins at the end of a turn of the event loop, with all jobs that this has brought. */
+  /** Runs turns while it has a subscriber. Each begins at the end of a turn of the event loop, with all requests that this has brought. */
   work$(): Observable<never> {
     return this.#changed.pipe(
       auditTime(0, this.context.scheduler),
@@ -79,14 +79,14 @@ export class TurnQueue {
   }
 
   #begin(): Turn {
-    const slots: CacheEntry[] = []
-    for (const slot of this.#waiting) {
-      this.#waiting.delete(slot)
-      slots.push(slot)
-      if (slots.length === this.limits.maxSlots) break
+    const entries: CacheEntry[] = []
+    for (const entry of this.#waiting) {
+      this.#waiting.delete(entry)
+      entries.push(entry)
+      if (entries.length === this.limits.maxEntities) break
     }
     this.#turns += 1
-    return new Turn(slots, this.database, this.listener, this.context)
+    return new Turn(entries, this.database, this.listener, this.context)
   }
 
   #finish(): void {

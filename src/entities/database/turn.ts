@@ -8,50 +8,50 @@ import type { StoreRow } from '../../storage/store.js'
 import type { Database, Reply } from './database.js'
 import { Transaction } from './transaction.js'
 import { decodeRow, encodeRow, noRow, type Row, rowFormat } from './row.js'
-import type { Job, JobResponse, CacheEntry } from './cache-entry.js'
+import type { TurnRequest, TurnResponse, CacheEntry } from './cache-entry.js'
 
-/** A job is given back to its caller after this many conflicts. */
+/** A request is given back to its caller after this many conflicts. */
 const maxConflicts = 8
 /** A turn runs no further entity when its states have this many characters. */
 const maxLength = 4 * 1024 * 1024
 
 /** Takes the entities of a turn back. */
 export interface TurnListener {
-  /** The store holds this row, or has held it during the turn. The jobs get their responses afterwards. */
-  confirmed(slot: CacheEntry, row: Row, draft: Transaction): void
-  /** The turn is over for this entity. It may have jobs again. */
-  released(slot: CacheEntry): void
+  /** The store holds this row, or has held it during the turn. The requests get their responses afterwards. */
+  committed(entry: CacheEntry, row: Row, transaction: Transaction): void
+  /** The turn is over for this entity. It may have requests again. */
+  turnEnded(entry: CacheEntry): void
 }
 
-/** The jobs of one entity in a turn, and what they make of a row. */
+/** The requests of one entity in a turn, and what they make of a row. */
 interface Work {
-  readonly slot: CacheEntry
-  readonly jobs: readonly Job[]
-  readonly draft: Transaction
-  readonly responses: readonly JobResponse[]
+  readonly entry: CacheEntry
+  readonly requests: readonly TurnRequest[]
+  readonly transaction: Transaction
+  readonly responses: readonly TurnResponse[]
   readonly next: Row
 }
 
 /**
- * Runs the waiting jobs of some entities, with at most one load and one save for all of them. No job is answered from the cache alone: a
+ * Runs the waiting requests of some entities, with at most one load and one save for all of them. No request is answered from the cache alone: a
  * save proves by its expected version that the cached row was current, and what writes nothing is loaded.
  */
 export class Turn {
-  readonly #jobs = new Map<CacheEntry, readonly Job[]>()
+  readonly #requests = new Map<CacheEntry, readonly TurnRequest[]>()
   readonly #toSave: Work[] = []
-  /** The sums over its drafts. */
+  /** The sums over its transactions. */
   #timerWork = 0
   #length = 0
 
   constructor(
-    slots: readonly CacheEntry[],
+    entries: readonly CacheEntry[],
     private readonly database: Database,
     private readonly listener: TurnListener,
     private readonly context: EntitiesContext,
   ) {
-    for (const slot of slots) {
-      this.#jobs.set(slot, slot.jobs)
-      slot.jobs = []
+    for (const entry of entries) {
+      this.#requests.set(entry, entry.requests)
+      entry.requests = []
     }
   }
 
@@ -70,110 +70,110 @@ export class Turn {
 
   #load$(): Observable<never> {
     const toLoad = new Map<CacheEntry, Work | undefined>()
-    for (const slot of this.#jobs.keys()) {
+    for (const entry of this.#requests.keys()) {
       if (this.#isFull) {
-        this.#release(slot, this.#jobsOf(slot))
+        this.#endTurn(entry, this.#requestsOf(entry))
         continue
       }
-      const work = slot.row && this.#run(slot, slot.row)
-      if (work !== undefined && work.next !== slot.row) this.#toSave.push(work)
-      else toLoad.set(slot, work)
+      const work = entry.row && this.#run(entry, entry.row)
+      if (work !== undefined && work.next !== entry.row) this.#toSave.push(work)
+      else toLoad.set(entry, work)
     }
     if (toLoad.size === 0) return EMPTY
-    const slots = [...toLoad.keys()]
-    return this.database.load$(slots.map(({ id }) => id)).pipe(
+    const entries = [...toLoad.keys()]
+    return this.database.load$(entries.map(({ id }) => id)).pipe(
       perform((reply) => {
-        if (reply.kind === 'store-failed') this.#fail(slots, 'load', reply)
-        else for (const [slot, work] of toLoad) this.#takeLoaded(slot, reply.value.get(slot.id), work)
+        if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
+        else for (const [entry, work] of toLoad) this.#takeLoaded(entry, reply.value.get(entry.id), work)
       }),
     )
   }
 
   /** @param cached The work on the cached row, if there is one. It writes nothing. */
-  #takeLoaded(slot: CacheEntry, stored: StoreRow | undefined, cached: Work | undefined): void {
-    if (cached?.next.version === (stored?.version ?? noRow.version)) return this.#confirm(cached)
+  #takeLoaded(entry: CacheEntry, stored: StoreRow | undefined, cached: Work | undefined): void {
+    if (cached?.next.version === (stored?.version ?? noRow.version)) return this.#complete(cached)
     const decoded = stored === undefined ? ({ kind: 'row', row: noRow } as const) : decodeRow(stored)
-    if (decoded.kind === 'unreadable') return this.#refuseUnreadable(slot, decoded.format)
-    slot.row = decoded.row
-    if (this.#isFull) return this.#release(slot, this.#jobsOf(slot))
-    const work = this.#run(slot, decoded.row)
-    if (work.next === decoded.row) this.#confirm(work)
+    if (decoded.kind === 'unreadable') return this.#refuseUnreadable(entry, decoded.format)
+    entry.row = decoded.row
+    if (this.#isFull) return this.#endTurn(entry, this.#requestsOf(entry))
+    const work = this.#run(entry, decoded.row)
+    if (work.next === decoded.row) this.#complete(work)
     else this.#toSave.push(work)
   }
 
   #save$(): Observable<never> {
     const works = this.#toSave
     if (works.length === 0) return EMPTY
-    const writes = works.map(({ slot, draft, next }) => ({
-      ...encodeRow(slot.id, next),
-      expectedVersion: draft.row.version,
+    const writes = works.map(({ entry, transaction, next }) => ({
+      ...encodeRow(entry.id, next),
+      expectedVersion: transaction.row.version,
     }))
     return this.database.save$(writes).pipe(perform((reply) => this.#takeSaved(reply)))
   }
 
   #takeSaved(reply: Reply<ReadonlySet<string>>): void {
-    const slots = this.#toSave.map(({ slot }) => slot)
-    if (reply.kind === 'store-failed') return this.#fail(slots, 'save', reply)
+    const entries = this.#toSave.map(({ entry }) => entry)
+    if (reply.kind === 'store-failed') return this.#fail(entries, 'save', reply)
     for (const work of this.#toSave) {
-      if (reply.value.has(work.slot.id)) this.#confirm(work)
+      if (reply.value.has(work.entry.id)) this.#complete(work)
       else this.#retryAfterConflict(work)
     }
   }
 
-  #run(slot: CacheEntry, row: Row): Work {
-    const jobs = this.#jobsOf(slot)
-    const draft = new Transaction(slot.id, row, slot.deliveredKey, this.context)
-    const responses = jobs.map(({ batch }): JobResponse =>
-      batch === undefined ? { kind: 'seen', wasDue: draft.wasDue } : draft.run(batch),
+  #run(entry: CacheEntry, row: Row): Work {
+    const requests = this.#requestsOf(entry)
+    const transaction = new Transaction(entry.id, row, entry.deliveredKey, this.context)
+    const responses = requests.map(({ batch }): TurnResponse =>
+      batch === undefined ? { kind: 'read', wasDue: transaction.wasDue } : transaction.run(batch),
     )
-    this.#timerWork += draft.timerWork
-    this.#length += draft.length
-    return { slot, jobs, draft, responses, next: draft.finish() }
+    this.#timerWork += transaction.timerWork
+    this.#length += transaction.length
+    return { entry, requests, transaction, responses, next: transaction.finish() }
   }
 
-  #confirm({ slot, jobs, draft, responses, next }: Work): void {
-    slot.row = next
-    if (slot.suspectIn === 'load' || next !== draft.row) slot.suspectIn = undefined
-    this.listener.confirmed(slot, next, draft)
-    jobs.forEach(({ respond }, i) => respond(responses[i] as JobResponse))
-    this.#release(slot, [])
+  #complete({ entry, requests, transaction, responses, next }: Work): void {
+    entry.row = next
+    if (entry.suspectIn === 'load' || next !== transaction.row) entry.suspectIn = undefined
+    this.listener.committed(entry, next, transaction)
+    requests.forEach(({ respond }, i) => respond(responses[i] as TurnResponse))
+    this.#endTurn(entry, [])
   }
 
-  #retryAfterConflict({ slot, jobs }: Work): void {
-    for (const job of jobs) job.conflicts += 1
-    const mayRetry = ({ conflicts }: Job): boolean => conflicts < maxConflicts
-    const reason = `the row ${show(slot.id)} is locked, or other processes change it all the time`
-    if (!jobs.every(mayRetry)) this.context.reports.warn('entities-store', reason, 'conflict')
-    this.#failOrRetry(slot, notSaved(reason), mayRetry)
+  #retryAfterConflict({ entry, requests }: Work): void {
+    for (const request of requests) request.conflicts += 1
+    const mayRetry = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
+    const reason = `the row ${show(entry.id)} is locked, or other processes change it all the time`
+    if (!requests.every(mayRetry)) this.context.reports.warn('entities-store', reason, 'conflict')
+    this.#failOrRetry(entry, notSaved(reason), mayRetry)
   }
 
   /** One row may have caused the failure of a call for several, so each is tried again alone. A batch is sent again by its caller. */
-  #fail(slots: readonly CacheEntry[], method: 'load' | 'save', failure: StoreFailure): void {
-    for (const slot of slots) {
-      if (slot.suspectIn !== 'save') slot.suspectIn = method
-      this.#failOrRetry(slot, failure, ({ batch }) => batch === undefined && slots.length > 1)
+  #fail(entries: readonly CacheEntry[], method: 'load' | 'save', failure: StoreFailure): void {
+    for (const entry of entries) {
+      if (entry.suspectIn !== 'save') entry.suspectIn = method
+      this.#failOrRetry(entry, failure, ({ batch }) => batch === undefined && entries.length > 1)
     }
   }
 
-  #refuseUnreadable(slot: CacheEntry, version: unknown): void {
+  #refuseUnreadable(entry: CacheEntry, version: unknown): void {
     const reason = this.context.reports.noteUnreadableRow(rowFormat, version)
-    this.#failOrRetry(slot, notSaved(reason), () => false)
+    this.#failOrRetry(entry, notSaved(reason), () => false)
   }
 
-  #failOrRetry(slot: CacheEntry, failure: StoreFailure, mayRetry: (job: Job) => boolean): void {
-    const jobs = this.#jobsOf(slot)
-    slot.row = undefined
-    for (const job of jobs) if (!mayRetry(job)) job.respond(failure)
-    this.#release(slot, jobs.filter(mayRetry))
+  #failOrRetry(entry: CacheEntry, failure: StoreFailure, mayRetry: (request: TurnRequest) => boolean): void {
+    const requests = this.#requestsOf(entry)
+    entry.row = undefined
+    for (const request of requests) if (!mayRetry(request)) request.respond(failure)
+    this.#endTurn(entry, requests.filter(mayRetry))
   }
 
-  #release(slot: CacheEntry, retried: readonly Job[]): void {
-    if (retried.length > 0) slot.jobs = [...retried, ...slot.jobs]
-    this.listener.released(slot)
+  #endTurn(entry: CacheEntry, retried: readonly TurnRequest[]): void {
+    if (retried.length > 0) entry.requests = [...retried, ...entry.requests]
+    this.listener.turnEnded(entry)
   }
 
-  #jobsOf(slot: CacheEntry): readonly Job[] {
-    return this.#jobs.get(slot) ?? []
+  #requestsOf(entry: CacheEntry): readonly TurnRequest[] {
+    return this.#requests.get(entry) ?? []
   }
 }
 

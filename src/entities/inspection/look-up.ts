@@ -53,7 +53,7 @@ export class LookUp {
   constructor(
     private readonly gossip: Gossip,
     private readonly type: string,
-    private readonly parts: { readonly form: Backend; readonly dispatcher: Dispatcher },
+    private readonly parts: { readonly backend: Backend; readonly dispatcher: Dispatcher },
     private readonly context: EntitiesContext,
   ) {}
 
@@ -134,9 +134,9 @@ export class LookUp {
   }
 
   #ownSight$(id: string): Observable<EntityStatus> {
-    const { form, dispatcher } = this.parts
+    const { backend, dispatcher } = this.parts
     const queue = dispatcher.queueOf(id)
-    return form.held$(id).pipe(
+    return backend.held$(id).pipe(
       map((held) => this.#holdingOf(held)),
       defaultIfEmpty(null),
       map((holding) => ({ queue, holding })),
@@ -152,7 +152,7 @@ export class LookUp {
     const { clock, showStates } = this.context
     const nowMs = Math.round(clock().wallMs)
     const [first] = events
-    const oldest = first && { kind: (JSON.parse(first.text) as EntityEvent).kind, ageMs: nowMs - first.atMs }
+    const oldest = first && { kind: (JSON.parse(first.json) as EntityEvent).kind, ageMs: nowMs - first.atMs }
     return {
       stateBytes: state === null ? null : Buffer.byteLength(state),
       state: showStates ? state : null,

@@ -20,7 +20,7 @@ export class ReplicatedBackend implements Backend {
   readonly changed$: Observable<unknown>
   readonly #holder: ShardHost
   readonly #routes: readonly ShardRoute[]
-  readonly #lanes: readonly CommandQueue[]
+  readonly #queues: readonly CommandQueue[]
 
   constructor(
     private readonly gossip: Gossip,
@@ -30,7 +30,7 @@ export class ReplicatedBackend implements Backend {
   ) {
     this.#holder = new ShardHost(context)
     this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
-    this.#lanes = this.#routes.map((route) => new CommandQueue(route, context))
+    this.#queues = this.#routes.map((route) => new CommandQueue(route, context))
     this.changed$ = merge(this.#holder.changed$, context.placement.changed$)
   }
 
@@ -46,8 +46,8 @@ export class ReplicatedBackend implements Backend {
     return this.#routes
   }
 
-  laneOf(id: string): CommandQueue {
-    return this.#lanes[shardOf(id)] as CommandQueue
+  commandQueueOf(id: string): CommandQueue {
+    return this.#queues[shardOf(id)] as CommandQueue
   }
 
   states$(id: string): Observable<string | null> {

@@ -40,7 +40,7 @@ export class ShardRoute implements Route, IdList {
   send(owner: Process, { number, commands, length }: OpenBatch, respond: (answer: Answer<string>) => void): void {
     const { shard } = this
     const { placement, bundles, reports } = this.context
-    const step = { shard, caller: placement.self, number, calls: commands.map(({ text }) => text) }
+    const step = { shard, caller: placement.self, number, calls: commands.map(({ json }) => json) }
     // Only shards with the same backup share a request, so a backup that hangs delays no others.
     const packing = { length, group: backupIn(placement.teamOf(shard)) }
     const takeAnswer = (answer: Answer<{ readonly branch: number; readonly results: string }>): void => {
@@ -51,14 +51,14 @@ export class ShardRoute implements Route, IdList {
     bundles.ask(owner, 'run', step, takeAnswer, packing)
   }
 
-  /** Each owner begins with a confirmed read, so its first state is never older than the last one of its predecessor. */
+  /** Each owner begins with a committed read, so its first state is never older than the last one of its predecessor. */
   states$(id: string): Observable<string | null> {
     const { shard } = this
     const { placement, messages, scheduler, reports } = this.context
     const pause = { delay: () => timer(rewatchMs, scheduler) }
     const statesFrom$ = (owner: Process): Observable<string | null> => {
       let state: string | null = null
-      const takeSighting = ({ branch, update }: StateNotification, emit: Emit<string | null>): void => {
+      const takeNotification = ({ branch, update }: StateNotification, emit: Emit<string | null>): void => {
         const next = applyUpdate(state, update)
         // The stream then begins again, with the whole state.
         if (next === undefined) throw new Error('a patch does not fit')
@@ -66,7 +66,7 @@ export class ShardRoute implements Route, IdList {
         reports.noteBranch(shard, branch)
         emit(state)
       }
-      return messages.stream$(nameOf(owner), 'watch', id).pipe(handle(takeSighting), retry(pause), repeat(pause))
+      return messages.stream$(nameOf(owner), 'watch', id).pipe(handle(takeNotification), retry(pause), repeat(pause))
     }
     return placement.ownerOf$(shard).pipe(switchMap((owner) => (owner === undefined ? EMPTY : statesFrom$(owner))))
   }

@@ -2,7 +2,7 @@ import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
 import { Refusal } from '../errors.js'
 import type { Call } from './commands.js'
-import { textOf } from './json-string.js'
+import { toJsonString } from './json-string.js'
 import type { CommandContext } from '../types.js'
 import {
   absent,
@@ -137,7 +137,7 @@ export class Activation implements EntityRecord {
     this.state = state
     this.timers = timers
     if (events.length === 0) return
-    const added = events.map((text): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, text }))
+    const added = events.map((json): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, json }))
     this.events = [...this.events, ...added]
     this.#eventsLength = (this.#eventsLength ?? 0) + lengthOfEvents(added)
   }
@@ -174,7 +174,7 @@ export class Activation implements EntityRecord {
   #resultOf(thrown: Refusal | CommandFailure, name: string): string {
     if (thrown instanceof Refusal) {
       try {
-        return textOf({ refusal: { code: thrown.code, message: thrown.message, data: thrown.data } })
+        return toJsonString({ refusal: { code: thrown.code, message: thrown.message, data: thrown.data } })
       } catch (cause) {
         return this.#resultOf(CommandFailure.because('COMMAND_FAILED', cause), name)
       }

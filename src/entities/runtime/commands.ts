@@ -1,9 +1,9 @@
-/** A command on its way to the owner, and its result on the way back. Both travel as JSON texts. */
+/** A command on its way to the owner, and its result on the way back. Both travel as JSON strings. */
 import type { Json } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { RemoteError } from '../../messages/index.js'
 import { EntityError, type Refusal } from '../errors.js'
-import { textOf } from './json-string.js'
+import { toJsonString } from './json-string.js'
 
 /** What a caller asks of an entity. */
 export interface Call {
@@ -20,11 +20,11 @@ type CallOnWire = [id: string, name: string, mayExceedEventLimit: 0 | 1, input?:
 /** Throws if the input is not JSON, or is too large. */
 export const encodeCall = ({ id, name, mayExceedEventLimit, input }: Call): string => {
   const head = `${JSON.stringify(id)},${JSON.stringify(name)},${mayExceedEventLimit ? 1 : 0}`
-  return input === undefined ? `[${head}]` : `[${head},${textOf(input)}]`
+  return input === undefined ? `[${head}]` : `[${head},${toJsonString(input)}]`
 }
 
-export const decodeCall = (text: string): Call => {
-  const [id, name, mayExceedEventLimit, input] = JSON.parse(text) as CallOnWire
+export const decodeCall = (json: string): Call => {
+  const [id, name, mayExceedEventLimit, input] = JSON.parse(json) as CallOnWire
   return { id, name, mayExceedEventLimit: mayExceedEventLimit === 1, input }
 }
 

@@ -4,9 +4,9 @@ const maxBytes = 1024 * 1024
 const maxDepth = 100
 const maxBytesPerCharacter = 3
 
-/** The JSON text of a state, a command or a result. Throws if the value would change on its way, or is too large. */
-export const textOf = (value: unknown): string => {
-  const text = JSON.stringify(copyJson(value, maxDepth))
-  if (text.length * maxBytesPerCharacter <= maxBytes || Buffer.byteLength(text) <= maxBytes) return text
-  throw new Error(`it has ${Buffer.byteLength(text)} bytes as JSON, and the limit is ${maxBytes}`)
+/** The JSON string of a state, a command or a result. Throws if the value would change on its way, or is too large. */
+export const toJsonString = (value: unknown): string => {
+  const json = JSON.stringify(copyJson(value, maxDepth))
+  if (json.length * maxBytesPerCharacter <= maxBytes || Buffer.byteLength(json) <= maxBytes) return json
+  throw new Error(`it has ${Buffer.byteLength(json)} bytes as JSON, and the limit is ${maxBytes}`)
 }

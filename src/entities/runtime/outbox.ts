@@ -40,7 +40,7 @@ interface Queue {
   delivery: Subscription
 }
 
-/** Passes confirmed events to their handlers. It waits for one handler of an entity at a time, and calls a failed one again. */
+/** Passes committed events to their handlers. It waits for one handler of an entity at a time, and calls a failed one again. */
 export class Outbox {
   readonly #queues = new Map<string, Queue>()
 
@@ -78,7 +78,7 @@ export class Outbox {
     const queue: Queue = { events: [], length: 0, delivery: Subscription.EMPTY }
     const pause$ = (_: unknown, failures: number) =>
       timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (failures - 1)), scheduler)
-    // Each handler starts in a turn of its own, outside the code that has confirmed its event.
+    // Each handler starts in a turn of its own, outside the code that has committed its event.
     const deliveries$ = timer(0, scheduler).pipe(
       switchMap(() => this.#handleFirst$(id, queue)),
       retry({ delay: pause$ }),
@@ -100,8 +100,8 @@ export class Outbox {
   /** Emits once, when the handler has succeeded. */
   #handleFirst$(id: string, { events, length }: Queue): Observable<unknown> {
     const { handlers, timeoutMs, scheduler, reports } = this.context
-    const { key, text } = events[0] as WaitingEvent
-    const event = JSON.parse(text) as EntityEvent
+    const { key, json } = events[0] as WaitingEvent
+    const event = JSON.parse(json) as EntityEvent
     const culprit = `the handler of the event ${show(event.kind)}`
     const report = (thrown: unknown): void => reports.noteFailure('entities-event-failed', culprit, id, thrown)
     const callHandler = (): unknown => {

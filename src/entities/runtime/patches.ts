@@ -1,27 +1,27 @@
 /**
- * A change of a large state travels as a patch of its JSON text. That needs no knowledge of commands, so the sender and the receiver
+ * A change of a large state travels as a patch of its JSON string. That needs no knowledge of commands, so the sender and the receiver
  * may run different releases.
  */
 import { createHash } from 'node:crypto'
 
-/** A part of the earlier text: where it begins, and its length. */
+/** A part of the earlier string: where it begins, and its length. */
 type Span = readonly [from: number, length: number]
 
-/** A text as parts of an earlier one, with new text between them. */
+/** A string as parts of an earlier one, with new string between them. */
 export interface Patch {
   readonly parts: readonly (string | Span)[]
-  /** Of the new text. A receiver that has another earlier text notices it by this. */
+  /** Of the new string. A receiver that has another earlier string notices it by this. */
   readonly digest: string
 }
 
-/** A whole text, a patch of the one before, or `null` for an entity that does not exist. */
+/** A whole string, a patch of the one before, or `null` for an entity that does not exist. */
 export type StateUpdate = string | Patch | null
 
-/** A shorter text travels whole. */
+/** A shorter string travels whole. */
 const minPatchedLength = 1024
-/** A part that both texts have is found by its first characters. */
+/** A part that both strings have is found by its first characters. */
 const probeLength = 48
-/** Each miss searches the whole earlier text. After this many, the rest of the new text travels as it is. */
+/** Each miss searches the whole earlier string. After this many, the rest of the new string travels as it is. */
 const maxMisses = 64
 
 export const updateBetween = (before: string | null, after: string | null): StateUpdate => {
@@ -39,14 +39,14 @@ export const applyUpdate = (before: string | null, update: StateUpdate): string 
   return digestOf(after) === update.digest ? after : undefined
 }
 
-const digestOf = (text: string): string => createHash('sha256').update(text).digest('base64').slice(0, 16)
+const digestOf = (json: string): string => createHash('sha256').update(json).digest('base64').slice(0, 16)
 
 const partsOf = (before: string, after: string): Patch['parts'] => {
   const parts: (string | Span)[] = []
   /** The parts cover `after` up to here. */
   let covered = 0
   let probeAt = 0
-  /** Edits usually keep the order of the text, so a search begins where the last part has ended. */
+  /** Edits usually keep the order of the string, so a search begins where the last part has ended. */
   let searchFrom = 0
   let misses = 0
   while (probeAt + probeLength <= after.length && misses < maxMisses) {

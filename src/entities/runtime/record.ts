@@ -13,7 +13,7 @@ export interface WaitingEvent {
   /** When its command ran, in Unix ms. */
   readonly atMs: number
   /** The event, as JSON. */
-  readonly text: string
+  readonly json: string
 }
 
 export const absent: EntityRecord = { state: null, timers: {}, events: [] }
@@ -24,7 +24,7 @@ export const maxEventsLength = 256 * 1024
 export const maxEventsLengthForHandlers = 8 * maxEventsLength
 
 export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
-  events.reduce((sum, { key, text }) => sum + key.length + text.length, 0)
+  events.reduce((sum, { key, json }) => sum + key.length + json.length, 0)
 
 /** When the first timer is due, in Unix ms, or `Infinity`. */
 export const firstTimerMs = ({ timers }: Pick<EntityRecord, 'timers'>): number => Math.min(...Object.values(timers))

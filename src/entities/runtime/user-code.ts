@@ -1,5 +1,5 @@
 /**
- * Calls the synchronous functions of the application, and checks what they return. All states are JSON texts here, so a function that
+ * Calls the synchronous functions of the application, and checks what they return. All states are JSON strings here, so a function that
  * changes its argument and then throws has changed nothing.
  */
 import type { Json } from '../../index.js'
@@ -8,7 +8,7 @@ import { reasonOf, show } from '../../lib/show.js'
 import { remoteErrorOf } from '../../messages/calls/request-error.js'
 import { Refusal } from '../errors.js'
 import type { Failure } from './commands.js'
-import { textOf } from './json-string.js'
+import { toJsonString } from './json-string.js'
 import type { Settings } from '../settings.js'
 import type { CommandContext, Outcome } from '../types.js'
 
@@ -30,7 +30,7 @@ export class CommandFailure extends Error {
     const { code, message, cause } = this
     if (cause === undefined) return { code, cause: message }
     try {
-      return { code, cause: JSON.parse(textOf(remoteErrorOf(cause))) as Failure['cause'] }
+      return { code, cause: JSON.parse(toJsonString(remoteErrorOf(cause))) as Failure['cause'] }
     } catch {
       // The data of the error cannot travel.
       return { code, cause: message.slice(0, 1000) }
@@ -38,7 +38,7 @@ export class CommandFailure extends Error {
   }
 }
 
-/** What a command wants, as JSON texts. */
+/** What a command wants, as JSON strings. */
 export interface Effect {
   /** The given state itself, unless the command has changed it. A migration alone is no change. */
   readonly state: string | null
@@ -51,8 +51,8 @@ export interface Effect {
 export const migrated = (state: string, { migrate }: Pick<Settings, 'migrate'>): string => {
   if (migrate === undefined) return state
   try {
-    // As a text, the result shares nothing with the defaults that `migrate` may have put into it.
-    return textOf(atOnce(migrate(JSON.parse(state))))
+    // As a string, the result shares nothing with the defaults that `migrate` may have put into it.
+    return toJsonString(atOnce(migrate(JSON.parse(state))))
   } catch (thrown) {
     throw CommandFailure.because('MIGRATION_FAILED', thrown)
   }
@@ -73,19 +73,19 @@ export const effectOf = (
   } catch (thrown) {
     throw new CommandFailure('INVALID_INPUT', reasonOf(thrown))
   }
-  const givenText = state === null ? settings.initialText : migrated(state, settings)
-  const given: unknown = JSON.parse(givenText)
+  const givenJson = state === null ? settings.initialJson : migrated(state, settings)
+  const given: unknown = JSON.parse(givenJson)
   try {
     const outcome = checkOutcome(atOnce(command.run(given, decoded, about)))
-    const result = outcome.reply === undefined ? '{}' : `{"reply":${textOf(atOnce(outcome.reply))}}`
-    const events = eventTextsOf(outcome)
+    const result = outcome.reply === undefined ? '{}' : `{"reply":${toJsonString(atOnce(outcome.reply))}}`
+    const events = encodeEvents(outcome)
     if (outcome.delete === true) return { state: null, events, result }
-    const text = textOf(outcome.state === undefined ? given : outcome.state)
+    const json = toJsonString(outcome.state === undefined ? given : outcome.state)
     const isCreated = state === null && outcome.state !== undefined
-    if (!isCreated && text === givenText) return { state, events, result }
+    if (!isCreated && json === givenJson) return { state, events, result }
     // No later command could repair or delete a state that `migrate` rejects.
-    migrated(text, settings)
-    return { state: text, events, result }
+    migrated(json, settings)
+    return { state: json, events, result }
   } catch (thrown) {
     throw thrown instanceof Refusal || thrown instanceof CommandFailure
       ? thrown
@@ -115,12 +115,12 @@ const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
 
 const noEvents: readonly string[] = []
 
-const eventTextsOf = ({ events }: Outcome<unknown>): readonly string[] => {
+const encodeEvents = ({ events }: Outcome<unknown>): readonly string[] => {
   if (events === undefined) return noEvents
   const hasKind = (event: unknown): boolean => typeof (Object(event) as { kind?: unknown }).kind === 'string'
   if (!Array.isArray(events) || !events.every(hasKind))
     throw new Error(`"events" must be a list of objects with a "kind", not ${show(events)}`)
-  return (JSON.parse(textOf(events)) as Json[]).map((event) => JSON.stringify(event))
+  return (JSON.parse(toJsonString(events)) as Json[]).map((event) => JSON.stringify(event))
 }
 
 /** When a timer is due, in whole Unix ms, or `Infinity`. Throws if this release lacks the timer, or its function fails. */

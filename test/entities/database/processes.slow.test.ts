@@ -94,14 +94,14 @@ afterAll(async () => {
   await server.remove()
 })
 
-test('kill -9 of all processes under load loses no confirmed command, and no timer', async () => {
+test('kill -9 of all processes under load loses no committed command, and no timer', async () => {
   const idOf = new Map<number, string>()
   const sendNext = (): void => {
     const id = ids[lastToken % 5]!
     idOf.set(send({ id }), id)
   }
-  const confirmed: { token: number; outcome: number | string }[] = []
-  const recording = outcomes$.subscribe((notice) => confirmed.push(notice))
+  const committed: { token: number; outcome: number | string }[] = []
+  const recording = outcomes$.subscribe((notice) => committed.push(notice))
   const load = outcomes$.subscribe(sendNext)
   for (let i = 0; i < 20; i++) sendNext()
   await outcomes$.pipe(take(300)).forEach(() => undefined)
@@ -114,14 +114,14 @@ test('kill -9 of all processes under load loses no confirmed command, and no tim
   await Promise.all(ids.map((id) => append(id)))
   const ledgers = new Map(await Promise.all(ids.map(async (id) => [id, await tokensOf(id)] as const)))
   const stored = [...ledgers.values()].flat()
-  const misplaced = confirmed.filter(
+  const misplaced = committed.filter(
     ({ token, outcome }) => idOf.has(token) && ledgers.get(idOf.get(token)!)![Number(outcome) - 1] !== token,
   )
   expect([misplaced, new Set(stored).size]).toEqual([[], stored.length])
   expect(await firstValueFrom(notices.pipe(filter(({ kind }) => kind === 'closed')))).toMatchObject({ id: 'timed' })
 })
 
-test('a command whose commit gets no reply is confirmed, and counts once', async () => {
+test('a command whose commit gets no reply is committed, and counts once', async () => {
   cutAfter = `[${lastToken + 1}]`
   expect([await append('lost reply'), cutAfter, await tokensOf('lost reply')]).toEqual([1, undefined, [lastToken]])
 })

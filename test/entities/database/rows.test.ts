@@ -7,7 +7,7 @@ import { StoredGames } from './stored-games.js'
 
 const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
 
-test('a command is in the database when it is confirmed, also while its entity stays in use', async () => {
+test('a command is in the database when it is committed, also while its entity stays in use', async () => {
   const games = new StoredGames()
   games.latest.state$('x').subscribe()
   for (const count of [1, 2, 3]) {
@@ -148,15 +148,15 @@ test('a process that leaves finishes its handlers first, so a deploy repeats no 
 })
 
 describe('a deploy', () => {
-  const forms = (): Record<string, GameOptions> => ({ with: { store: memoryStore() }, without: {} })
+  const backends = (): Record<string, GameOptions> => ({ with: { store: memoryStore() }, without: {} })
 
   test.each([
     ['adds', 'without', 'with'],
     ['removes', 'with', 'without'],
   ])('that %s the store is refused, and the old processes go on', async (_, before, after) => {
-    const games = new Games(forms()[before]!)
+    const games = new Games(backends()[before]!)
     await games.settle(Promise.all(ids.map((id) => games.on('a').dispatch(id, 'note', 'one'))))
-    games.start('new', { store: forms()[after]!.store })
+    games.start('new', { store: backends()[after]!.store })
     const early = games.latest.dispatch('x', 'note', 'early').catch((error: unknown) => error)
     const refusal = await games.settle(games.latest.ready())
     expect(refusal).toBeInstanceOf(ConfigError)

@@ -33,7 +33,7 @@ test('a turn that writes nothing reads the row before it answers', async () => {
   expect(await games.settle(games.on('a').read('x'))).toMatchObject({ log: ['a', 'z'] })
 })
 
-test('a row keeps the receipt of a batch, so its repetition gets the same replies', async () => {
+test('a row keeps the deduplication record of a batch, so its repetition gets the same replies', async () => {
   const games = new StoredGames()
   games.failNextSave('reply lost')
   const replies = await games.settle(Promise.all([games.note('a', 'x', 'one'), games.note('a', 'x', 'two')]))
@@ -57,7 +57,7 @@ describe('a batch whose original waits in a paused owner', () => {
     return { caller, other, resume }
   }
 
-  test('writes its receipt in the repetition, even if that changes nothing', async () => {
+  test('writes its deduplication record in the repetition, even if that changes nothing', async () => {
     const note = (game: Game, line: string) => {
       if (line === 'late' && game.log.length === 1) throw new Refusal('NOT_YET')
       return commands.note(game, line)
@@ -70,7 +70,7 @@ describe('a batch whose original waits in a paused owner', () => {
     expect(games.storedLogOf('x')).toEqual(['first', 'second'])
   })
 
-  test('stays below the floor when its receipt has been dropped [slow]', async () => {
+  test('stays below the watermark when its deduplication record has been dropped [slow]', async () => {
     const games = new StoredGames({ timeoutMs: 10_000 })
     const { caller, other, resume } = await withPausedOwner(games)
     expect(await games.settle(games.note(caller, 'x', 'once'))).toBe(2)
@@ -99,7 +99,7 @@ test('one batch is in flight for each caller and entity, so a later command wait
   expect(await games.settle(Promise.all([first, games.note('a', 'x', 'two')]))).toEqual([1, 2])
 })
 
-test('a caller whose clock is behind the floor takes a higher number', async () => {
+test('a caller whose clock is behind the watermark takes a higher number', async () => {
   const games = new StoredGames({ timeoutMs: 1000 })
   await games.settle(games.note('a', 'x', 'a'))
   await games.cluster.advanceByAsync(3000)
@@ -198,7 +198,7 @@ test('a tombstone is written again after twice timeoutMs, with nothing but its c
   await games.settle(games.note('b', 'x', 'a secret'))
   await games.settle(games.on('c').dispatch('x', 'remove'))
   await games.cluster.advanceByAsync(3000)
-  const meta = expect.stringMatching(/^{"format":1,"floor":\d+}$/) as string
+  const meta = expect.stringMatching(/^{"format":1,"watermark":\d+}$/) as string
   expect(games.database.rowOf('game', 'x')).toMatchObject({ state: null, dueMs: null, meta })
 })
 

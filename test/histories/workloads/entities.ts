@@ -56,7 +56,7 @@ export const entities: Workload = {
 }
 
 /** What differs between entities with a backup and entities with a store. */
-export interface Form {
+export interface Backend {
   readonly create: (
     process: Process,
     options: EntitiesOptions<Auction, typeof commands>,
@@ -65,8 +65,8 @@ export interface Form {
   readonly mayWait: (process: Process, calledMs: number) => boolean
 }
 
-/** The application and its checks, for both forms. */
-export const runEntities = (history: History, form: Form): Run => {
+/** The application and its checks, for both backends. */
+export const runEntities = (history: History, backend: Backend): Run => {
   const operations: Operation[] = []
   const seen = new Map<Process, Map<string, List>>()
   let events = 0
@@ -82,7 +82,7 @@ export const runEntities = (history: History, form: Form): Run => {
   const auctions = new Auctions(history, suspect)
   return {
     start: (process) => {
-      const lists = form.create(process, { initial, commands, ...auctions.optionsFor(process) })
+      const lists = backend.create(process, { initial, commands, ...auctions.optionsFor(process) })
       const states = new Map<string, List>()
       seen.set(process, states)
       const see = (id: string, list: List): void => {
@@ -100,15 +100,15 @@ export const runEntities = (history: History, form: Form): Run => {
       const send = async ({ id, token }: Operation): Promise<number> =>
         token === null ? lists.dispatch(id, 'count') : lists.dispatch(id, 'append', { token, attachment })
       const readAndList = async (id: string): Promise<void> => {
-        const confirmed = operations.filter(({ length = 0 }) => length > 0)
-        const minLength = Math.max(0, ...confirmed.map((one) => (one.id === id ? one.length! : 0)))
+        const committed = operations.filter(({ length = 0 }) => length > 0)
+        const minLength = Math.max(0, ...committed.map((one) => (one.id === id ? one.length! : 0)))
         const list = (await lists.read(id))?.bids ?? []
-        if (list.length < minLength) suspect('a read has each confirmed command', `${process.id}, ${id}`)
+        if (list.length < minLength) suspect('a read has each committed command', `${process.id}, ${id}`)
         history.count('reads')
         if (!history.dice.chance(0.05)) return
         const listed: string[] = []
         for await (const one of lists.ids()) listed.push(one)
-        if (new Set(listed).size < listed.length || confirmed.some((one) => !listed.includes(one.id)))
+        if (new Set(listed).size < listed.length || committed.some((one) => !listed.includes(one.id)))
           suspect('ids has each entity once', `${process.id}: ${listed.join()}`)
         history.count('lists of ids')
       }
@@ -123,15 +123,15 @@ export const runEntities = (history: History, form: Form): Run => {
         send(operation).then(
           (length) => {
             Object.assign(operation, { length, returnedAt: events++ })
-            history.count('confirmed commands')
+            history.count('committed commands')
             history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
           },
           (error: unknown) => {
             const detail = `${process.id}, ${id}: ${String(error)}`
-            if (!isLate(error)) return history.violate('each command is confirmed', detail)
+            if (!isLate(error)) return history.violate('each command is committed', detail)
             operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
             history.count(`commands that failed with ${error.code}`)
-            if (!process.wasKilled && !form.mayWait(process, calledMs)) lateTimeouts.push(detail)
+            if (!process.wasKilled && !backend.mayWait(process, calledMs)) lateTimeouts.push(detail)
           },
         )
       }
@@ -160,7 +160,7 @@ export const runEntities = (history: History, form: Form): Run => {
         return history.count('partitions of two processes that outlasted a leave, and reported a loss')
       if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
       else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
-      else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
+      else for (const detail of lateTimeouts) history.violate('each command is committed', detail)
       for (const violation of suspicions) history.violate(...violation)
     },
   }
@@ -210,7 +210,7 @@ const checkOrder = (suspect: History['violate'], final: List, operations: readon
     const detail = (): string =>
       `${process.id}, ${id} ← ${token}: the reply was ${length}, and the list is ${final.join()}`
     if (token === null ? length > final.length : place !== length)
-      suspect('a confirmed command keeps its place', detail())
+      suspect('a committed command keeps its place', detail())
     const isLater = (other: Operation): boolean => other.calledAt > (other.process === process ? calledAt : returnedAt)
     if (placed.some((other) => other.place < place && isLater(other.operation)))
       suspect('the order agrees with real time and with each caller', detail())

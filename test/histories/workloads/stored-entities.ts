@@ -10,7 +10,7 @@ import { isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
 import type { Run, Workload } from '../workload.js'
 import { type Auction, auctionIds } from './auctions.js'
-import { type commands, type Form, runEntities } from './entities.js'
+import { type commands, type Backend, runEntities } from './entities.js'
 
 const actEveryMs = 500
 
@@ -30,7 +30,7 @@ export const storedEntities: Workload = {
     database.fateOf = (call) => faults.fateOf(call)
     const hasOldRelease = !isCalm && dice.chance(0.5)
 
-    const create: Form['create'] = (process, options) => {
+    const create: Backend['create'] = (process, options) => {
       const store = database.storeFor(process.host, () => process.time)
       const isOld = hasOldRelease && history.processes.slice(0, plan.size).includes(process) && dice.chance(0.7)
       // The older release lacks a timer and the handler.
@@ -112,7 +112,7 @@ class DatabaseFaults {
     | undefined
 
   /**
-   * @param kind With `flaky`, single calls fail or are slow, and each command must still be confirmed. With `failing`, calls also hang or
+   * @param kind With `flaky`, single calls fail or are slow, and each command must still be committed. With `failing`, calls also hang or
    * arrive after their timeout, and the database is down for a while, for one process or for all.
    */
   constructor(

@@ -60,7 +60,7 @@ const branchCount = 2 ** 30
 type Decision =
   /** The takeover must try again later. */
   | { readonly kind: 'retry' }
-  /** The votes include a copy with all confirmed changes, or the shard is new. */
+  /** The votes include a copy with all committed changes, or the shard is new. */
   | { readonly kind: 'continue'; readonly formerTeams: readonly ReplicaSet[] }
   /** The takeover goes on without processes that may have had a newer copy. */
   | { readonly kind: 'branch'; readonly formerTeams: readonly ReplicaSet[]; readonly reason: string }

@@ -33,7 +33,7 @@ import {
   refused,
   type StateNotification,
   type IdsPage,
-  unconfirmed,
+  inDoubt,
 } from '../../cluster/rpcs.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
@@ -51,16 +51,16 @@ const lateBackupMs = 100
  */
 export class Owner {
   /** The changes of state that the backup has, by id. */
-  readonly #confirmed = new KeyedSubject<StateUpdate>()
+  readonly #committed = new KeyedSubject<StateUpdate>()
   readonly #alarms: Alarms
   readonly #outbox: Outbox
   readonly #work: Subscription
-  /** The characters of the changes that the backup has not confirmed yet. */
-  #unconfirmedLength = 0
+  /** The characters of the changes that the backup has not committed yet. */
+  #uncommittedLength = 0
   #isStopped = false
 
   /**
-   * @param copy The backup has it, too, so its events count as confirmed.
+   * @param copy The backup has it, too, so its events count as committed.
    * @param resign Is called when the backup refuses or fails. It must stop this owner.
    */
   constructor(
@@ -94,37 +94,37 @@ export class Owner {
   /** Applies a batch unless it is a repetition, and responds with its results. */
   run(batch: CommandBatch, respond: Respond<'run'>): void {
     const { copy, context } = this
-    const last = copy.receipts.get(batch.caller)?.receipt
-    if (last !== undefined && batch.number < last.number) return respond(unconfirmed) // the caller has given it up
+    const last = copy.deduplicationRecords.get(batch.caller)?.deduplicationRecord
+    if (last !== undefined && batch.number < last.number) return respond(inDoubt) // the caller has given it up
     const turn = new Turn(copy, context)
     const { caller, number, calls } = batch
-    const receipt = number === last?.number ? last : { caller, number, results: turn.run(calls) }
+    const deduplicationRecord = number === last?.number ? last : { caller, number, results: turn.run(calls) }
     this.#setAlarms(turn)
     const { written, used } = turn.change
-    const change = { written, used, receipt }
-    const results = { kind: 'done', response: { branch: copy.branch, results: receipt.results } } as const
+    const change = { written, used, deduplicationRecord }
+    const results = { kind: 'done', response: { branch: copy.branch, results: deduplicationRecord.results } } as const
     this.#warnOfWeakBackup()
     // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
-    if (context.waitForBackup || this.#unconfirmedLength >= fullLength) {
-      this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : unconfirmed))
+    if (context.waitForBackup || this.#uncommittedLength >= fullLength) {
+      this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : inDoubt))
     } else {
       this.#commit(change, () => undefined)
       respond(results)
     }
   }
 
-  /** The confirmed state of an entity after its due timers, and then its changes. */
+  /** The committed state of an entity after its due timers, and then its changes. */
   watch$(id: string): Observable<StateNotification> {
     const { copy, context } = this
-    const changes$ = this.#confirmed.of$(id)
+    const changes$ = this.#committed.of$(id)
     const updates$ = defer(() => {
       const turn = new Turn(copy, context)
       turn.fireTimers(id)
-      const state = turn.lives.get(id)?.state ?? null
+      const state = turn.activations.get(id)?.state ?? null
       this.#setAlarms(turn)
       // A read does not count as a use, or a list of all entities would keep the idle ones.
       const { written } = turn.change
-      return this.#whenConfirmed$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
+      return this.#whenCommitted$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
     })
     // The first subscription keeps the entity from being evicted while the backup confirms the read.
     return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: copy.branch, update })))
@@ -134,13 +134,13 @@ export class Owner {
   ids$(afterId: string): Observable<IdsPage> {
     return defer(() => {
       const page = this.copy.idsAfter(afterId)
-      return this.#whenConfirmed$({}).pipe(map(() => page))
+      return this.#whenCommitted$({}).pipe(map(() => page))
     })
   }
 
   #fireDueTimers$(): Observable<unknown> {
     const turn = new Turn(this.copy, this.context)
-    while (!turn.isFull && turn.lives.size < maxAlarmsPerTurn) {
+    while (!turn.isFull && turn.activations.size < maxAlarmsPerTurn) {
       const id = this.#alarms.takeDue()
       if (id === undefined) break
       turn.fireTimers(id)
@@ -151,8 +151,8 @@ export class Owner {
     return written.length === 0 ? EMPTY : this.#commit$({ written })
   }
 
-  #setAlarms({ lives }: Turn): void {
-    for (const [id, { dueMs }] of lives) this.#alarms.set(id, dueMs)
+  #setAlarms({ activations }: Turn): void {
+    for (const [id, { dueMs }] of activations) this.#alarms.set(id, dueMs)
   }
 
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
@@ -162,9 +162,9 @@ export class Owner {
     const change = copy.asPatches(whole)
     copy.apply(whole, context.scheduler.now())
     const length = lengthOf(whole)
-    this.#unconfirmedLength += length
+    this.#uncommittedLength += length
     const takeAnswer: Respond<'append'> = (answer) => {
-      this.#unconfirmedLength -= length
+      this.#uncommittedLength -= length
       if (answer.kind === 'done') this.#publish(change)
       else if (!this.#isStopped) this.resign()
       respond(answer)
@@ -180,14 +180,14 @@ export class Owner {
   }
 
   /** Emits if the backup takes the change. Even for an empty change, that proves that this process is still the owner. */
-  #whenConfirmed$(change: Change): Observable<unknown> {
+  #whenCommitted$(change: Change): Observable<unknown> {
     return this.#commit$(change).pipe(filter(({ kind }) => kind === 'done'))
   }
 
-  /** Passes a confirmed change to subscribers and handlers. After a stop, the next owner delivers its events. */
+  /** Passes a committed change to subscribers and handlers. After a stop, the next owner delivers its events. */
   #publish({ written = [] }: Change<StateUpdate>): void {
     for (const { id, state, addedEvents } of written) {
-      if (state !== undefined) this.#confirmed.next(id, state)
+      if (state !== undefined) this.#committed.next(id, state)
       if (addedEvents !== undefined && !this.#isStopped) this.#outbox.add(id, addedEvents)
     }
   }
@@ -195,7 +195,7 @@ export class Owner {
   /** Sweeps a part in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
     const part$ = defer(() => {
-      const change = sweepOf(this.copy, (id) => this.#confirmed.isObserved(id), this.context)
+      const change = sweepOf(this.copy, (id) => this.#committed.isObserved(id), this.context)
       if (change === undefined) return of({ hasMore: false })
       return this.#commit$(change).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
     })
@@ -215,8 +215,8 @@ export class Owner {
   }
 }
 
-const lengthOf = ({ written = [], receipt }: Change): number => {
-  let length = receipt?.results.length ?? 0
+const lengthOf = ({ written = [], deduplicationRecord }: Change): number => {
+  let length = deduplicationRecord?.results.length ?? 0
   for (const { id, state, addedEvents = [] } of written)
     length += id.length + (state?.length ?? 0) + lengthOfEvents(addedEvents)
   return length

@@ -29,7 +29,7 @@ const maxPageRows = 200
 const maxPageLength = 128 * 1024
 const maxIdsLength = 512 * 1024
 
-/** One of the two copies of a shard: its entities, and the last receipt of each caller. */
+/** One of the two copies of a shard: its entities, and the last deduplication record of each caller. */
 export class ShardReplica {
   /** In the order of use, so the idle ones come first. */
   readonly entities = new Map<string, Entity>()
@@ -37,14 +37,17 @@ export class ShardReplica {
   readonly scheduled = new Map<string, Entity>()
   /** The ids of the deleted entities that have no undelivered event, in the order of use. */
   readonly tombstones = new Set<string>()
-  readonly receipts = new Map<Process, { readonly receipt: DeduplicationRecord; readonly usedMs: number }>()
+  readonly deduplicationRecords = new Map<
+    Process,
+    { readonly deduplicationRecord: DeduplicationRecord; readonly usedMs: number }
+  >()
   branch: Branch = 0
   epoch = 0
   /** Counts the changes in this epoch. */
   version = 0
 
   get isEmpty(): boolean {
-    return this.entities.size === 0 && this.receipts.size === 0
+    return this.entities.size === 0 && this.deduplicationRecords.size === 0
   }
 
   beginEpoch(epoch: number, branch: Branch): void {
@@ -54,7 +57,10 @@ export class ShardReplica {
   }
 
   /** The owner and the backup apply the same changes in the same order. */
-  apply({ written = [], used = [], delivered, evicted = [], receipt, forgotten = [] }: Change, nowMs: number): void {
+  apply(
+    { written = [], used = [], delivered, evicted = [], deduplicationRecord, forgotten = [] }: Change,
+    nowMs: number,
+  ): void {
     this.version += 1
     for (const one of written) this.#putLast(one.id, this.#after(one, nowMs))
     if (delivered !== undefined) this.#removeEventsUpTo(delivered.id, delivered.key, nowMs)
@@ -63,8 +69,9 @@ export class ShardReplica {
       if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
     }
     for (const id of evicted) this.#remove(id)
-    if (receipt !== undefined) this.receipts.set(receipt.caller, { receipt, usedMs: nowMs })
-    for (const caller of forgotten) this.receipts.delete(caller)
+    if (deduplicationRecord !== undefined)
+      this.deduplicationRecords.set(deduplicationRecord.caller, { deduplicationRecord, usedMs: nowMs })
+    for (const caller of forgotten) this.deduplicationRecords.delete(caller)
   }
 
   /** A change for a process that has this copy: each large state is a patch of the present one. */
@@ -106,16 +113,17 @@ export class ShardReplica {
   *pages(nowMs: number): Generator<Page, undefined> {
     let page = emptyPage()
     let length = 0
-    const isFull = (): boolean => page.entities.length + page.receipts.length >= maxPageRows || length >= maxPageLength
+    const isFull = (): boolean =>
+      page.entities.length + page.deduplicationRecords.length >= maxPageRows || length >= maxPageLength
     const takePage = (): Page => {
       const full = page
       page = emptyPage()
       length = 0
       return full
     }
-    for (const { receipt, usedMs } of this.receipts.values()) {
-      page.receipts.push({ ...receipt, usedAgoMs: Math.floor(nowMs - usedMs) })
-      length += receipt.results.length
+    for (const { deduplicationRecord, usedMs } of this.deduplicationRecords.values()) {
+      page.deduplicationRecords.push({ ...deduplicationRecord, usedAgoMs: Math.floor(nowMs - usedMs) })
+      length += deduplicationRecord.results.length
       if (isFull()) yield takePage()
     }
     for (const [id, entity] of this.entities) {
@@ -132,10 +140,11 @@ export class ShardReplica {
    *
    * @returns The ids of the entities that have lost commands in this way.
    */
-  merge({ entities, receipts }: Page, nowMs: number): string[] {
-    for (const { usedAgoMs, ...receipt } of receipts) {
-      const heldNumber = this.receipts.get(receipt.caller)?.receipt.number ?? 0
-      if (receipt.number > heldNumber) this.receipts.set(receipt.caller, { receipt, usedMs: nowMs - usedAgoMs })
+  merge({ entities, deduplicationRecords }: Page, nowMs: number): string[] {
+    for (const { usedAgoMs, ...deduplicationRecord } of deduplicationRecords) {
+      const heldNumber = this.deduplicationRecords.get(deduplicationRecord.caller)?.deduplicationRecord.number ?? 0
+      if (deduplicationRecord.number > heldNumber)
+        this.deduplicationRecords.set(deduplicationRecord.caller, { deduplicationRecord, usedMs: nowMs - usedAgoMs })
     }
     const conflicts: string[] = []
     for (const row of entities) {
@@ -196,7 +205,11 @@ export class ShardReplica {
 
 const hasTimers = ({ timers }: Entity): boolean => timers !== absent.timers && Object.keys(timers).length > 0
 
-const emptyPage = () => ({ entities: [] as EntityRow[], receipts: [] as Page['receipts'][number][], isLast: false })
+const emptyPage = () => ({
+  entities: [] as EntityRow[],
+  deduplicationRecords: [] as Page['deduplicationRecords'][number][],
+  isLast: false,
+})
 
 /** A row leaves out timers and events if it has none. */
 const rowOf = (id: string, entity: Entity, nowMs: number): EntityRow => {

@@ -123,7 +123,7 @@ export class Shard {
     if (epoch !== this.promised || this.copy === undefined) throw new Error('another takeover has begun')
     const pages = this.#readers.get(reader) ?? this.copy.pages(this.context.scheduler.now())
     this.#readers.set(reader, pages)
-    return pages.next().value ?? { entities: [], receipts: [], isLast: true }
+    return pages.next().value ?? { entities: [], deduplicationRecords: [], isLast: true }
   }
 
   /** Makes this process a holder, and accepts the configuration. */

@@ -5,9 +5,9 @@ import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 
 /** Twice the longest time for which a caller may repeat a batch. */
-const receiptLifeMs = 600_000
+const deduplicationTtlMs = 600_000
 /** By then, each process knows of a partition that began before the deletion. */
-const tombstoneLifeMs = 600_000
+const tombstoneTtlMs = 600_000
 const maxEntitiesPerSweep = 200
 
 /** The next part of a sweep, or `undefined` if nothing is left. */
@@ -22,11 +22,11 @@ export const sweepOf = (
   const keepsTombstones = placement.missing.length > 0
   const isNeeded = (id: string): boolean =>
     copy.scheduled.has(id) || isWatched(id) || (keepsTombstones && copy.tombstones.has(id))
-  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneLifeMs, copy.tombstones, copy)
+  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneTtlMs, copy.tombstones, copy)
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
   // These go to the end of the order of use, so the next sweeps do not pass them again.
   const used = idle.filter(isNeeded)
-  const forgotten = callersSilentSince(nowMs - receiptLifeMs, copy)
+  const forgotten = callersSilentSince(nowMs - deduplicationTtlMs, copy)
   return evicted.length + used.length + forgotten.length > 0 ? { evicted, used, forgotten } : undefined
 }
 
@@ -40,5 +40,5 @@ const unusedSince = (sinceMs: number, ids: Iterable<string>, { entities }: Shard
   return unused
 }
 
-const callersSilentSince = (sinceMs: number, { receipts }: ShardReplica): Process[] =>
-  [...receipts].filter(([, { usedMs }]) => usedMs <= sinceMs).map(([caller]) => caller)
+const callersSilentSince = (sinceMs: number, { deduplicationRecords }: ShardReplica): Process[] =>
+  [...deduplicationRecords].filter(([, { usedMs }]) => usedMs <= sinceMs).map(([caller]) => caller)

@@ -5,13 +5,13 @@ import { decodeCall } from '../../runtime/commands.js'
 import { type Change, fullLength, type Written } from '../../cluster/rpcs.js'
 import type { ShardReplica } from './shard-replica.js'
 
-/** The owner leaves the rest of a batch to the next one when its commands have produced this much text. */
+/** The owner leaves the rest of a batch to the next one when its commands have produced this much string. */
 const maxOutputLength = 1024 * 1024
 
 /** The commands and timers that an owner runs for one change. The copy stays as it is until the owner applies that change. */
 export class Turn {
   /** The entities of this turn. Only the last state of each one travels to the backup. */
-  readonly lives = new Map<string, Activation>()
+  readonly activations = new Map<string, Activation>()
   readonly #nowMs: number
   /** The sums over these entities. */
   #length = 0
@@ -33,31 +33,32 @@ export class Turn {
   run(calls: readonly string[]): string {
     const results: string[] = []
     let outputLength = 0
-    for (const text of calls) {
-      const call = decodeCall(text)
-      if (outputLength > maxOutputLength || (this.isFull && !this.lives.has(call.id))) break
-      const life = this.#lifeOf(call.id)
-      const result = this.#measured(life, () => life.run(call))
+    for (const json of calls) {
+      const call = decodeCall(json)
+      if (outputLength > maxOutputLength || (this.isFull && !this.activations.has(call.id))) break
+      const activation = this.#activationOf(call.id)
+      const result = this.#measured(activation, () => activation.run(call))
       results.push(result)
-      outputLength += (life.state?.length ?? 0) + result.length
+      outputLength += (activation.state?.length ?? 0) + result.length
     }
     return `[${results.join()}]`
   }
 
   fireTimers(id: string): void {
-    const life = this.#lifeOf(id)
-    this.#measured(life, () => life.fireTimers())
+    const activation = this.#activationOf(id)
+    this.#measured(activation, () => activation.fireTimers())
   }
 
   /** What the turn has changed, and the entities that it has only used. */
   get change(): Pick<Change, 'written' | 'used'> {
     const written: Written[] = []
     const used: string[] = []
-    for (const [id, life] of this.lives) {
+    for (const [id, activation] of this.activations) {
       const before = this.copy.entities.get(id) ?? absent
-      const state = life.state === before.state ? undefined : life.state
-      const timers = life.timers === before.timers ? undefined : life.timers
-      const addedEvents = life.events === before.events ? undefined : life.events.slice(before.events.length)
+      const state = activation.state === before.state ? undefined : activation.state
+      const timers = activation.timers === before.timers ? undefined : activation.timers
+      const addedEvents =
+        activation.events === before.events ? undefined : activation.events.slice(before.events.length)
       const isChanged = state !== undefined || timers !== undefined || addedEvents !== undefined
       if (isChanged) written.push({ id, state, timers, addedEvents })
       else if (before.state !== null && this.context.idleMs < Infinity) used.push(id)
@@ -65,21 +66,21 @@ export class Turn {
     return { written, used: used.length > 0 ? used : undefined }
   }
 
-  #lifeOf(id: string): Activation {
-    const known = this.lives.get(id)
+  #activationOf(id: string): Activation {
+    const known = this.activations.get(id)
     if (known !== undefined) return known
-    const life = new Activation(this.copy.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
-    this.lives.set(id, life)
-    this.#length += id.length + life.length
-    return life
+    const activation = new Activation(this.copy.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
+    this.activations.set(id, activation)
+    this.#length += id.length + activation.length
+    return activation
   }
 
   /** Does some work on an entity, and adds its growth and its cost to the sums. */
-  #measured<T>(life: Activation, work: () => T): T {
-    const { length, timerWork } = life
+  #measured<T>(activation: Activation, work: () => T): T {
+    const { length, timerWork } = activation
     const result = work()
-    this.#length += life.length - length
-    this.#timerWork += life.timerWork - timerWork
+    this.#length += activation.length - length
+    this.#timerWork += activation.timerWork - timerWork
     return result
   }
 }
