@@ -1,8 +1,9 @@
-import { filter } from 'rxjs'
+import { filter, take } from 'rxjs'
 import { expiresInMs } from '../api/own-values.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
-import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
+import { aFlag, aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
+import { delayReadyIfStarting } from '../lib/readiness.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
 import { Replica } from './replica.js'
 import { replicated$ } from './replicated.js'
@@ -55,10 +56,12 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   const replica = new Replica(gossip, name, options)
   const codecs = new Codecs(name, options.schema)
   const values = new Values(replica, codecs)
+  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))
+  if (options.delaysReady !== false) delayReadyIfStarting(gossip, `the shared map ${name}`, ready$)
 
   return {
     ready: async () => {
-      await replica.firstOf(replica.isCurrent$.pipe(filter(Boolean)))
+      await replica.firstOf(ready$)
     },
     get isReady() {
       return values.isReady
@@ -94,4 +97,5 @@ const optionRules = {
   ),
   file: aText,
   maxMapBytes: numberIn(1),
+  delaysReady: aFlag,
 }

@@ -27,6 +27,13 @@ export interface SharedMapOptions {
    * @defaultValue 128 MiB
    */
   readonly maxMapBytes?: number | undefined
+  /**
+   * Whether the node becomes ready only after this map is ready. It applies to a map that is created before `start`, or while the node
+   * still waits for other work.
+   *
+   * @defaultValue `true`
+   */
+  readonly delaysReady?: boolean | undefined
 }
 
 /** The options of {@link SharedMap.replicated}. */

@@ -13,6 +13,24 @@ beforeEach(() => {
 })
 
 describe('a shared map', () => {
+  it.each([
+    { options: {}, isMapReady: true },
+    { options: { delaysReady: false }, isMapReady: false },
+  ])('delays the readiness of its node unless told not to: $options', ({ options, isMapReady }) => {
+    cluster.join('a')
+    const b = cluster.open('b', options)
+    cluster.until(() => cluster.gossip('b').status === 'ready')
+    expect(b.isReady).toBe(isMapReady)
+  })
+
+  it('lets its node become ready if it closes before it is ready', () => {
+    cluster.join('a')
+    const b = cluster.open('b')
+    void b.close()
+    cluster.until(() => cluster.gossip('b').status === 'ready')
+    expect(b.isReady).toBe(false)
+  })
+
   it('shows writes, deletions and expiries of any node on all nodes, as values and as changes', () => {
     const [a, b] = cluster.joinAll('a', 'b')
     const changes: SharedMapChange[] = []

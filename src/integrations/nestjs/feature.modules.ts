@@ -1,10 +1,10 @@
-import { type DynamicModule, type FactoryProvider, Inject, Module } from '@nestjs/common'
+import { type DynamicModule, type FactoryProvider, Inject, Module, type Type } from '@nestjs/common'
 import { defer } from 'rxjs'
 import { type Commands, createEntities, type EntitiesOptions } from '../../entities/index.js'
+import { delayReadyIfStarting } from '../../lib/readiness.js'
 import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
 import type { AsyncOptions } from './options.js'
 import { GossipService } from './services.js'
-import { delayStart } from './startup.js'
 
 /** The injection token of a shared map, for `app.get` and for `inject` of a factory. */
 export const sharedMapToken = (name: string): string => `SharedMap(${name})`
@@ -24,16 +24,15 @@ export const InjectSharedMap = (name: string): ReturnType<typeof Inject> => Inje
 @Module({})
 export class SharedMapModule {
   /** The parameters are those of `createSharedMap`. */
-  static forRoot(name: string, options?: SharedMapOptions): DynamicModule {
-    const provide = sharedMapToken(name)
-    const useFactory = (gossip: GossipService) => {
-      const map = createSharedMap(gossip, name, options)
-      const ready$ = defer(() => map.ready())
-      delayStart(gossip, `the shared map ${name}`, ready$)
-      return map
-    }
-    const providers = [{ provide, inject: [GossipService], useFactory }]
-    return { module: SharedMapModule, global: true, providers, exports: [provide] }
+  static forRoot(name: string, options: SharedMapOptions = {}): DynamicModule {
+    return SharedMapModule.forRootAsync(name, { useFactory: () => options })
+  }
+
+  /** Like `forRoot`, with options that depend on other providers. */
+  static forRootAsync(name: string, asyncOptions: AsyncOptions<SharedMapOptions>): DynamicModule {
+    return featureModule(SharedMapModule, sharedMapToken(name), asyncOptions, (gossip, options) =>
+      createSharedMap(gossip, name, options),
+    )
   }
 }
 
@@ -60,20 +59,32 @@ export class EntitiesModule {
     return EntitiesModule.forRootAsync(type, { useFactory: () => options })
   }
 
+  /** Like `forRoot`, with options that depend on other providers. */
   static forRootAsync<S, C extends Commands<S>>(
     type: string,
-    { imports = [], inject = [], useFactory }: AsyncOptions<EntitiesOptions<S, C>>,
+    asyncOptions: AsyncOptions<EntitiesOptions<S, C>>,
   ): DynamicModule {
-    const provider: FactoryProvider = {
-      provide: entitiesToken(type),
-      inject: [GossipService, ...inject],
-      useFactory: async (gossip: GossipService, ...dependencies: unknown[]) => {
-        const entities = createEntities(gossip, type, await useFactory(...dependencies))
-        const ready$ = defer(() => entities.ready())
-        delayStart(gossip, `the entities ${type}`, ready$)
-        return entities
-      },
-    }
-    return { module: EntitiesModule, global: true, imports, providers: [provider], exports: [provider.provide] }
+    return featureModule(EntitiesModule, entitiesToken(type), asyncOptions, (gossip, options) => {
+      const entities = createEntities(gossip, type, options)
+      const ready$ = defer(() => entities.ready())
+      delayReadyIfStarting(gossip, `the entities ${type}`, ready$)
+      return entities
+    })
   }
+}
+
+/** A global module that provides one feature of the node under a token. */
+const featureModule = <O>(
+  module: Type,
+  token: string,
+  { imports = [], inject = [], useFactory }: AsyncOptions<O>,
+  create: (gossip: GossipService, options: O) => unknown,
+): DynamicModule => {
+  const provider: FactoryProvider = {
+    provide: token,
+    inject: [GossipService, ...inject],
+    useFactory: async (gossip: GossipService, ...dependencies: unknown[]) =>
+      create(gossip, await useFactory(...dependencies)),
+  }
+  return { module, global: true, imports, providers: [provider], exports: [token] }
 }

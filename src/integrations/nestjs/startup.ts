@@ -1,7 +1,8 @@
 import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../core/lib/operators.js'
-import type { Gossip, MembershipEvent, UnknownValues, Update, Work } from '../../index.js'
+import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../index.js'
+import { delayReadyIfStarting } from '../../lib/readiness.js'
 import { Gate } from '../gate.js'
 
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent
@@ -12,12 +13,6 @@ const logger = new Logger('Gossip')
 const hooks = 'the hooks of app.listen() or app.init(), unless waitsForInit is false'
 
 const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
-
-/** `delayReady`, unless it is too late: a test may have provided a node that runs already. */
-export const delayStart = (gossip: Gossip, name: string, work: Work): void => {
-  const { status, waitsFor } = gossip.statusDetails
-  if (status === 'idle' || waitsFor !== undefined) gossip.delayReady(name, work)
-}
 
 /**
  * Makes the order of providers and hooks irrelevant.
@@ -53,7 +48,7 @@ export class Startup {
     const { updates$, membership$, failures$ } = gossip
     this.#live$ = merge(updates$, membership$)
     this.#live$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#record(event))
-    delayStart(gossip, hooks, this.#ended)
+    delayReadyIfStarting(gossip, hooks, this.#ended)
     // The node itself gets the new streams, because the other entry points accept no wrapper.
     return Object.assign(gossip, {
       updates$: concat(this.#earlier$.pipe(filter((event) => 'key' in event)), updates$),

@@ -83,7 +83,7 @@ export class SharedTags {
     private readonly maxTags = 10_000,
   ) {
     this.#space = gossip.namespace('next')
-    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown })
+    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
       // A concurrent write has replaced a later horizon, or has deleted a later revalidation.
