@@ -1,10 +1,16 @@
 import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
-import type { Suspicion } from '../state/evidence/suspicion.js'
 import type { State } from '../state/node-state.js'
 import { isSilent, phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareFailed } from '../state/peers/status-changes.js'
-import { maxReporters, minProbingMs, recentRefutationRounds, timeToRefute, unconfirmedFactor } from '../state/tuning.js'
+import {
+  maxReporters,
+  minProbingMs,
+  recentRefutationRounds,
+  refutationMargin,
+  timeToRefute,
+  unconfirmedFactor,
+} from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
 
 /** Declares a suspect failed when its time to refute is over, and emits it. Each report and evaluation recomputes that time. */
@@ -15,8 +21,7 @@ export const failures = (
   scheduler: SchedulerLike,
 ): Observable<Replica> => {
   const { peers, settings } = state
-  const remainingMs = ({ suspicion }: Replica): number =>
-    suspicion === undefined ? Infinity : expiresMs(state, suspicion) - scheduler.now()
+  const remainingMs = (peer: Replica): number => expiresMs(state, peer) - scheduler.now()
   // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
   const isCredible = (peer: Replica): boolean =>
     (peer.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
@@ -32,18 +37,21 @@ export const failures = (
 }
 
 /**
- * When a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ * When the suspicion of a peer expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
  * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
  * suspicions. When there are many, refutations spread more slowly.
  */
-const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): number => {
+const expiresMs = (state: State<'peers' | 'roundTrips'>, { suspicion, slowestRefutationMs }: Replica): number => {
+  if (suspicion === undefined) return Infinity
   const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
-    return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time))
+    // No probe measures the round trip to a peer whose port is blocked, and that peer may be much farther away than the others.
+    const distanceMs = refutationMargin * slowestRefutationMs
+    return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time), distanceMs)
   }
   const reporters = suspicion.reporters.length
   const expected = Math.min(maxReporters, live.size)

@@ -164,6 +164,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
 const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: Reply): void => {
   peer.shortestRoundTripMs = Math.min(peer.shortestRoundTripMs ?? Infinity, elapsedMs)
   peer.falseAlarms = undefined
+  peer.slowestRefutationMs = 0
   if (peer.status === 'alive') peer.clearDoubts()
   if (request.purpose !== 'probe' || peer.silentMs <= elapsedMs || peer.status === 'left') return
   peer.acknowledged()

@@ -8,7 +8,7 @@ import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareLeft, emitUpdates, evictGone, introduce, mergeResync, recover } from '../state/peers/status-changes.js'
-import { outdatedRounds } from '../state/tuning.js'
+import { outdatedRounds, refutationMargin } from '../state/tuning.js'
 
 /** One thing that a row or a delta has changed about a peer. */
 export interface PeerChange {
@@ -120,6 +120,11 @@ const mergeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): re
 const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): readonly PeerChange[] => {
   peer.heartbeat = heartbeat
   if (peer.suspicion?.isRefutedBy(heartbeat) !== true) return none
+  const refutationMs = state.now.awakeMs - peer.suspicion.sinceMs
+  // A pause or a partition delays a refutation, too, but says nothing about the distance to the peer.
+  const showsDistance =
+    peer.suspicion.unreachableFrom.length > 0 && refutationMargin * refutationMs <= state.settings.pauseToleranceMs
+  if (showsDistance) peer.slowestRefutationMs = Math.max(peer.slowestRefutationMs, refutationMs)
   peer.clearDoubts()
   recordFalseAlarm(state, peer)
   state.peers.refutedMs = state.now.awakeMs

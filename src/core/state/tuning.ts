@@ -193,6 +193,9 @@ export const timeToRefute = {
   pause: { roundTrips: 16, pushes: 12 },
 } as const
 
+/** A peer whose port is blocked gets at least this multiple of the time that its earlier refutations have needed. */
+export const refutationMargin = 2
+
 /** A paused peer is suspected after the indirect probes have timed out. So this much of `pauseToleranceMs` has passed by then. */
 export const minProbingMs = 1000
 

@@ -50,6 +50,8 @@ export class Replica implements PeerState {
   suspicion: Suspicion | undefined
   /** Set after a false alarm: for a while, failed probes count only if the heartbeats of the peer stop, too. */
   falseAlarms: Backoff | undefined
+  /** How long the peer needed to refute a suspicion, at most, since this node last reached its port. */
+  slowestRefutationMs = 0
   /** When another node last asked this one to probe the peer, in awake time. */
   helpedMs = -Infinity
   /** The last failure of the peer. It outlasts a recovery and a restart. */
