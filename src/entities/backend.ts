@@ -33,7 +33,7 @@ export interface Backend {
   /** The process serves no more. Its own calls go on. Idempotent. */
   retire(): void
   /** What the process tells its peers when it has retired. */
-  readonly farewell: Deregistration
+  readonly deregistration: Deregistration
   /** The entities of this node end, with or without a handover. */
   end(): void
 }

@@ -8,7 +8,7 @@ import type { Settings } from './settings.js'
 /** What all parts of one type of entities on one node share. */
 export interface EntitiesContext extends Settings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {
   readonly messages: TypeMessages
-  readonly bundles: RpcBatcher
+  readonly rpcs: RpcBatcher
   readonly placement: Placement
   readonly reports: Reports
   /** The key of a new event. No other event has it, on any process. */

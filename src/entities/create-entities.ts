@@ -53,7 +53,7 @@ const open = <S, C>(gossip: Gossip, type: string, settings: Settings): Entities<
     ids: () => reader.ids(),
     owner: (id) => {
       checkId(id, 'the look-up of the owner')
-      const owner = ownerIn(context.placement.teamOf(shardOf(id)))
+      const owner = ownerIn(context.placement.replicaSetOf(shardOf(id)))
       return owner === undefined ? undefined : nameOf(owner)
     },
     ready: () => node.ready(),

@@ -65,7 +65,7 @@ export class EntityNode {
   }
 
   /**
-   * Resolves when the node has joined, and its peers have its marker. A deploy then stops the predecessor, and peers that did not know
+   * Resolves when the node has joined, and its peers have its registration. A deploy then stops the predecessor, and peers that did not know
    * this process yet would put two voters into one zone.
    */
   async ready(): Promise<void> {
@@ -105,25 +105,25 @@ export class EntityNode {
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(reports.work$().subscribe())
-    this.#subscriptions.add(this.#watchForStrangers$().subscribe())
+    this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
     this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
   }
 
-  /** A process that starts among strangers ends its entities, which stops the deploy. One that meets them later waits until they have gone. */
-  #watchForStrangers$(): Observable<never> {
+  /** A process that starts among incompatible peers ends its entities, which stops the deploy. One that meets them later waits until they have gone. */
+  #watchForIncompatiblePeers$(): Observable<never> {
     const { placement, reports } = this.context
     let isStarting = true
     return placement.changed$.pipe(
       perform(() => {
-        const [stranger] = placement.strangers
+        const [incompatiblePeer] = placement.incompatiblePeers
         const mustEnd = isStarting
         isStarting &&= !placement.hasHeardPeers
-        if (stranger === undefined) return
-        reports.noteStranger(stranger)
+        if (incompatiblePeer === undefined) return
+        reports.noteIncompatiblePeer(incompatiblePeer)
         if (!mustEnd) return
-        this.#refusal = new ConfigError(stranger.message)
+        this.#refusal = new ConfigError(incompatiblePeer.message)
         this.#end()
       }),
     )
@@ -143,7 +143,7 @@ export class EntityNode {
   /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
   #retire(): void {
     this.#backend.retire()
-    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#backend.farewell)
+    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#backend.deregistration)
   }
 
   #end(): void {
@@ -167,9 +167,9 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
     if (!settings.isLossy || problem.kind === 'unknown-format') keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
-  const stepTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
-  const bundles = new RpcBatcher(messages, scheduler, () => placement.self, reports, stepTimeoutMs)
-  return { ...settings, scheduler, clock, random, messages, placement, bundles, reports, newKey: uniqueKeys() }
+  const rpcTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
+  const rpcs = new RpcBatcher(messages, scheduler, () => placement.self, reports, rpcTimeoutMs)
+  return { ...settings, scheduler, clock, random, messages, placement, rpcs, reports, newKey: uniqueKeys() }
 }
 
 /** The metrics show the commands of the application, and not those of a rate limit. */

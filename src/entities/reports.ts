@@ -57,13 +57,13 @@ export class Reports {
     return diagnostic.message
   }
 
-  /** Reports a result of `Strangers`, each at most once a minute. */
-  noteStranger(report: Report): void {
+  /** Reports a result of `IncompatiblePeers`, each at most once a minute. */
+  noteIncompatiblePeer(report: Report): void {
     if (this.#warnings.tryAcquire(report.message, this.node.scheduler.now())) this.node.report(report)
   }
 
   /** Reports a step that the release of a peer has added without a new version. That peer may repeat it without end. */
-  noteUnknownStep(peer: PeerName, kind: string): void {
+  noteUnknownRpc(peer: PeerName, kind: string): void {
     const subject = `the step ${show(kind)} of ${peer}`
     const consequence = `this process refuses it, and calls of the entities ${show(this.type)} may time out`
     const { version } = entitiesFormat

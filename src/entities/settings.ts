@@ -35,7 +35,7 @@ export interface Settings {
   readonly role: string | undefined
   readonly idleMs: number
   readonly timeoutMs: number
-  readonly patienceMs: number
+  readonly quorumTimeoutMs: number
   readonly waitForBackup: boolean
   readonly showStates: boolean
   /** Whether the entities prefer a loss to a wait: see `createLossyEntities`. */
@@ -61,7 +61,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     role: aText,
     idleMs: numberIn(1),
     timeoutMs: numberIn(1, 300_000),
-    patienceMs: numberIn(1),
+    quorumTimeoutMs: numberIn(1),
     waitForBackup: aFlag,
     showStates: aFlag,
   })
@@ -83,7 +83,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     role: options.role,
     idleMs: options.idleMs ?? (options.store === undefined ? Infinity : 300_000),
     timeoutMs: options.timeoutMs ?? 30_000,
-    patienceMs: options.patienceMs ?? 60_000,
+    quorumTimeoutMs: options.quorumTimeoutMs ?? 60_000,
     waitForBackup: options.waitForBackup ?? true,
     showStates: options.showStates ?? false,
     isLossy: false,
@@ -91,7 +91,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
 }
 
 const checkFitsStore = (options: AnyOptions): void => {
-  const misfit = (['patienceMs', 'waitForBackup'] as const).find((name) => options[name] !== undefined)
+  const misfit = (['quorumTimeoutMs', 'waitForBackup'] as const).find((name) => options[name] !== undefined)
   if (options.store !== undefined && misfit !== undefined)
     throw new ConfigError(`option "${misfit}" has no meaning with "store", because such entities have no backup`)
 }

@@ -111,7 +111,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
   readonly schemas?: NoInfer<{ readonly [Name in keyof C]?: SchemaOf<InputOf<C[Name]>[number]> }> | undefined
   /**
    * A database that confirms each command in place of a backup. The entities then survive every fault of processes, network and clocks.
-   * All processes must have a store, or none. It excludes `patienceMs` and `waitForBackup`.
+   * All processes must have a store, or none. It excludes `quorumTimeoutMs` and `waitForBackup`.
    *
    * @see docs/guides/entity-stores.md
    */
@@ -132,7 +132,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    * How long entities wait for missing processes that may hold a newer state, before they go on without them. A partition that lasts
    * longer can cause a conflict. Default `60_000`.
    */
-  readonly patienceMs?: number | undefined
+  readonly quorumTimeoutMs?: number | undefined
   /**
    * With `false`, `dispatch` resolves before the backup has the result. A crash, a pause or a partition can then lose the last commands
    * without a report. For a crash, those are the commands of about 100 ms. Default `true`.
@@ -146,7 +146,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
  * The entities of one type, with the state `S` and the commands `C`. Each committed command is applied once, and all nodes see one order
  * of the commands of an entity. An id has 1 to 1,000 characters and at most 2,000 bytes, without NUL or a lone surrogate.
  *
- * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
+ * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `quorumTimeoutMs`. `diagnostics$` of the node reports both.
  */
 export interface Entities<S, C> extends AsyncDisposable {
   /**

@@ -145,7 +145,7 @@ test('createEntities refuses invalid options and a second creation, and close ma
     { initial: new Map() },
     { idleMs: 0 },
     { timeoutMs: 1e6 },
-    { patienceMs: 0 },
+    { quorumTimeoutMs: 0 },
     { idle: 1 },
   ]
   for (const mistake of mistakes)

@@ -40,7 +40,7 @@ test('a node without room for the counts of its shards reports that, serves, and
   await fleet.cluster.settle(counters.close())
 })
 
-test('a node without room for its marker reports that, and serves entities once it has room', async () => {
+test('a node without room for its registration reports that, and serves entities once it has room', async () => {
   const fleet = new CounterFleet([], {}, { options })
   fleet.cluster.start('a', { seeds: ['b'] })
   fleet.create('a')
@@ -67,7 +67,7 @@ test('a deploy with a full new node and a crash loses no command, and the new no
   expect(fleet.problems).toEqual(['entities-no-backup'])
 })
 
-test('a node that leaves without a marker does not publish one when it has room again', () => {
+test('a node that leaves without a registration does not publish one when it has room again', () => {
   const fleet = new CounterFleet([], {}, { options })
   const gossip = fleet.cluster.start('a', { seeds: ['b'] })
   fleet.create('a')

@@ -5,13 +5,13 @@ import { type GameOptions, Games, backends } from './games.js'
 const ids = ['a', 'b', 'c', 'd', 'e', 'f']
 const bothVersions =
   /later:7000 has version 2 of the format "(entities|messages)", but this release reads only version 1/
-const laterMarker = { format: 2, process: { name: 'later' } }
-const patienceMs = 5000
+const laterRegistration = { format: 2, process: { name: 'later' } }
+const quorumTimeoutMs = 5000
 
 /** A member that publishes what a process of another release would. */
-const startLater = (games: Games, marker: Json = laterMarker) => {
+const startLater = (games: Games, registration: Json = laterRegistration) => {
   const gossip = games.cluster.start('later', { seeds: games.cluster.names })
-  gossip.namespace('entities').set('process/game', marker)
+  gossip.namespace('entities').set('process/game', registration)
   return gossip
 }
 
@@ -22,7 +22,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
   test.each<[string, GameOptions]>([
     ['a holder', {}],
     ['a caller without the role', { role: 'holder' }],
-  ])('refuse to start as %s beside another version, and publish no marker', async (_, release) => {
+  ])('refuse to start as %s beside another version, and publish no registration', async (_, release) => {
     const games = new Games(optionsOf(), [])
     startLater(games)
     games.start('old', release)
@@ -52,40 +52,43 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
 })
 
 describe('a process whose voters have gone while it was cut off', () => {
-  const marker = { format: 1, process: '9f2c41d07be3 later:7000', isClosing: false, hasStore: false }
+  const registration = { format: 1, process: '9f2c41d07be3 later:7000', isClosing: false, hasStore: false }
 
   test.each<[string, Json, Json | undefined]>([
-    ['entities', laterMarker, undefined],
-    ['messages', marker, { format: 2 }],
-  ])('begins no entity again beside another version of %s, also after its patience [slow]', async (_, own, listing) => {
-    const games = new Games({ patienceMs, timeoutMs: 3 * patienceMs })
-    await note(games, 'a', 'one')
-    games.cluster.crash('b')
-    games.cluster.crash('c')
-    const later = startLater(games, own)
-    if (listing !== undefined) later.namespace('messages:entities').set('endpoint', listing)
-    await games.cluster.advanceByAsync(1000)
-    expect(await note(games, 'a', 'two')).toEqual(ids.map(() => expect.stringMatching(bothVersions) as string))
-    expect(games.messagesOf('entities-lost')).toEqual([])
-  })
+    ['entities', laterRegistration, undefined],
+    ['messages', registration, { format: 2 }],
+  ])(
+    'begins no entity again beside another version of %s, also after its quorum timeout [slow]',
+    async (_, own, listing) => {
+      const games = new Games({ quorumTimeoutMs, timeoutMs: 3 * quorumTimeoutMs })
+      await note(games, 'a', 'one')
+      games.cluster.crash('b')
+      games.cluster.crash('c')
+      const later = startLater(games, own)
+      if (listing !== undefined) later.namespace('messages:entities').set('endpoint', listing)
+      await games.cluster.advanceByAsync(1000)
+      expect(await note(games, 'a', 'two')).toEqual(ids.map(() => expect.stringMatching(bothVersions) as string))
+      expect(games.messagesOf('entities-lost')).toEqual([])
+    },
+  )
 })
 
 test.each<[Json, string]>([
   [{ format: 1, process: 7 }, 'does not match version 1'],
   ['text', 'has no version'],
-])('the marker %j counts as present, too', async (marker, problem) => {
+])('the registration %j counts as present, too', async (registration, problem) => {
   const games = new Games({}, [])
-  startLater(games, marker)
+  startLater(games, registration)
   games.start('old')
   expect(String(await games.settle(games.latest.ready()))).toContain(problem)
 })
 
-test.each(['prepare', 'toString'])('the unknown step %s is refused and reported', async (kind) => {
+test.each(['migrate', 'toString'])('the unknown step %s is refused and reported', async (kind) => {
   const games = new Games({}, ['a'])
   const later = createMessages(games.cluster.start('later'), { namespace: 'entities' })
   await games.settle(games.on('a').dispatch('a', 'note', 'one'))
   const { process: to } = games.cluster.gossip('a').namespace('entities').get('process/game') as { process: string }
-  const answers = await games.cluster.settle(later.request('a:7000', 'game/steps', { to, kind, steps: [{}] }))
+  const answers = await games.cluster.settle(later.request('a:7000', 'game/rpcs', { to, kind, requests: [{}] }))
   expect([answers, games.messagesOf('unknown-format')]).toEqual([
     [{ kind: 'refused' }],
     [expect.stringContaining(`the step "${kind}" of later:7000 names version 1`)],

@@ -59,10 +59,10 @@ test('holders that were all given the same zone report that', async () => {
   expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-one-zone']])
 })
 
-describe('when a side returns from a partition that has outlasted the patience [slow]', () => {
+describe('when a side returns from a partition that has outlasted the quorum timeout [slow]', () => {
   /** Two of six processes are cut off. They have both copies of some entities. */
   const cutOff = async (): Promise<CounterFleet> => {
-    const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], { patienceMs: 8000 })
+    const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], { quorumTimeoutMs: 8000 })
     for (let i = 0; i < 3; i++) await fleet.addToAll('a')
     fleet.cluster.network.partition(['e', 'f'])
     await fleet.cluster.advanceByAsync(20_000)
@@ -93,7 +93,7 @@ describe('when a side returns from a partition that has outlasted the patience [
 })
 
 test('a process that is cut off and gets no command begins no branch [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 3000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 3000 })
   await fleet.addToAll('a')
   fleet.cluster.network.partition(['c'])
   await fleet.cluster.advanceByAsync(12_000)
@@ -116,8 +116,8 @@ test('a caller reports the shard whose holders have all restarted, because no ho
   expect(losses).toMatchObject([{ message: expect.stringMatching(/the shards \d+ may continue/) as unknown }])
 })
 
-test('the patience is a bound although a new process joins every three seconds [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 10_000 })
+test('the quorum timeout is a bound although a new process joins every three seconds [slow]', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 10_000 })
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   let answered = 0
@@ -132,8 +132,8 @@ test('the patience is a bound although a new process joins every three seconds [
   expect(answered).toBe(ids.length)
 })
 
-test('the patience is a bound although the last voter crashes during the wait [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 10_000 })
+test('the quorum timeout is a bound although the last voter crashes during the wait [slow]', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 10_000 })
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   fleet.start('d')
@@ -144,7 +144,7 @@ test('the patience is a bound although the last voter crashes during the wait [s
   expect(ms).toBeLessThan(6000)
 })
 
-test('a new backup that closes during its first takeover leaves no shard waiting for it [slow]', async () => {
+test('a new backup that closes during its first failover leaves no shard waiting for it [slow]', async () => {
   const fleet = new CounterFleet(['a'], { timeoutMs: 5000 }, { link: { latencyMs: 20 } })
   fleet.cluster.start('b', { seeds: ['a'] })
   await fleet.cluster.advanceByAsync(2000)
@@ -159,7 +159,7 @@ test('a new backup that closes during its first takeover leaves no shard waiting
   }
 })
 
-test('no takeover waits for voters that have restarted, and the possible loss is reported [slow]', async () => {
+test('no failover waits for voters that have restarted, and the possible loss is reported [slow]', async () => {
   const fleet = new CounterFleet(['a', 'b', 'c'])
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)

@@ -112,16 +112,16 @@ test('new processes on the small side of a partition do not make it a majority',
 })
 
 describe('beyond the guarantee', () => {
-  test('entities that have lost both copies start again after the patience, and that is reported', async () => {
-    const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 15_000 })
+  test('entities that have lost both copies start again after the quorum timeout, and that is reported', async () => {
+    const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 15_000 })
     await fleet.addToAll('a')
     for (const host of ['a', 'b']) fleet.crash(host)
     expect(await fleet.addToAll('c', 0)).toEqual([0, 1])
     expect(fleet.problems.sort()).toEqual(['entities-lost', 'entities-no-backup', 'entities-waiting'])
   })
 
-  test('after a partition that outlasts the patience, the later change stays, and the entities are reported', async () => {
-    const fleet = new CounterFleet(['a', 'b'], { patienceMs: 3000 })
+  test('after a partition that outlasts the quorum timeout, the later change stays, and the entities are reported', async () => {
+    const fleet = new CounterFleet(['a', 'b'], { quorumTimeoutMs: 3000 })
     fleet.cluster.network.partition(['a'])
     for (const [host, by] of [
       ['a', 1],

@@ -5,11 +5,11 @@ const a = 'id a'
 const b = 'id b'
 const c = 'id c'
 const d = 'id d'
-const configOf = (epoch: number, team: string[]) => ({ shard: 0, epoch, team, formerTeams: [] })
+const configOf = (epoch: number, replicaSet: string[]) => ({ shard: 0, epoch, replicaSet, formerReplicaSets: [] })
 
-const promise = (poll: PreparePhase, process: string, vote: Vote): void => {
-  poll.noteAsked(process)
-  poll.noteAnswer(process, { kind: 'done', response: { kind: 'promised', vote } })
+const promise = (phase: PreparePhase, process: string, vote: Vote): void => {
+  phase.noteAsked(process)
+  phase.noteAnswer(process, { kind: 'done', response: { kind: 'promised', vote } })
 }
 
 test.each([
@@ -19,19 +19,19 @@ test.each([
   'another process under the name of a voter proves a restart only if that voter was known before: $knownVoters',
   ({ knownVoters, needed }) => {
     const live = [a, 'other b']
-    const poll = new PreparePhase({ team: live, live, mustAskAll: false, knownVoters })
-    promise(poll, a, { config: configOf(1, [a, b]) })
-    promise(poll, 'other b', {})
-    expect(poll.needed).toEqual(needed)
+    const phase = new PreparePhase({ replicaSet: live, live, mustAskAll: false, knownVoters })
+    promise(phase, a, { config: configOf(1, [a, b]) })
+    promise(phase, 'other b', {})
+    expect(phase.needed).toEqual(needed)
   },
 )
 
-test('a poll asks only the holders, and asks on when a vote shows a newer configuration', () => {
-  const poll = new PreparePhase({ team: [a, b, c], live: [a, b, c, d], mustAskAll: false, knownVoters: [] })
-  promise(poll, a, { config: configOf(1, [a, b, c]) })
-  expect(poll.nextMove()).toEqual({ kind: 'ask', processes: [b] })
-  promise(poll, b, { config: configOf(2, [d, b, c]) })
-  expect(poll.nextMove()).toEqual({ kind: 'ask', processes: [d] })
-  promise(poll, d, { config: configOf(2, [d, b, c]) })
-  expect(poll.nextMove()).toEqual({ kind: 'end' })
+test('a prepare phase asks only the replicas, and asks on when a vote shows a newer configuration', () => {
+  const phase = new PreparePhase({ replicaSet: [a, b, c], live: [a, b, c, d], mustAskAll: false, knownVoters: [] })
+  promise(phase, a, { config: configOf(1, [a, b, c]) })
+  expect(phase.nextMove()).toEqual({ kind: 'ask', processes: [b] })
+  promise(phase, b, { config: configOf(2, [d, b, c]) })
+  expect(phase.nextMove()).toEqual({ kind: 'ask', processes: [d] })
+  promise(phase, d, { config: configOf(2, [d, b, c]) })
+  expect(phase.nextMove()).toEqual({ kind: 'end' })
 })

@@ -7,7 +7,7 @@ import { interruptMove, type Plan } from './interrupted-move.js'
 
 test.each<[string, Plan]>([
   [
-    'a batch is applied once, and a takeover needs a promise, a majority and the newest copy',
+    'a batch is applied once, and a failover needs a promise, a majority and the newest replica',
     { afterMs: 15, fault: 'partition', victims: ['a'] },
   ],
   [
@@ -15,7 +15,7 @@ test.each<[string, Plan]>([
     { afterMs: 15, fault: 'pause', victims: ['a'] },
   ],
   [
-    'a former team counts until the new one is accepted',
+    'a former replica set counts until the new one is accepted',
     { starting: ['d', 'e'], afterMs: 260, fault: 'partition', victims: ['d', 'e'] },
   ],
   [
@@ -27,7 +27,7 @@ test.each<[string, Plan]>([
     { starting: ['d', 'e'], leaving: ['a', 'b'], afterMs: 200, fault: 'pause', victims: ['d'] },
   ],
   [
-    'a voter that has missed a takeover asks for another',
+    'a voter that has missed a failover asks for another',
     { starting: ['d'], leaving: ['a'], afterMs: 0, fault: 'partition', victims: ['a'] },
   ],
 ])('%s', async (_, plan) => {
@@ -57,7 +57,7 @@ test('a process that creates the entities on the small side of a partition begin
 
 describe('a process that was cut off before it has heard of any shard', () => {
   const cutOff = async (...side: readonly string[]): Promise<CounterFleet> => {
-    const fleet = new CounterFleet(['a', 'b', 'c'], { patienceMs: 120_000 }, { link: { latencyMs: 20 } })
+    const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 120_000 }, { link: { latencyMs: 20 } })
     const { cluster } = fleet
     cluster.start('bystander')
     await fleet.addToAll('a')
@@ -88,7 +88,7 @@ describe('a process that was cut off before it has heard of any shard', () => {
     expect(new Set(await fleet.settle(outcomes))).toEqual(new Set([2]))
   })
 
-  test('reports a loss, although it has forgotten the holders by the end of its patience', async () => {
+  test('reports a loss, although it has forgotten the replicas by the end of its quorum timeout', async () => {
     const fleet = await cutOff('d')
     for (const host of ['a', 'b', 'c']) await fleet.leave(host)
     fleet.cluster.network.heal()
@@ -114,8 +114,8 @@ describe('a process refuses', () => {
   const config = (epoch: number, process: string) => ({
     shard: 0,
     epoch,
-    team: ['another owner', process],
-    formerTeams: [],
+    replicaSet: ['another owner', process],
+    formerReplicaSets: [],
   })
 
   /** Makes a process the backup of a shard, as an owner would. `ask` returns the kind of the answer. */
@@ -125,14 +125,14 @@ describe('a process refuses', () => {
     const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
     const gossip = cluster.gossip('a')
     const { process } = gossip.namespace('entities').get('process/counter') as { process: string }
-    const ask = async (kind: string, step: object, to = process): Promise<unknown> => {
-      const answers$ = messages.request<Answer[]>(gossip.name, 'counter/steps', { to, kind, steps: [step] })
+    const ask = async (kind: string, request: object, to = process): Promise<unknown> => {
+      const answers$ = messages.request<Answer[]>(gossip.name, 'counter/rpcs', { to, kind, requests: [request] })
       return (await cluster.settle(answers$))[0]?.kind
     }
-    // With this marker gone, the process does not take the shard back.
+    // With this registration gone, the process does not take the shard back.
     gossip.namespace('entities').delete('process/counter')
     const epoch = Number.MAX_SAFE_INTEGER - 10
-    await ask('promise', { shard: 0, epoch, team: [] })
+    await ask('prepare', { shard: 0, epoch, replicaSet: [] })
     expect(await ask('install', { config: config(epoch, process), branch: 1, sources: [] })).toBe('done')
     return { ask, epoch, process }
   }
@@ -149,7 +149,7 @@ describe('a process refuses', () => {
     expect([await accept(epoch), await accept(epoch - 1)]).toEqual(['done', 'refused'])
   })
 
-  test('a release below its promise, or one that would drop the copy of another branch', async () => {
+  test('a release below its promise, or one that would drop the replica of another branch', async () => {
     const { ask, epoch, process } = await backup()
     const learn = (other: number, branch: number) => ask('learn', { config: config(other, process), branch })
     const answers = [await learn(epoch - 1, 1), await learn(epoch + 1, 2), await learn(epoch + 1, 1)]
@@ -158,6 +158,6 @@ describe('a process refuses', () => {
 
   test('a step for an earlier process with its name', async () => {
     const { ask, epoch, process } = await backup()
-    expect(await ask('promise', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBe('refused')
+    expect(await ask('prepare', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBe('refused')
   })
 })

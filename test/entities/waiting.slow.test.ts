@@ -1,4 +1,4 @@
-// For which processes a takeover waits, and for how long.
+// For which processes a failover waits, and for how long.
 import { createMessages } from 'grapevine-rx/messages'
 import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
@@ -18,7 +18,7 @@ const addInBackground = (fleet: CounterFleet, host: string): (() => number) => {
   return () => replies.length
 }
 
-describe('the first takeover of a shard', () => {
+describe('the first failover of a shard', () => {
   /** Three nodes that know each other create the counters at the same moment. */
   const createTogether = (latencyMs: number): CounterFleet => {
     const fleet = new CounterFleet([], {}, { link: { latencyMs } })
@@ -28,7 +28,7 @@ describe('the first takeover of a shard', () => {
     return fleet
   }
 
-  /** A process that is not ready is in no team, so the teams stay the same. */
+  /** A process that is not ready is in no replica set, so the replica sets stay the same. */
   const startUnready = (fleet: CounterFleet, host: string): void => {
     fleet.cluster.prepare(host, { seeds: ['a'] }).delayReady('application', NEVER)
     fleet.create(host)
@@ -45,7 +45,7 @@ describe('the first takeover of a shard', () => {
     expect([answered(), fleet.problems]).toEqual([ids.length, []])
   })
 
-  test('waits for a younger member once a voter has promised a team with it', async () => {
+  test('waits for a younger member once a voter has promised a replica set with it', async () => {
     const fleet = createTogether(50)
     const { cluster } = fleet
     cluster.advanceBy(300)
@@ -56,8 +56,12 @@ describe('the first takeover of a shard', () => {
     const processOn = (host: string): string =>
       (cluster.gossip(host).namespace('entities').get('process/counter') as { process: string }).process
     const namesYounger = async (epoch: number): Promise<boolean> => {
-      const request = { to: processOn('a'), kind: 'promise', steps: [{ shard: 0, epoch, team: [processOn('d')] }] }
-      const [answer] = await cluster.settle(messages.request<unknown[]>('a:7000', 'counter/steps', request))
+      const request = {
+        to: processOn('a'),
+        kind: 'prepare',
+        requests: [{ shard: 0, epoch, replicaSet: [processOn('d')] }],
+      }
+      const [answer] = await cluster.settle(messages.request<unknown[]>('a:7000', 'counter/rpcs', request))
       return JSON.stringify(answer).includes('d:7000')
     }
     const epoch = 2 ** 50
@@ -84,7 +88,7 @@ describe('after two voters have restarted', () => {
     for (const host of ['b', 'c']) fleet.start(host)
   }
 
-  test('no takeover waits for them, although they raise their generations only later', async () => {
+  test('no failover waits for them, although they raise their generations only later', async () => {
     const fleet = new CounterFleet(['a', 'b', 'c'])
     const { cluster } = fleet
     await fleet.addToAll('a')
@@ -102,8 +106,8 @@ describe('after two voters have restarted', () => {
     expect(ms).toBeLessThan(1000)
   })
 
-  test('no takeover waits for a member that failed longer ago than the patience', async () => {
-    const fleet = new CounterFleet(['a', 'b', 'c', 'd'], { patienceMs: 15_000 })
+  test('no failover waits for a member that failed longer ago than the quorum timeout', async () => {
+    const fleet = new CounterFleet(['a', 'b', 'c', 'd'], { quorumTimeoutMs: 15_000 })
     await fleet.addToAll('a')
     fleet.crash('d')
     await fleet.cluster.advanceByAsync(20_000)
@@ -113,7 +117,7 @@ describe('after two voters have restarted', () => {
     expect(ms).toBeLessThan(5000)
   })
 
-  test('no takeover waits for the members that a deploy has just replaced', async () => {
+  test('no failover waits for the members that a deploy has just replaced', async () => {
     const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'])
     await fleet.addToAll('a')
     for (const host of ['d', 'e', 'f']) await fleet.leave(host)
@@ -122,7 +126,7 @@ describe('after two voters have restarted', () => {
     expect(ms).toBeLessThan(5000)
   })
 
-  test('a takeover still waits for a member that has just failed, because they may have passed the shard on to it', async () => {
+  test('a failover still waits for a member that has just failed, because they may have passed the shard on to it', async () => {
     const fleet = new CounterFleet(['a', 'b', 'c'])
     const { cluster } = fleet
     await fleet.addToAll('a')
@@ -142,8 +146,8 @@ describe('after two voters have restarted', () => {
   })
 })
 
-test('the patience is a bound although a new process vanishes every eight seconds', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { patienceMs: 21_000 })
+test('the quorum timeout is a bound although a new process vanishes every eight seconds', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { quorumTimeoutMs: 21_000 })
   const { cluster } = fleet
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)

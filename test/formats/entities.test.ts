@@ -24,7 +24,7 @@ describe('the hashes of entities', () => {
     expect([shardCount, Object.fromEntries(ids.map((id) => [id, shardOf(id)]))]).toEqual([64, golden['shards']])
   })
 
-  test('give each shard its golden team, whose voters are in different zones', () => {
+  test('give each shard its golden replica set, whose voters are in different zones', () => {
     const cluster = new SimulatedCluster()
     const settings = settingsOf({ initial: 0, commands: {}, store: memoryStore() })
     const zones = { a: 'north', b: 'north', c: 'south', d: 'south', e: 'west' }
@@ -32,9 +32,13 @@ describe('the hashes of entities', () => {
       ([host, machine]) => new EntityNode(cluster.start(host, { machine }), 'game', settings),
     )
     cluster.advanceBy(5000)
-    const teamOf = (shard: number): string => nodes[0]!.context.placement.teamOf(shard).map(nameOf).join(' ')
-    const teams = { zones, byShard: Object.fromEntries([0, 1, 2, 3, 40, 63].map((shard) => [shard, teamOf(shard)])) }
-    expect(teams).toEqual(golden['teams'])
+    const replicaSetOf = (shard: number): string =>
+      nodes[0]!.context.placement.replicaSetOf(shard).map(nameOf).join(' ')
+    const replicaSets = {
+      zones,
+      byShard: Object.fromEntries([0, 1, 2, 3, 40, 63].map((shard) => [shard, replicaSetOf(shard)])),
+    }
+    expect(replicaSets).toEqual(golden['replicaSets'])
   })
 
   test('let the golden patch fit its text, and no other', () => {
@@ -48,18 +52,18 @@ test('calls are written and read as in the golden examples', () => {
     expect([encodeCall(call), decodeCall(text)]).toEqual([text, call])
 })
 
-test('a process publishes the golden marker and counts, and then the golden farewell', async () => {
+test('a process publishes the golden registration and counts, and then the golden deregistration', async () => {
   const games = new Games({}, ['a'])
   const keys = games.cluster.gossip('a').namespace('entities')
   games.cluster.advanceBy(3000)
   expect(exampleOf(Object.fromEntries(keys.entries('a:7000')))).toEqual(golden['keys'])
   await games.settle(games.latest.close())
-  expect(keys.get('process/game')).toEqual(golden['farewell'])
+  expect(keys.get('process/game')).toEqual(golden['deregistration'])
 })
 
 // The nodes of these runs also read what they write, or the calls would not succeed.
 describe('the traffic of entities', () => {
-  /** Its team is `b a c`, so it moves when the host `b` starts. */
+  /** Its replica set is `b a c`, so it moves when the host `b` starts. */
   const id = 'lobby'
   const endsAtMs = 4_000_000_000_000
 
@@ -88,12 +92,12 @@ describe('the traffic of entities', () => {
     watch.unsubscribe()
   }
 
-  /** Without a release, the voters of a takeover must ask for it. */
+  /** Without a release, the voters of a failover must ask for it. */
   const dropReleases = (): void => {
     const request$ = jest.mocked(Reflect.get(TypeMessages.prototype, 'request$'))
     const send = request$.getMockImplementation()!
     request$.mockImplementation(function (this: TypeMessages, peer, topic, request) {
-      const isRelease = (request as Topics['steps']['request']).kind === 'learn'
+      const isRelease = (request as Topics['rpcs']['request']).kind === 'learn'
       return isRelease ? throwError(() => new Error('dropped')) : send.call(this, peer, topic, request)
     })
   }

@@ -54,8 +54,8 @@ export class EntityTraffic {
     const exchanges = this.byTopic.get(topic) ?? []
     exchanges.push({ request: exampleOf(request), response: exampleOf(response) })
     this.byTopic.set(topic, exchanges)
-    if (topic !== 'steps') return
-    const { kind, steps } = request as Topics['steps']['request']
-    steps.forEach((step, i) => this.#record(kind, step, (response as Topics['steps']['response'])[i] ?? null))
+    if (topic !== 'rpcs') return
+    const { kind, requests } = request as Topics['rpcs']['request']
+    requests.forEach((step, i) => this.#record(kind, step, (response as Topics['rpcs']['response'])[i] ?? null))
   }
 }

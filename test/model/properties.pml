@@ -9,26 +9,26 @@ hidden byte commandsAreKept, commandsHaveOneOrder, readsAreFresh, leaversAreNotN
  * These fail some steps before a user would notice, and so reach beyond the bounds. A variant without a rule does not
  * check them, because it must show real harm.
  */
-hidden byte equalHeadsHaveEqualRows, takeoverFindsLastServed;
+hidden byte equalHeadsHaveEqualRows, failoverFindsLastServed;
 #define CHECK_EARLY(property, condition) CHECK(property, WITHOUT != 0 || (condition))
 
-#define IS_CONFIRMED(c) (command[c].status == CONFIRMED)
+#define IS_COMMITTED(c) (command[c].status == COMMITTED)
 
-/* Whether process n is the backup of takeover t, and still follows it. */
+/* Whether process n is the backup of failover t, and still follows it. */
 #define FOLLOWS(t, n) \
-  (IS_BACKUP(t, n) && REACHES(t, n) && HAS_COPY(process[n]) && (IS_PROMISED(t, n) || !RULE(backupChecksEpoch)))
+  (IS_BACKUP(t, n) && REACHES(t, n) && HAS_REPLICA(process[n]) && (IS_PROMISED(t, n) || !RULE(backupChecksEpoch)))
 
 #define SERVED_AFTER(t, c) \
-  (takeover[t].phase == SERVED && EPOCH(t) > EPOCH(command[c].appliedBy) && !takeover[t].isForgotten)
+  (failover[t].phase == SERVED && EPOCH(t) > EPOCH(command[c].appliedBy) && !failover[t].isForgotten)
 
-hidden byte confirmed, stale, rowsInCopies;
+hidden byte committed, stale, rowsInReplicas;
 
 /* Only a new owner or a confirmation can break these properties. */
 inline checkProperties() {
-  CHECK(commandsHaveOneOrder, !IS_CONFIRMED(0) || !IS_CONFIRMED(1) || HAS(command[1].rows, 0));
-  for (confirmed : 0 .. COMMANDS - 1) {
+  CHECK(commandsHaveOneOrder, !IS_COMMITTED(0) || !IS_COMMITTED(1) || HAS(command[1].rows, 0));
+  for (committed : 0 .. COMMANDS - 1) {
     if
-    :: IS_CONFIRMED(confirmed) -> checkLaterOwners(confirmed); checkReads(confirmed)
+    :: IS_COMMITTED(committed) -> checkLaterOwners(committed); checkReads(committed)
     :: else
     fi
   }
@@ -37,56 +37,56 @@ inline checkProperties() {
 
 /* Each later owner begins with the command, and with all that its reply has shown. */
 inline checkLaterOwners(c) {
-  for (i : 1 .. TAKEOVERS) {
-    CHECK(commandsAreKept, !SERVED_AFTER(i, c) || IS_SUBSET(command[c].rows, takeover[i].copy.rows))
+  for (i : 1 .. FAILOVERS) {
+    CHECK(commandsAreKept, !SERVED_AFTER(i, c) || IS_SUBSET(command[c].rows, failover[i].replica.rows))
   }
 }
 
 /* An owner that lacks the command cannot confirm a read, because its backup refuses. */
 inline checkReads(c) {
   for (i : 0 .. NAMES - 1) {
-    stale = (HAS(process[i].copy.rows, c) -> NONE : process[i].serves);
+    stale = (HAS(process[i].replica.rows, c) -> NONE : process[i].serves);
     for (j : 0 .. NAMES - 1) {
       CHECK(readsAreFresh, stale == NONE || (RULE(readWaitsForBackup) && HAS_BACKUP(stale) && !FOLLOWS(stale, j)))
     }
   }
 }
 
-/* Unless a process has crashed, the processes that have not left are enough for a takeover. */
+/* Unless a process has crashed, the processes that have not left are enough for a failover. */
 inline checkLeavers(t) {
-  CHECK(leaversAreNotNeeded, restarts > 0 || !HAS_HEARD_ALL(t) || takeover[t].finding != MUST_WAIT)
+  CHECK(leaversAreNotNeeded, restarts > 0 || !HAS_HEARD_ALL(t) || failover[t].finding != MUST_WAIT)
 }
 
-inline collectRowsInCopies() {
-  rowsInCopies = 0;
-  for (i : 0 .. NAMES - 1) { rowsInCopies = rowsInCopies | process[i].copy.rows }
+inline collectRowsInReplicas() {
+  rowsInReplicas = 0;
+  for (i : 0 .. NAMES - 1) { rowsInReplicas = rowsInReplicas | process[i].replica.rows }
 }
 
-/* The only loss that is allowed: no copy of the command is left, and a takeover reports that or finds a new shard. */
+/* The only loss that is allowed: no replica of the command is left, and a failover reports that or finds a new shard. */
 inline excuseLostCommands() {
-  collectRowsInCopies();
+  collectRowsInReplicas();
   for (i : 0 .. COMMANDS - 1) {
     if
-    :: IS_CONFIRMED(i) && !IS_SUBSET(command[i].rows, rowsInCopies) -> command[i].status = LOST
+    :: IS_COMMITTED(i) && !IS_SUBSET(command[i].rows, rowsInReplicas) -> command[i].status = LOST
     :: else
     fi
   }
   lastServed = NONE
 }
 
-/* After such a loss, takeover t may have a lower epoch than an owner that has ended. That owner is not a later one. */
+/* After such a loss, failover t may have a lower epoch than an owner that has ended. That owner is not a later one. */
 inline forgetEndedOwners(t) {
-  for (i : t + 1 .. TAKEOVERS) {
-    takeover[i].isForgotten = takeover[i].phase == SERVED && !REACHES(i, takeover[i].owner)
+  for (i : t + 1 .. FAILOVERS) {
+    failover[i].isForgotten = failover[i].phase == SERVED && !REACHES(i, failover[i].owner)
   }
   skip
 }
 
-/* Takeover t has made a process drop these rows. That must not be the last copy of a command that t has never had. */
+/* Failover t has made a process drop these rows. That must not be the last replica of a command that t has never had. */
 inline checkDroppedRows(t, dropped) {
-  collectRowsInCopies();
+  collectRowsInReplicas();
   for (i : 0 .. COMMANDS - 1) {
-    CHECK(commandsAreKept, !IS_CONFIRMED(i) || !HAS(dropped, i) || HAS(rowsInCopies | takeover[t].copy.rows, i))
+    CHECK(commandsAreKept, !IS_COMMITTED(i) || !HAS(dropped, i) || HAS(rowsInReplicas | failover[t].replica.rows, i))
   }
   skip
 }

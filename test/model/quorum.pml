@@ -1,6 +1,6 @@
-/* Whether the votes that a takeover has counted are enough: src/entities/replicated/failover/prepare-phase.ts. */
+/* Whether the votes that a failover has counted are enough: src/entities/replicated/failover/prepare-phase.ts. */
 
-hidden byte formedBy, teamSize, present, restarted, unheard;
+hidden byte formedBy, replicaSetSize, present, restarted, unheard;
 
 /*
  * A vote of an earlier process proves nothing, because the voter may have started since. `#hasRestarted` knows that a
@@ -8,18 +8,18 @@ hidden byte formedBy, teamSize, present, restarted, unheard;
  */
 #define PROVES_RESTART(voting, voter) (voting > voter || (voting < voter && !RULE(restartIsLaterProcess)))
 
-/* Counts the members of the team that takeover u has formed, by what takeover t has heard under their names. */
-inline countTeam(t, u) {
+/* Counts the members of the replica set that failover u has formed, by what failover t has heard under their names. */
+inline countReplicaSet(t, u) {
   present = 0;
   restarted = 0;
   unheard = 0;
   for (i : 0 .. NAMES - 1) {
     if
-    :: HAS(takeover[u].team, i) ->
+    :: HAS(failover[u].replicaSet, i) ->
       if
-      :: HAS(takeover[t].voted, i) && takeover[t].generation[i] == takeover[u].generation[i] ->
+      :: HAS(failover[t].voted, i) && failover[t].generation[i] == failover[u].generation[i] ->
         present++
-      :: HAS(takeover[t].voted, i) && PROVES_RESTART(takeover[t].generation[i], takeover[u].generation[i]) ->
+      :: HAS(failover[t].voted, i) && PROVES_RESTART(failover[t].generation[i], failover[u].generation[i]) ->
         restarted++
       :: else ->
         unheard++
@@ -27,28 +27,28 @@ inline countTeam(t, u) {
     :: else
     fi
   }
-  teamSize = present + restarted + unheard
+  replicaSetSize = present + restarted + unheard
 }
 
-/* Half of a team is enough if the other half has restarted, and so cannot vote elsewhere. */
-#define HALF_IS_ENOUGH (2 * present == teamSize && (unheard == 0 || !RULE(halfNeedsRestart)))
-#define TEAM_HAS_QUORUM (2 * present > teamSize || HALF_IS_ENOUGH || !RULE(takeoverNeedsQuorum))
+/* Half of a replica set is enough if the other half has restarted, and so cannot vote elsewhere. */
+#define HALF_IS_ENOUGH (2 * present == replicaSetSize && (unheard == 0 || !RULE(halfNeedsRestart)))
+#define REPLICA_SET_HAS_QUORUM (2 * present > replicaSetSize || HALF_IS_ENOUGH || !RULE(failoverNeedsQuorum))
 
 /* The members that a vote without a configuration names: `mayKnow` of src/entities/cluster/placement.ts. */
 #define OLDER_THAN(n) (process[n].generation == 0 -> FIRST(n) : ALL_NAMES)
 #define NAMED_BY(n) \
-  ((RULE(votesNameOlderMembers) -> OLDER_THAN(n) : 0) | (RULE(votesNamePromisedTeams) -> process[n].promisedTeams : 0))
-#define HAS_HEARD_NAMED(t) IS_SUBSET(takeover[t].named, takeover[t].voted | haveLeft)
+  ((RULE(votesNameOlderMembers) -> OLDER_THAN(n) : 0) | (RULE(votesNamePromisedReplicaSets) -> process[n].promisedReplicaSets : 0))
+#define HAS_HEARD_NAMED(t) IS_SUBSET(failover[t].named, failover[t].voted | haveLeft)
 
 inline assessVotes(t) {
   if
-  :: takeover[t].config == NONE ->
-    takeover[t].finding = (HAS_HEARD_NAMED(t) || !RULE(newShardWaitsForNamed) -> IS_NEW_SHARD : MUST_WAIT)
+  :: failover[t].config == NONE ->
+    failover[t].finding = (HAS_HEARD_NAMED(t) || !RULE(newShardWaitsForNamed) -> IS_NEW_SHARD : MUST_WAIT)
   :: else ->
-    takeover[t].finding = HAS_QUORUM;
-    for (formedBy : 1 .. TAKEOVERS) {
+    failover[t].finding = HAS_QUORUM;
+    for (formedBy : 1 .. FAILOVERS) {
       if
-      :: HAS(TEAMS_OF(takeover[t]), formedBy) && takeover[t].finding != MUST_WAIT -> assessTeam(t, formedBy)
+      :: HAS(REPLICA_SETS_OF(failover[t]), formedBy) && failover[t].finding != MUST_WAIT -> assessReplicaSet(t, formedBy)
       :: else
       fi
     }
@@ -56,12 +56,12 @@ inline assessVotes(t) {
   checkLeavers(t)
 }
 
-/* A takeover waits for no restarted voter. But any other member may still have a copy. */
-inline assessTeam(t, u) {
-  countTeam(t, u);
+/* A failover waits for no restarted voter. But any other member may still have a replica. */
+inline assessReplicaSet(t, u) {
+  countReplicaSet(t, u);
   if
-  :: TEAM_HAS_QUORUM
+  :: REPLICA_SET_HAS_QUORUM
   :: else ->
-    takeover[t].finding = (unheard == 0 && (HAS_HEARD_ALL(t) || !RULE(lossWaitsForAll)) -> MAY_HAVE_LOST : MUST_WAIT)
+    failover[t].finding = (unheard == 0 && (HAS_HEARD_ALL(t) || !RULE(lossWaitsForAll)) -> MAY_HAVE_LOST : MUST_WAIT)
   fi
 }

@@ -7,23 +7,23 @@ mtype = {
   backupChecksVersion,
 
   /* quorum.pml */
-  takeoverNeedsQuorum,
+  failoverNeedsQuorum,
   halfNeedsRestart,
   restartIsNewProcess,
   restartIsLaterProcess,
   newShardWaitsForNamed,
   votesNameOlderMembers,
-  votesNamePromisedTeams,
+  votesNamePromisedReplicaSets,
   lossWaitsForAll,
 
-  /* takeover.pml */
+  /* failover.pml */
   ownerPromisesFirst,
   promiseNeedsHigherEpoch,
   promiseStopsOwner,
   newestConfigCounts,
-  newestCopyCounts,
-  formerTeamsCount,
-  lossKeepsFormerTeams,
+  newestReplicaCounts,
+  formerReplicaSetsCount,
+  lossKeepsFormerReplicaSets,
   lossIsReported,
   installChecksEpoch,
   ownerInstallsLast,
@@ -36,7 +36,7 @@ mtype = {
 
   /* leaves.pml */
   voterStays,
-  offeredTeamCounts
+  offeredReplicaSetCounts
 }
 
 /* Whether a rule applies in this variant. WITHOUT is 0 if all of them do. */

@@ -1,4 +1,4 @@
-/* Which runs a variant explores. Fewer runs leave room for more processes and takeovers. */
+/* Which runs a variant explores. Fewer runs leave room for more processes and failovers. */
 
 #define EVERY_ORDER 0
 
@@ -10,8 +10,8 @@
 #define SORTED_BY_EPOCH 1
 
 /*
- * Takeover 4 has a clock that is ahead, so it begins early. Meanwhile process 1 and then process 0 restart, and each
- * restart is followed by a takeover among these two. Takeover 5 comes last.
+ * Failover 4 has a clock that is ahead, so it begins early. Meanwhile process 1 and then process 0 restart, and each
+ * restart is followed by a failover among these two. Failover 5 comes last.
  */
 #define CLOCK_AHEAD 2
 
@@ -22,27 +22,27 @@
 
 #elif RUNS == CLOCK_AHEAD
 
-#define RUN_ALLOWS_PROMISE(t, n) (t == 4 || (t == 5 && takeover[3].phase == SERVED) || (n < 2 && restarts == t - 1))
+#define RUN_ALLOWS_PROMISE(t, n) (t == 4 || (t == 5 && failover[3].phase == SERVED) || (n < 2 && restarts == t - 1))
 #define RUN_ALLOWS_RESTART(n) (n == 1 - restarts)
 
 #elif RUNS == SORTED_BY_EPOCH
 
 byte current = 1;
-hidden byte knownTeams;
+hidden byte knownReplicaSets;
 
 #define RUN_ALLOWS_PROMISE(t, n) true
-#define RUN_ALLOWS_RESTART(n) (takeover[current].phase == UNUSED)
+#define RUN_ALLOWS_RESTART(n) (failover[current].phase == UNUSED)
 
 /* It also clears all that no later step reads, so that equal states meet. */
-#define CAN_END_EPOCH (current < TAKEOVERS && takeover[current].phase >= DECIDED)
+#define CAN_END_EPOCH (current < FAILOVERS && failover[current].phase >= DECIDED)
 inline endEpoch() {
-  knownTeams = 0;
+  knownReplicaSets = 0;
   for (i : 0 .. NAMES - 1) {
-    knownTeams = knownTeams | TEAMS_OF(process[i]);
+    knownReplicaSets = knownReplicaSets | REPLICA_SETS_OF(process[i]);
     process[i].promised = 0;
     process[i].serves = NONE
   }
-  for (i : 1 .. current) { clearTakeover(i) }
+  for (i : 1 .. current) { clearFailover(i) }
   for (i : 0 .. COMMANDS - 1) {
     if
     :: command[i].status == APPLIED -> command[i].status = LOST; command[i].rows = 0
@@ -54,18 +54,18 @@ inline endEpoch() {
   current++
 }
 
-inline clearTakeover(t) {
-  takeover[t].phase = UNUSED;
-  takeover[t].owner = 0;
-  takeover[t].holders = 0;
-  takeover[t].voted = 0;
-  takeover[t].accepted = 0;
-  takeover[t].isMerge = false;
-  setCopy(takeover[t].copy, NONE, NONE, 0, 0);
-  takeover[t].team = (HAS(knownTeams, t) -> takeover[t].team : 0);
-  takeover[t].former = (HAS(knownTeams, t) -> takeover[t].former & knownTeams : 0);
+inline clearFailover(t) {
+  failover[t].phase = UNUSED;
+  failover[t].owner = 0;
+  failover[t].replicas = 0;
+  failover[t].voted = 0;
+  failover[t].accepted = 0;
+  failover[t].isMerge = false;
+  setReplica(failover[t].replica, NONE, NONE, 0, 0);
+  failover[t].replicaSet = (HAS(knownReplicaSets, t) -> failover[t].replicaSet : 0);
+  failover[t].former = (HAS(knownReplicaSets, t) -> failover[t].former & knownReplicaSets : 0);
   for (j : 0 .. NAMES - 1) {
-    takeover[t].generation[j] = (HAS(takeover[t].team, j) -> takeover[t].generation[j] : 0)
+    failover[t].generation[j] = (HAS(failover[t].replicaSet, j) -> failover[t].generation[j] : 0)
   }
 }
 

@@ -3,17 +3,17 @@
  * docs/internals/how-the-library-is-tested.md says what that proves.
  *
  * Each process may take any step that is possible, at any time or never. That covers delays, lost messages, pauses and
- * crashes. There is no membership: a takeover hears from any set of processes, and picks any team.
+ * crashes. There is no membership: a failover hears from any set of processes, and picks any replica set.
  *
- * A request and its answer are one step. So are all pages of an install, because a copy does not change after a
- * promise. Refusals and owners that resign are left out, because they only remove behaviour. No takeover
- * runs out of patience, and a merge of two branches keeps all rows.
+ * A request and its answer are one step. So are all pages of an install, because a replica does not change after a
+ * promise. Refusals and owners that resign are left out, because they only remove behaviour. No failover
+ * runs out of quorum timeout, and a merge of two branches keeps all rows.
  *
  * Each variant in variants.ts sets these constants:
- *   NAMES, TAKEOVERS, COMMANDS, RESTARTS, LEAVES   the bounds: at most 5, 5, 2, 3 and 2
- *   FIRST_TEAM     takeover 1 is complete, and its team has this size; 0 for a new shard
- *   MAX_TEAM       the most members that a later team may have: 1, 2 or 3
- *   SHARED_EPOCH   this takeover has the same epoch as the one before it; 0 for none
+ *   NAMES, FAILOVERS, COMMANDS, RESTARTS, LEAVES   the bounds: at most 5, 5, 2, 3 and 2
+ *   FIRST_REPLICA_SET     failover 1 is complete, and its replica set has this size; 0 for a new shard
+ *   MAX_REPLICA_SET       the most members that a later replica set may have: 1, 2 or 3
+ *   SHARED_EPOCH   this failover has the same epoch as the one before it; 0 for none
  *   RUNS           which runs to explore, see runs.pml
  *   WITHOUT        the rule to remove, see rules.pml
  */
@@ -22,7 +22,7 @@
 #include "runs.pml"
 #include "properties.pml"
 #include "quorum.pml"
-#include "takeover.pml"
+#include "failover.pml"
 #include "commands.pml"
 #include "leaves.pml"
 
@@ -34,10 +34,10 @@ inline restart(n) {
   endProcess(n)
 }
 
-#define STEPS_OF_TAKEOVER(t, n) \
-  :: atomic { CAN_BEGIN(t, n) -> CHOOSE_TEAM_AT_BEGIN(t, n); d_step { begin(t, n) } } \
+#define STEPS_OF_FAILOVER(t, n) \
+  :: atomic { CAN_BEGIN(t, n) -> CHOOSE_REPLICA_SET_AT_BEGIN(t, n); d_step { begin(t, n) } } \
   :: d_step { CAN_PROMISE(t, n) -> promise(t, n) } \
-  :: atomic { CAN_DECIDE(t, n) -> CHOOSE_TEAM_AT_DECISION(t, n); d_step { decide(t, n) } } \
+  :: atomic { CAN_DECIDE(t, n) -> CHOOSE_REPLICA_SET_AT_DECISION(t, n); d_step { decide(t, n) } } \
   :: d_step { CAN_INSTALL(t, n) -> install(t, n) } \
   :: d_step { CAN_ACCEPT(t, n) -> acceptConfig(t, n) } \
   :: d_step { CAN_SERVE(t, n) -> serve(t, n) } \
@@ -52,37 +52,37 @@ proctype Name(byte n) {
   :: d_step { CAN_RESTART(n) -> restart(n) }
   :: d_step { CAN_LEAVE(n) -> leave(n) }; break
 #if RUNS == SORTED_BY_EPOCH
-  STEPS_OF_TAKEOVER(current, n)
+  STEPS_OF_FAILOVER(current, n)
   :: d_step { n == 0 && CAN_END_EPOCH -> endEpoch() }
 #else
-#if FIRST_TEAM == 0
-  STEPS_OF_TAKEOVER(1, n)
+#if FIRST_REPLICA_SET == 0
+  STEPS_OF_FAILOVER(1, n)
 #endif
-  STEPS_OF_TAKEOVER(2, n)
-#if TAKEOVERS >= 3
-  STEPS_OF_TAKEOVER(3, n)
+  STEPS_OF_FAILOVER(2, n)
+#if FAILOVERS >= 3
+  STEPS_OF_FAILOVER(3, n)
 #endif
-#if TAKEOVERS >= 4
-  STEPS_OF_TAKEOVER(4, n)
+#if FAILOVERS >= 4
+  STEPS_OF_FAILOVER(4, n)
 #endif
-#if TAKEOVERS >= 5
-  STEPS_OF_TAKEOVER(5, n)
+#if FAILOVERS >= 5
+  STEPS_OF_FAILOVER(5, n)
 #endif
 #endif
   od
 }
 
 /* Process 0 is the owner, 1 the backup and 2 the witness. No other process knows the shard. */
-inline completeFirstTakeover() {
-  takeover[1].phase = SERVED;
-  takeover[1].team = FIRST(FIRST_TEAM);
-  takeover[1].holders = FIRST(FIRST_TEAM) & FIRST(2);
-  for (i : 0 .. FIRST_TEAM - 1) {
+inline completeFirstFailover() {
+  failover[1].phase = SERVED;
+  failover[1].replicaSet = FIRST(FIRST_REPLICA_SET);
+  failover[1].replicas = FIRST(FIRST_REPLICA_SET) & FIRST(2);
+  for (i : 0 .. FIRST_REPLICA_SET - 1) {
     process[i].promised = 1;
     process[i].config = 1;
     process[i].isReleased = true;
-    process[i].copy.installedBy = HAS(takeover[1].holders, i);
-    process[i].copy.branch = HAS(takeover[1].holders, i)
+    process[i].replica.installedBy = HAS(failover[1].replicas, i);
+    process[i].replica.branch = HAS(failover[1].replicas, i)
   }
   process[0].serves = 1;
   lastServed = 1
@@ -91,8 +91,8 @@ inline completeFirstTakeover() {
 init {
   byte n;
   atomic {
-#if FIRST_TEAM > 0
-    d_step { completeFirstTakeover() };
+#if FIRST_REPLICA_SET > 0
+    d_step { completeFirstFailover() };
 #endif
     for (n : 0 .. NAMES - 1) { run Name(n) }
   }

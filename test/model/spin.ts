@@ -30,12 +30,12 @@ export const installSpin = (): void => {
 
 const constantsOf = ({ bounds, without }: Variant): string[] => [
   `-DNAMES=${bounds.names}`,
-  `-DTAKEOVERS=${bounds.takeovers}`,
+  `-DFAILOVERS=${bounds.failovers}`,
   `-DCOMMANDS=${bounds.commands}`,
   `-DRESTARTS=${bounds.restarts}`,
   `-DLEAVES=${bounds.leaves}`,
-  `-DFIRST_TEAM=${bounds.firstTeam}`,
-  `-DMAX_TEAM=${bounds.maxTeam}`,
+  `-DFIRST_REPLICA_SET=${bounds.firstReplicaSet}`,
+  `-DMAX_REPLICA_SET=${bounds.maxReplicaSet}`,
   `-DSHARED_EPOCH=${bounds.sharedEpoch}`,
   `-DRUNS=${bounds.runs}`,
   `-DWITHOUT=${without ?? 0}`,

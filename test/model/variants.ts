@@ -3,12 +3,12 @@
 /** The constants that shard.pml explains. */
 export interface Bounds {
   readonly names: number
-  readonly takeovers: number
+  readonly failovers: number
   readonly commands: number
   readonly restarts: number
   readonly leaves: number
-  readonly firstTeam: number
-  readonly maxTeam: number
+  readonly firstReplicaSet: number
+  readonly maxReplicaSet: number
   readonly sharedEpoch: number
   readonly runs: 'EVERY_ORDER' | 'SORTED_BY_EPOCH' | 'CLOCK_AHEAD'
 }
@@ -24,19 +24,19 @@ export interface Variant {
 
 const defaults: Bounds = {
   names: 3,
-  takeovers: 3,
+  failovers: 3,
   commands: 1,
   restarts: 0,
   leaves: 0,
-  firstTeam: 3,
-  maxTeam: 3,
+  firstReplicaSet: 3,
+  maxReplicaSet: 3,
   sharedEpoch: 0,
   runs: 'EVERY_ORDER',
 }
 const sorted = { runs: 'SORTED_BY_EPOCH' } as const
-const clockAhead = { takeovers: 5, restarts: 2, firstTeam: 2, maxTeam: 1, runs: 'CLOCK_AHEAD' } as const
-const youngerMembers = { restarts: 1, firstTeam: 0, maxTeam: 1 }
-const loneOwner = { names: 2, leaves: 1, firstTeam: 1 }
+const clockAhead = { failovers: 5, restarts: 2, firstReplicaSet: 2, maxReplicaSet: 1, runs: 'CLOCK_AHEAD' } as const
+const youngerMembers = { restarts: 1, firstReplicaSet: 0, maxReplicaSet: 1 }
+const loneOwner = { names: 2, leaves: 1, firstReplicaSet: 1 }
 
 const holds = (name: string, bounds: Partial<Bounds>): Variant => ({
   name,
@@ -51,49 +51,55 @@ const long = (variant: Variant): Variant => ({ ...variant, isLong: true })
 
 export const variants: readonly Variant[] = [
   holds('three-names', { commands: 2, restarts: 1 }),
-  holds('team-of-two', { restarts: 2, firstTeam: 2 }),
+  holds('replica-set-of-two', { restarts: 2, firstReplicaSet: 2 }),
   holds('shared-epoch', { restarts: 1, sharedEpoch: 3 }),
-  holds('new-shard', { names: 2, restarts: 2, firstTeam: 0 }),
+  holds('new-shard', { names: 2, restarts: 2, firstReplicaSet: 0 }),
   holds('younger-members', youngerMembers),
-  holds('two-leaves', { leaves: 2, firstTeam: 2 }),
+  holds('two-leaves', { leaves: 2, firstReplicaSet: 2 }),
   holds('clock-ahead', clockAhead),
   holds('sorted-four-names', { ...sorted, names: 4, restarts: 1 }),
-  long(holds('younger-teams', { firstTeam: 0 })),
+  long(holds('younger-replica-sets', { firstReplicaSet: 0 })),
   long(holds('three-names-two-restarts', { commands: 2, restarts: 2 })),
-  long(holds('sorted-four-takeovers', { ...sorted, takeovers: 4, restarts: 2, firstTeam: 2 })),
-  long(holds('sorted-five-takeovers', { ...sorted, takeovers: 5, restarts: 1, firstTeam: 1, maxTeam: 1 })),
+  long(holds('sorted-four-failovers', { ...sorted, failovers: 4, restarts: 2, firstReplicaSet: 2 })),
+  long(holds('sorted-five-failovers', { ...sorted, failovers: 5, restarts: 1, firstReplicaSet: 1, maxReplicaSet: 1 })),
 
-  failsWithout('commandWaitsForBackup', { takeovers: 2 }),
-  failsWithout('readWaitsForBackup', { takeovers: 2 }),
-  failsWithout('backupChecksEpoch', { takeovers: 2 }),
-  failsWithout('backupChecksVersion', { takeovers: 2, commands: 2 }),
+  failsWithout('commandWaitsForBackup', { failovers: 2 }),
+  failsWithout('readWaitsForBackup', { failovers: 2 }),
+  failsWithout('backupChecksEpoch', { failovers: 2 }),
+  failsWithout('backupChecksVersion', { failovers: 2, commands: 2 }),
 
-  failsWithout('takeoverNeedsQuorum', { takeovers: 2 }),
-  failsWithout('halfNeedsRestart', { ...sorted, names: 2, firstTeam: 2 }),
-  failsWithout('restartIsNewProcess', { takeovers: 2, restarts: 1 }),
+  failsWithout('failoverNeedsQuorum', { failovers: 2 }),
+  failsWithout('halfNeedsRestart', { ...sorted, names: 2, firstReplicaSet: 2 }),
+  failsWithout('restartIsNewProcess', { failovers: 2, restarts: 1 }),
   failsWithout('restartIsLaterProcess', clockAhead),
-  failsWithout('newShardWaitsForNamed', { takeovers: 2, firstTeam: 0 }),
-  failsWithout('votesNameOlderMembers', { takeovers: 2, firstTeam: 0 }),
-  failsWithout('votesNamePromisedTeams', youngerMembers),
+  failsWithout('newShardWaitsForNamed', { failovers: 2, firstReplicaSet: 0 }),
+  failsWithout('votesNameOlderMembers', { failovers: 2, firstReplicaSet: 0 }),
+  failsWithout('votesNamePromisedReplicaSets', youngerMembers),
   failsWithout('lossWaitsForAll', { ...sorted, restarts: 1 }),
 
-  failsWithout('ownerPromisesFirst', { names: 2, restarts: 2, firstTeam: 0 }),
+  failsWithout('ownerPromisesFirst', { names: 2, restarts: 2, firstReplicaSet: 0 }),
   failsWithout('promiseNeedsHigherEpoch', { sharedEpoch: 3 }),
-  failsWithout('promiseStopsOwner', { takeovers: 2 }),
+  failsWithout('promiseStopsOwner', { failovers: 2 }),
   failsWithout('newestConfigCounts', sorted),
-  failsWithout('newestCopyCounts', sorted),
-  failsWithout('formerTeamsCount', { ...sorted, takeovers: 4, maxTeam: 1 }),
-  failsWithout('lossKeepsFormerTeams', { ...sorted, takeovers: 5, restarts: 1, firstTeam: 1, maxTeam: 1 }),
-  failsWithout('lossIsReported', { ...sorted, takeovers: 2, restarts: 2 }),
+  failsWithout('newestReplicaCounts', sorted),
+  failsWithout('formerReplicaSetsCount', { ...sorted, failovers: 4, maxReplicaSet: 1 }),
+  failsWithout('lossKeepsFormerReplicaSets', {
+    ...sorted,
+    failovers: 5,
+    restarts: 1,
+    firstReplicaSet: 1,
+    maxReplicaSet: 1,
+  }),
+  failsWithout('lossIsReported', { ...sorted, failovers: 2, restarts: 2 }),
   failsWithout('installChecksEpoch', {}),
   failsWithout('ownerInstallsLast', loneOwner),
   failsWithout('acceptChecksEpoch', {}),
   failsWithout('acceptFollowsInstall', sorted),
   failsWithout('serveFollowsAccept', sorted),
-  failsWithout('learnFollowsServe', { ...sorted, takeovers: 4, maxTeam: 1 }),
+  failsWithout('learnFollowsServe', { ...sorted, failovers: 4, maxReplicaSet: 1 }),
   failsWithout('learnChecksEpoch', {}),
-  failsWithout('learnChecksBranch', { names: 2, restarts: 2, firstTeam: 0, maxTeam: 1 }),
+  failsWithout('learnChecksBranch', { names: 2, restarts: 2, firstReplicaSet: 0, maxReplicaSet: 1 }),
 
   failsWithout('voterStays', loneOwner),
-  failsWithout('offeredTeamCounts', loneOwner),
+  failsWithout('offeredReplicaSetCounts', loneOwner),
 ]

@@ -12,8 +12,8 @@ export const unavailable = (context: EntitiesContext): Failure & { readonly caus
 })
 
 const whyUnavailable = ({ placement, role, timeoutMs }: EntitiesContext): string => {
-  const [stranger] = placement.strangers
-  if (stranger !== undefined) return stranger.message
+  const [incompatiblePeer] = placement.incompatiblePeers
+  if (incompatiblePeer !== undefined) return incompatiblePeer.message
   return role !== undefined && placement.candidates.length === 0
     ? `no process with the role ${show(role)} has these entities`
     : `no owner has taken it within ${timeoutMs} ms`

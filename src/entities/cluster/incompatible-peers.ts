@@ -27,14 +27,14 @@ export class IncompatiblePeers {
     return this.#listings.values$(listingKey)
   }
 
-  /** Says why a member is a stranger. `undefined` if it is none. */
+  /** Says why a member is an incompatible peer. `undefined` if it is none. */
   diagnose(peer: PeerName, announcement: Announcement): Report | undefined {
     if (announcement.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, announcement.version)
-    if (announcement.kind !== 'marker') return undefined
-    // Its voters could not answer, so a takeover would go on without them after its patience.
+    if (announcement.kind !== 'registration') return undefined
+    // Its voters could not answer, so a failover would go on without them after its quorum timeout.
     const listing = readListing(this.#listings.value(peer, listingKey))
     if (listing?.isUnreadable) return this.#otherFormat(peer, messagesFormat, listing.format)
-    return announcement.marker.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
+    return announcement.registration.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
   }
 
   #otherFormat(peer: PeerName, format: Format, version: unknown): Report {

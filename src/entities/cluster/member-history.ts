@@ -8,14 +8,14 @@ interface Acquaintance {
   readonly process: Process
   /** When it failed or left, by the scheduler. `undefined` unless that has happened since it was last live. */
   readonly downSinceMs?: number
-  readonly farewell?: Deregistration
+  readonly deregistration?: Deregistration
 }
 
 const maxAcquaintances = 1024
 
 /**
  * Remembers the processes that may have held shards. One that is gone may have handed over to peers that this node does not know, and
- * the node forgets a member that has left sooner than a takeover runs out of patience.
+ * the node forgets a member that has left sooner than a failover runs out of quorum timeout.
  */
 export class MemberHistory {
   readonly #byName = new BoundedMap<PeerName, Acquaintance>(maxAcquaintances)
@@ -25,8 +25,8 @@ export class MemberHistory {
     private readonly time: Pick<Namespace, 'clock' | 'scheduler'>,
   ) {}
 
-  /** Notes a member with a marker. One that had left before this node met it does not count. */
-  noteMarker({ name, status, since }: Peer, process: Process): void {
+  /** Notes a member with a registration. One that had left before this node met it does not count. */
+  noteRegistration({ name, status, since }: Peer, process: Process): void {
     const known = this.#byName.get(name)
     const isNewlyDown = known?.process === process ? known.downSinceMs === undefined : status === 'failed'
     if (status === 'alive') {
@@ -37,31 +37,31 @@ export class MemberHistory {
     }
   }
 
-  noteFarewell(name: PeerName, farewell: Deregistration): void {
+  noteDeregistration(name: PeerName, deregistration: Deregistration): void {
     const known = this.#byName.get(name)
-    if (known !== undefined) this.#byName.set(name, { process: known.process, farewell })
+    if (known !== undefined) this.#byName.set(name, { process: known.process, deregistration })
   }
 
   /** Whether a member has failed, left, or ended its entities. A member that this node has not heard of yet has not. */
   isGone(name: PeerName): boolean {
     const known = this.#byName.get(name)
     const status = this.gossip.members.get(name)?.status
-    return status === undefined ? known !== undefined : status !== 'alive' || known?.farewell !== undefined
+    return status === undefined ? known !== undefined : status !== 'alive' || known?.deregistration !== undefined
   }
 
-  /** How long ago a process failed or left without a farewell. It is 0 for each other process. */
+  /** How long ago a process failed or left without a deregistration. It is 0 for each other process. */
   downForMs(process: Process): number {
     const known = this.#byName.get(nameOf(process))
     if (known?.process !== process || known.downSinceMs === undefined) return 0
     return this.time.scheduler.now() - known.downSinceMs
   }
 
-  /** The members that are gone, except those whose farewell shows that they have not passed this shard on. */
+  /** The members that are gone, except those whose deregistration shows that they have not passed this shard on. */
   goneWith(shard: number): PeerName[] {
-    return this.#goneWhere(({ farewell }) => farewell?.sharedShards.includes(shard) ?? true)
+    return this.#goneWhere(({ deregistration }) => deregistration?.sharedShards.includes(shard) ?? true)
   }
 
-  /** The members that have failed or left without a farewell within this time. */
+  /** The members that have failed or left without a deregistration within this time. */
   lostWithin(ms: number): PeerName[] {
     const fromMs = this.time.scheduler.now() - ms
     return this.#goneWhere(({ downSinceMs = -Infinity }) => downSinceMs > fromMs)

@@ -50,8 +50,8 @@ interface Live {
   readonly isEnding: boolean
 }
 
-/** A farewell expires, because its node may stay. Its peers remember it. */
-const farewellLifeMs = 60_000
+/** A deregistration expires, because its node may stay. Its peers remember it. */
+const deregistrationLifeMs = 60_000
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
@@ -68,7 +68,7 @@ export class Placement {
   /** Whether this node has heard from all peers that it knew when it began. */
   hasHeardPeers = false
   /** The live members with which this process cannot share entities. While there is one, no process is a candidate. */
-  strangers: readonly Report[] = []
+  incompatiblePeers: readonly Report[] = []
   /** Whether half of the members that may hold shards have failed, or more. */
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
@@ -78,8 +78,8 @@ export class Placement {
   /** The members that this node knew by the time that it had heard from its peers. All others know this process from their start. */
   #olderMembers: ReadonlySet<PeerName> = new Set()
   readonly #acquaintances: MemberHistory
-  readonly #strangers: IncompatiblePeers
-  readonly #teams = new BehaviorSubject<readonly ReplicaSet[]>([])
+  readonly #incompatiblePeers: IncompatiblePeers
+  readonly #replicaSets = new BehaviorSubject<readonly ReplicaSet[]>([])
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
   readonly #key: string
@@ -88,49 +88,49 @@ export class Placement {
 
   /** Emits when any of the properties may have changed. */
   readonly changed$ = this.#changed.asObservable()
-  /** Emits when a process is live again after so long that either side may have begun a branch. The teams have changed before. */
+  /** Emits when a process is live again after so long that either side may have begun a branch. The replica sets have changed before. */
   readonly returned$ = this.#returned.asObservable()
 
   constructor(
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly settings: Pick<Settings, 'role' | 'patienceMs' | 'store'>,
+    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'store'>,
   ) {
     this.#key = registrationPrefix + type
     this.#acquaintances = new MemberHistory(gossip, keys)
-    this.#strangers = new IncompatiblePeers(gossip, type, this.#hasStore)
+    this.#incompatiblePeers = new IncompatiblePeers(gossip, type, this.#hasStore)
   }
 
-  /** The members that may be cut off with a newer copy of any shard. None of them counts for longer than the patience. */
+  /** The members that may be cut off with a newer replica of any shard. None of them counts for longer than the quorum timeout. */
   get awaited(): readonly PeerName[] {
-    return [...this.#unheard, ...this.#acquaintances.lostWithin(this.settings.patienceMs)]
+    return [...this.#unheard, ...this.#acquaintances.lostWithin(this.settings.quorumTimeoutMs)]
   }
 
   /**
    * The members that may have a configuration of a shard for which this process has none. A younger member begins no shard without a
-   * promise of this process. So it counts only if it was in such a team, and members that keep joining delay no first takeover.
+   * promise of this process. So it counts only if it was in such a replica set, and members that keep joining delay no first failover.
    */
   mayKnow(shard: number, promisedVoters: ReadonlySet<PeerName>): readonly PeerName[] {
     const live = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name) || promisedVoters.has(name))
     return [...new Set([...live, ...this.missing, ...this.#acquaintances.goneWith(shard)])]
   }
 
-  teamOf(shard: number): ReplicaSet {
-    return this.#teams.value[shard] ?? []
+  replicaSetOf(shard: number): ReplicaSet {
+    return this.#replicaSets.value[shard] ?? []
   }
 
-  /** The present team, and then its changes. */
-  teamOf$(shard: number): Observable<ReplicaSet> {
-    return this.#teams.pipe(
-      map(() => this.teamOf(shard)),
+  /** The present replica set, and then its changes. */
+  replicaSetOf$(shard: number): Observable<ReplicaSet> {
+    return this.#replicaSets.pipe(
+      map(() => this.replicaSetOf(shard)),
       distinctUntilChanged(isSameReplicaSet),
     )
   }
 
   /** The present owner, and then its changes. `undefined` while no process can hold shards. */
   ownerOf$(shard: number): Observable<Process | undefined> {
-    return this.teamOf$(shard).pipe(map(ownerIn), distinctUntilChanged())
+    return this.replicaSetOf$(shard).pipe(map(ownerIn), distinctUntilChanged())
   }
 
   /** Whether a member has failed, left, or ended its entities. */
@@ -138,11 +138,11 @@ export class Placement {
     return this.#acquaintances.isGone(name)
   }
 
-  /** Publishes the marker of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
+  /** Publishes the registration of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
   follow$(): Observable<never> {
     this.self = newProcess(this.gossip.name)
-    // A process that starts among strangers ends. Its marker would stop them until then.
-    const published$ = this.#findStrangers().length > 0 ? of(undefined) : this.#publish$()
+    // A process that starts among incompatible peers ends. Its registration would stop them until then.
+    const published$ = this.#findIncompatiblePeers().length > 0 ? of(undefined) : this.#publish$()
     return published$.pipe(switchMap(() => this.#followMembers$()))
   }
 
@@ -152,15 +152,15 @@ export class Placement {
     return this.#publish$()
   }
 
-  /** Replaces the marker for good. */
-  withdraw(farewell: Deregistration): void {
+  /** Replaces the registration for good. */
+  withdraw(deregistration: Deregistration): void {
     if (this.#isWithdrawn) return
     this.#isWithdrawn = true
     if (this.keys.get(this.#key) === undefined) return
     try {
-      this.keys.set(this.#key, encodeAnnouncement(farewell), { ttlMs: farewellLifeMs })
+      this.keys.set(this.#key, encodeAnnouncement(deregistration), { ttlMs: deregistrationLifeMs })
     } catch {
-      // The node is full. Peers need a farewell only for a shard that has had no takeover yet.
+      // The node is full. Peers need a deregistration only for a shard that has had no failover yet.
       this.keys.delete(this.#key)
     }
   }
@@ -169,8 +169,8 @@ export class Placement {
     return written$(this.keys, () => {
       const own = this.gossip.members.get(this.gossip.name)
       if (this.#isWithdrawn || this.self === '' || own === undefined || !this.#hasRole(own)) return
-      const marker = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
-      this.keys.set(this.#key, encodeAnnouncement(marker))
+      const registration = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
+      this.keys.set(this.#key, encodeAnnouncement(registration))
     })
   }
 
@@ -182,8 +182,8 @@ export class Placement {
     const changes$ = combineLatest({
       unheard: unheard$,
       members: gossip.members$,
-      markers: keys.values$(this.#key),
-      strangers: this.#strangers.changed$,
+      registrations: keys.values$(this.#key),
+      incompatiblePeers: this.#incompatiblePeers.changed$,
     })
     return changes$.pipe(perform(({ unheard }) => this.#update(unheard)))
   }
@@ -197,26 +197,28 @@ export class Placement {
   }
 
   #update(unheard: readonly PeerName[]): void {
-    const hasMarker = (member: Peer): boolean => mayHold(this.#announcementOf(member))
-    const members = [...this.gossip.members.values()].filter((member) => hasMarker(member) || this.#hasRole(member))
+    const hasRegistration = (member: Peer): boolean => mayHold(this.#announcementOf(member))
+    const members = [...this.gossip.members.values()].filter(
+      (member) => hasRegistration(member) || this.#hasRole(member),
+    )
     const alive = members.filter(({ status }) => status === 'alive')
     const failed = members.filter(({ status }) => status === 'failed')
-    this.strangers = this.#findStrangers()
+    this.incompatiblePeers = this.#findIncompatiblePeers()
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
     this.isSelfLive = this.live.includes(this.self)
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
-    const missing = this.isMinority ? failed : failed.filter(hasMarker)
+    const missing = this.isMinority ? failed : failed.filter(hasRegistration)
     this.missing = [...unheard, ...missing.map(({ name }) => name)]
     // The update that reports the last peer as heard is the first one that has all of its members.
     if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
     this.hasHeardPeers = unheard.length === 0
     this.#unheard = unheard
-    // Half of the patience is enough, because the other side may have noticed the partition sooner.
-    const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.patienceMs / 2)
+    // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner.
+    const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.quorumTimeoutMs / 2)
     for (const member of this.gossip.members.values()) this.#remember(member)
-    this.#place(this.strangers.length > 0 ? [] : candidatesAmong(live))
+    this.#place(this.incompatiblePeers.length > 0 ? [] : candidatesAmong(live))
     if (hasReturn) this.#returned.next()
     this.#changed.next()
   }
@@ -234,23 +236,26 @@ export class Placement {
     return decodeAnnouncement(this.keys.value(name, this.#key))
   }
 
-  #findStrangers(): Report[] {
+  #findIncompatiblePeers(): Report[] {
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
-    return alive.flatMap((peer) => this.#strangers.diagnose(peer.name, this.#announcementOf(peer)) ?? [])
+    return alive.flatMap((peer) => this.#incompatiblePeers.diagnose(peer.name, this.#announcementOf(peer)) ?? [])
   }
 
   #asLive(member: Peer): Live | undefined {
     const { name, zone, isReady, isDraining } = member
     const announcement = this.#announcementOf(member)
-    if (announcement.kind !== 'marker' || this.strangers.some(({ peer }) => peer === name)) return undefined
-    const { process, isClosing } = announcement.marker
+    if (announcement.kind !== 'registration' || this.incompatiblePeers.some(({ peer }) => peer === name))
+      return undefined
+    const { process, isClosing } = announcement.registration
     return { process, zone, isReady, isEnding: isDraining || isClosing }
   }
 
   #remember(member: Peer): void {
     const announcement = this.#announcementOf(member)
-    if (announcement.kind === 'marker') this.#acquaintances.noteMarker(member, announcement.marker.process)
-    if (announcement.kind === 'farewell') this.#acquaintances.noteFarewell(member.name, announcement.farewell)
+    if (announcement.kind === 'registration')
+      this.#acquaintances.noteRegistration(member, announcement.registration.process)
+    if (announcement.kind === 'deregistration')
+      this.#acquaintances.noteDeregistration(member.name, announcement.deregistration)
   }
 
   #place(candidates: readonly Live[]): void {
@@ -262,7 +267,7 @@ export class Placement {
     const names = [...byName.keys()]
     const rankedFor = (shard: number): Live[] =>
       rankedByScore(`${this.type}/${shard}`, names).flatMap((name) => byName.get(name) ?? [])
-    this.#teams.next(Array.from({ length: shardCount }, (_, shard) => teamAmong(rankedFor(shard))))
+    this.#replicaSets.next(Array.from({ length: shardCount }, (_, shard) => replicaSetAmong(rankedFor(shard))))
   }
 }
 
@@ -279,7 +284,7 @@ const candidatesAmong = (live: readonly Live[]): readonly Live[] => {
 }
 
 /** The first process of each zone comes before all others. So the voters are in different zones where there are enough. */
-const teamAmong = (ranked: readonly Live[]): ReplicaSet => {
+const replicaSetAmong = (ranked: readonly Live[]): ReplicaSet => {
   const firstByZone = new Map<string, Live>()
   for (const candidate of ranked) if (!firstByZone.has(candidate.zone)) firstByZone.set(candidate.zone, candidate)
   const preferred = new Set([...firstByZone.values(), ...ranked])

@@ -1,9 +1,9 @@
-/** The terms that all parts of entities share: shards, processes and teams. docs/internals/how-an-entity-moves.md explains them. */
+/** The terms that all parts of entities share: shards, processes and replica sets. docs/internals/how-an-entity-moves.md explains them. */
 import type { PeerName } from '../../index.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { randomId } from '../../lib/random.js'
 
-/** Entities move in groups, because one takeover for each would take too long. */
+/** Entities move in groups, because one failover for each would take too long. */
 export const shardCount = 64
 
 export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
@@ -18,17 +18,17 @@ export const newProcess = (name: PeerName): Process => `${randomId(6)} ${name}`
 
 export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
 
-/** The voters of a shard, in this order: its owner, its backup, and a witness without a copy. A small cluster lacks the last ones. */
+/** The voters of a shard, in this order: its owner, its backup, and a witness without a replica. A small cluster lacks the last ones. */
 export type ReplicaSet = readonly Process[]
 
 export const replicaSetSize = 3
 
-export const ownerIn = (team: ReplicaSet): Process | undefined => team[0]
+export const ownerIn = (replicaSet: ReplicaSet): Process | undefined => replicaSet[0]
 
-export const backupIn = (team: ReplicaSet): Process | undefined => team[1]
+export const backupIn = (replicaSet: ReplicaSet): Process | undefined => replicaSet[1]
 
-/** The voters that have a copy. */
-export const replicasIn = (team: ReplicaSet): ReplicaSet => team.slice(0, 2)
+/** The voters that have a replica. */
+export const replicasIn = (replicaSet: ReplicaSet): ReplicaSet => replicaSet.slice(0, 2)
 
 export const isSameReplicaSet = (a: ReplicaSet, b: ReplicaSet): boolean =>
   a.length === b.length && a.every((process, i) => process === b[i])

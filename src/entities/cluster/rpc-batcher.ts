@@ -23,7 +23,7 @@ export type AnswerTo<K extends Kind> = Answer<ReplicationRpcs[K]['response']>
 
 /**
  * Takes the answer to a step, once. A command waits in this way all along its path, from the caller to the backup. Only bundles and
- * takeovers are streams, because a subscription for each of a command's steps would take about a quarter of the CPU.
+ * failovers are streams, because a subscription for each of a command's steps would take about a quarter of the CPU.
  */
 export type Respond<K extends Kind> = (answer: AnswerTo<K>) => void
 
@@ -44,7 +44,7 @@ interface Bundle {
   readonly key: string
   readonly to: Process
   readonly kind: Kind
-  readonly steps: unknown[]
+  readonly requests: unknown[]
   readonly waiting: ((answer: Answer<never>) => void)[]
   length: number
   /** The wait before it is sent. */
@@ -67,38 +67,38 @@ export class RpcBatcher {
     private readonly messages: TypeMessages,
     private readonly scheduler: SchedulerLike,
     private readonly self: () => Process,
-    private readonly reports: { noteUnknownStep(peer: PeerName, kind: string): void },
+    private readonly reports: { noteUnknownRpc(peer: PeerName, kind: string): void },
     private readonly timeoutMs?: number,
   ) {}
 
   /** Sends a step. Steps with the same receiver, kind and group keep their order. */
-  ask<K extends Kind>(to: Process, kind: K, step: RequestOf<K>, respond: Respond<K>, packing: Packing = {}): void {
+  ask<K extends Kind>(to: Process, kind: K, request: RequestOf<K>, respond: Respond<K>, packing: Packing = {}): void {
     const { length = 0, group = '', collectMs = 0 } = packing
     const key = kind + to + group
     const bundle = this.#open.get(key) ?? this.#begin(key, to, kind, collectMs)
-    bundle.steps.push(step)
+    bundle.requests.push(request)
     bundle.waiting.push(respond)
     bundle.length += length
     if (bundle.length >= fullLength) this.#send(bundle)
   }
 
   /** Sends a step at the first subscription, and emits the answer. */
-  ask$<K extends Kind>(to: Process, kind: K, step: RequestOf<K>, packing?: Packing): Observable<AnswerTo<K>> {
-    return bindCallback((respond: Respond<K>) => this.ask(to, kind, step, respond, packing))()
+  ask$<K extends Kind>(to: Process, kind: K, request: RequestOf<K>, packing?: Packing): Observable<AnswerTo<K>> {
+    return bindCallback((respond: Respond<K>) => this.ask(to, kind, request, respond, packing))()
   }
 
   /** Answers the steps that are meant for this process, and refuses those for an earlier one with its name. */
   answer(handlers: RpcHandlers): void {
-    this.messages.answer('steps', ({ to, kind, steps }, { peer }) => {
-      if (to !== this.self()) return steps.map(() => refused)
-      if (Object.hasOwn(handlers, kind)) return answersTo$(steps, handlers[kind] as StepHandler)
-      this.reports.noteUnknownStep(peer, kind)
-      return steps.map(() => refused)
+    this.messages.answer('rpcs', ({ to, kind, requests }, { peer }) => {
+      if (to !== this.self()) return requests.map(() => refused)
+      if (Object.hasOwn(handlers, kind)) return answersTo$(requests, handlers[kind] as RequestHandler)
+      this.reports.noteUnknownRpc(peer, kind)
+      return requests.map(() => refused)
     })
   }
 
   #begin(key: string, to: Process, kind: Kind, collectMs: number): Bundle {
-    const bundle: Bundle = { key, to, kind, steps: [], waiting: [], length: 0, timer: Subscription.EMPTY }
+    const bundle: Bundle = { key, to, kind, requests: [], waiting: [], length: 0, timer: Subscription.EMPTY }
     const collected$ = timer(collectMs, this.scheduler)
     const before$ = this.#inFlight.get(key)
     const due$ = before$ === undefined ? collected$ : this.#after$(before$, kind, collected$)
@@ -116,7 +116,7 @@ export class RpcBatcher {
     return isUrgent ? race(answered$, timer(maxFillMs, this.scheduler)) : answered$
   }
 
-  #send({ key, to, kind, steps, waiting, timer }: Bundle): void {
+  #send({ key, to, kind, requests, waiting, timer }: Bundle): void {
     const answered = new AsyncSubject<readonly Answer<unknown>[]>()
     timer.unsubscribe()
     this.#open.delete(key)
@@ -126,8 +126,8 @@ export class RpcBatcher {
       waiting.forEach((respond, i) => respond((answers[i] ?? inDoubt) as Answer<never>))
     })
     this.messages
-      .request$(nameOf(to), 'steps', { to, kind, steps }, this.timeoutMs)
-      .pipe(catchError((error: unknown) => of(steps.map(() => answerFor(error)))))
+      .request$(nameOf(to), 'rpcs', { to, kind, requests }, this.timeoutMs)
+      .pipe(catchError((error: unknown) => of(requests.map(() => answerFor(error)))))
       .subscribe(answered)
   }
 }
@@ -139,15 +139,15 @@ const answerFor = (error: unknown): Answer<never> => {
   return error.code === 'GONE' ? { kind: 'gone' } : inDoubt
 }
 
-type StepHandler = (request: unknown, respond: (answer: Answer<unknown>) => void) => TeardownLogic
+type RequestHandler = (request: unknown, respond: (answer: Answer<unknown>) => void) => TeardownLogic
 
 /** Emits the answers to all steps of a bundle together. */
-const answersTo$ = (steps: readonly unknown[], handler: StepHandler) =>
+const answersTo$ = (requests: readonly unknown[], handler: RequestHandler) =>
   new Observable<readonly Answer<unknown>[]>((subscriber) => {
-    const answers: Answer<unknown>[] = steps.map(() => inDoubt)
-    let unanswered = steps.length
-    steps.forEach((step, i) => {
-      const work = handler(step, (answer) => {
+    const answers: Answer<unknown>[] = requests.map(() => inDoubt)
+    let unanswered = requests.length
+    requests.forEach((request, i) => {
+      const work = handler(request, (answer) => {
         answers[i] = answer
         unanswered -= 1
         if (unanswered > 0) return

@@ -12,15 +12,15 @@ import type { Process, ReplicaSet } from './replica-set.js'
  */
 export const fullLength = 64 * 1024
 
-/** Each takeover of a shard begins a higher epoch. A process refuses each step of an epoch once it has promised a higher one. */
+/** Each failover of a shard begins a higher epoch. A process refuses each step of an epoch once it has promised a higher one. */
 export interface InEpoch {
   readonly shard: number
   readonly epoch: number
 }
 
 /**
- * A random number that names one line of a shard's history. Within a branch, a newer copy has all committed changes of an older one. A
- * takeover that cannot promise this begins a new branch.
+ * A random number that names one line of a shard's history. Within a branch, a newer replica has all committed changes of an older one. A
+ * failover that cannot promise this begins a new branch.
  */
 export type Branch = number
 
@@ -52,7 +52,7 @@ export interface Written<State = string | null> {
   readonly addedEvents?: EntityRecord['events'] | undefined
 }
 
-/** What an owner does to its copy in one step, and its backup after it. */
+/** What an owner does to its replica in one step, and its backup after it. */
 export interface Change<State = string | null> {
   readonly written?: readonly Written<State>[] | undefined
   /** An event whose handler has succeeded. */
@@ -68,18 +68,21 @@ export interface Change<State = string | null> {
   readonly forgotten?: readonly Process[] | undefined
 }
 
-// Takeovers
+// Failovers
 
-/** The voters of a shard. The next takeover needs a majority of each team. */
+/** The voters of a shard. The next failover needs a majority of each replica set. */
 export interface Config extends InEpoch {
-  readonly team: ReplicaSet
-  /** The teams that are being replaced. They count until the release. */
-  readonly formerTeams: readonly ReplicaSet[]
+  readonly replicaSet: ReplicaSet
+  /** The replica sets that are being replaced. They count until the release. */
+  readonly formerReplicaSets: readonly ReplicaSet[]
 }
 
-export const replicaSetsOf = ({ team, formerTeams }: Config): readonly ReplicaSet[] => [team, ...formerTeams]
+export const replicaSetsOf = ({ replicaSet, formerReplicaSets }: Config): readonly ReplicaSet[] => [
+  replicaSet,
+  ...formerReplicaSets,
+]
 
-/** Describes the copy that a process holds. */
+/** Describes the replica that a process holds. */
 export interface Head {
   readonly process: Process
   readonly branch: Branch
@@ -89,9 +92,9 @@ export interface Head {
   readonly isEmpty: boolean
 }
 
-/** How long the takeovers of a shard have waited for the voters of one configuration. */
+/** How long the failovers of a shard have waited for the voters of one configuration. */
 export interface Wait {
-  /** The epoch of that configuration, or 0 if the takeovers have found none. */
+  /** The epoch of that configuration, or 0 if the failovers have found none. */
   readonly epoch: number
   readonly forMs: number
 }
@@ -107,16 +110,16 @@ export interface Vote {
 
 /** A process promises an epoch, unless it has promised that one or a higher one before. */
 export type PromiseResponse =
-  { readonly kind: 'promised'; readonly vote: Vote } | { readonly kind: 'outbid'; readonly epoch: number }
+  { readonly kind: 'promised'; readonly vote: Vote } | { readonly kind: 'preempted'; readonly epoch: number }
 
-/** Makes a process a holder, whose copy combines the sources. */
+/** Makes a process a replica, whose replica combines the sources. */
 export interface Installation {
   readonly config: Config
   readonly branch: Branch
   readonly sources: readonly Head[]
 }
 
-/** The result of a takeover whose owner has begun to serve. Its holders have all committed changes of the branch. */
+/** The result of a failover whose owner has begun to serve. Its replicas have all committed changes of the branch. */
 export interface Release {
   readonly config: Config
   readonly branch: Branch
@@ -129,15 +132,15 @@ export interface ReplicationRpcs extends DatabaseRpcs {
     response: { readonly branch: Branch; readonly results: DeduplicationRecord['results'] }
   }
   append: { request: InEpoch & { readonly version: number; readonly change: Change<StateUpdate> }; response: undefined }
-  promise: {
-    request: InEpoch & { readonly team: ReplicaSet; readonly wait?: Wait | undefined }
+  prepare: {
+    request: InEpoch & { readonly replicaSet: ReplicaSet; readonly wait?: Wait | undefined }
     response: PromiseResponse
   }
   install: { request: Installation; response: undefined }
   accept: { request: Config; response: undefined }
   learn: { request: Release; response: undefined }
-  /** From a voter that may have missed a takeover, with the epoch that it has promised and the branch of its copy. */
-  nudge: { request: InEpoch & { readonly branch: Branch | undefined }; response: Release }
+  /** From a voter that may have missed a failover, with the epoch that it has promised and the branch of its replica. */
+  catchUp: { request: InEpoch & { readonly branch: Branch | undefined }; response: Release }
 }
 
 /** How a step has ended. */
@@ -156,7 +159,7 @@ export const inDoubt: Answer<never> = { kind: 'inDoubt' }
 
 // Other requests and streams
 
-/** An entity on its way to a new holder. Its times of change and use are durations, so the clocks of the two machines do not matter. */
+/** An entity on its way to a new replica. Its times of change and use are durations, so the clocks of the two machines do not matter. */
 export interface EntityRow {
   readonly id: string
   readonly state: EntityRecord['state']
@@ -170,7 +173,7 @@ export interface EntityRow {
   readonly usedAgoMs: number
 }
 
-/** A part of a copy. */
+/** A part of a replica. */
 export interface Page {
   readonly entities: readonly EntityRow[]
   readonly deduplicationRecords: readonly (DeduplicationRecord & { readonly usedAgoMs: number })[]
@@ -190,13 +193,13 @@ export interface IdsPage {
 }
 
 export interface Topics extends DatabaseTopics {
-  steps: {
-    request: { readonly to: Process; readonly kind: keyof ReplicationRpcs; readonly steps: readonly unknown[] }
+  rpcs: {
+    request: { readonly to: Process; readonly kind: keyof ReplicationRpcs; readonly requests: readonly unknown[] }
     response: readonly Answer<unknown>[]
   }
   /** For a look-up: what the process knows about the entity with this id. */
   sight: { request: string; response: EntityStatus }
-  /** The next page of a copy. */
+  /** The next page of a replica. */
   page: { request: InEpoch; response: Page }
   /** A stream that emits as soon as the process serves the shard. */
   serving: { request: { readonly to: Process; readonly shard: number }; response: true }

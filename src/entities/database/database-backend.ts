@@ -13,7 +13,7 @@ import type { Store } from '../../storage/store.js'
 /** Entities with a store: the database is the second copy, and compare-and-set on the version of a row decides between owners. */
 export class DatabaseBackend implements Backend {
   /** These entities have no shards. */
-  readonly farewell = { sharedShards: [] }
+  readonly deregistration = { sharedShards: [] }
   readonly changed$: Observable<unknown>
   readonly idLists: readonly IdList[]
   readonly #database: Database

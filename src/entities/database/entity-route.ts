@@ -46,7 +46,7 @@ export class EntityRoute implements Route {
     const shard = shardOf(this.id)
     const pauseMs = failures < 2 ? 0 : Math.ceil(random() * Math.min(maxRetryMs, firstRetryMs * 2 ** failures))
     const owner$ = (): Observable<Process | undefined> => {
-      const known = ownerIn(placement.teamOf(shard))
+      const known = ownerIn(placement.replicaSetOf(shard))
       return known === undefined ? placement.ownerOf$(shard) : of(known)
     }
     return timer(pauseMs, scheduler).pipe(
@@ -63,7 +63,7 @@ export class EntityRoute implements Route {
 
   send(process: Process, batch: OpenBatch, respond: (answer: BatchResponse) => void): void {
     const { id } = this
-    const { placement, bundles } = this.context
+    const { placement, rpcs } = this.context
     const isSuspect = this.#isSuspect
     const step = {
       id,
@@ -75,7 +75,7 @@ export class EntityRoute implements Route {
       isSuspect,
     }
     const packing = { length: batch.length, group: isSuspect ? id : undefined }
-    bundles.ask(process, 'submit', step, (answer) => respond(this.#take(answer, batch, process)), packing)
+    rpcs.ask(process, 'submit', step, (answer) => respond(this.#take(answer, batch, process)), packing)
   }
 
   /** After a failure elsewhere, this process comes first if it can serve. A new owner may have failed with the old one. */

@@ -16,9 +16,9 @@ const maxLoadMs = lookUpTimeoutMs - 1000
  */
 export const heldInStore$ = (id: string, database: Database, context: EntitiesContext): Observable<HeldEntity> => {
   const { placement, scheduler } = context
-  const team = placement.teamOf(shardOf(id))
-  if (!replicasIn(team).includes(placement.self)) return EMPTY
-  const isServing = ownerIn(team) === placement.self
+  const replicaSet = placement.replicaSetOf(shardOf(id))
+  if (!replicasIn(replicaSet).includes(placement.self)) return EMPTY
+  const isServing = ownerIn(replicaSet) === placement.self
   const unread: HeldEntity = { isServing, secondCopy: { kind: 'store', loadMs: null }, record: undefined }
   const startMs = scheduler.now()
   return database.load$([id]).pipe(

@@ -47,7 +47,7 @@ export class Poller {
   work$(): Observable<unknown> {
     const { placement, scheduler } = this.context
     const pause$ = timer(pollMs, scheduler)
-    const isPoller = (): boolean => replicasIn(placement.teamOf(0)).includes(placement.self)
+    const isPoller = (): boolean => replicasIn(placement.replicaSetOf(0)).includes(placement.self)
     const polls$ = defer(() => (isPoller() ? this.#poll$(pause$) : pause$)).pipe(repeat())
     return merge(this.#found.pipe(mergeMap((id) => this.#wake$(id))), polls$)
   }
@@ -77,15 +77,15 @@ export class Poller {
   }
 
   #wake$(id: string): Observable<never> {
-    const { placement, bundles, scheduler } = this.context
-    const owner = ownerIn(placement.teamOf(shardOf(id))) ?? placement.self
+    const { placement, rpcs, scheduler } = this.context
+    const owner = ownerIn(placement.replicaSetOf(shardOf(id))) ?? placement.self
     // If the owner is gone, a timer of this row may have crashed it.
     const orSubstitute$ = (answer: AnswerTo<'wake'>) =>
       answer.kind === 'done' || answer.kind === 'gone'
         ? of(answer)
-        : bundles.ask$(this.caller.substituteFor(owner, id), 'wake', id)
+        : rpcs.ask$(this.caller.substituteFor(owner, id), 'wake', id)
     this.#leftOut.set(id, Infinity)
-    return bundles.ask$(owner, 'wake', id).pipe(
+    return rpcs.ask$(owner, 'wake', id).pipe(
       switchMap(orSubstitute$),
       perform((answer) => {
         // A row that was not due by the owner's clock would come again at once.

@@ -63,7 +63,7 @@ export class Server implements TurnListener {
     this.#lone = new TurnQueue(loneTurns, database, this, context)
     this.#deliveries = new Deliveries(context)
     this.#alarms = new Alarms(context)
-    context.bundles.answer({
+    context.rpcs.answer({
       submit: (batch, respond) => this.#submit(batch, respond),
       wake: (id, respond) => this.#wake(id, respond),
     })
@@ -224,6 +224,6 @@ export class Server implements TurnListener {
 
   #isOwnerOf(id: string): boolean {
     const { placement } = this.context
-    return ownerIn(placement.teamOf(shardOf(id))) === placement.self
+    return ownerIn(placement.replicaSetOf(shardOf(id))) === placement.self
   }
 }

@@ -58,11 +58,11 @@ export class StoreCaller implements IdList {
     this.#lastNumber = Math.max(this.#lastNumber, watermark)
   }
 
-  /** Where a call goes if the owner has failed: to this process if it can serve, and otherwise to the next of the team. */
+  /** Where a call goes if the owner has failed: to this process if it can serve, and otherwise to the next of the replica set. */
   substituteFor(owner: Process, id: string): Process {
     const { placement } = this.context
     if (placement.isSelfLive && owner !== placement.self) return placement.self
-    return backupIn(placement.teamOf(shardOf(id))) ?? owner
+    return backupIn(placement.replicaSetOf(shardOf(id))) ?? owner
   }
 
   /** Each stream begins with a read of the store, so its first state is never older than the last one of its predecessor. */

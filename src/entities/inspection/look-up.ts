@@ -115,7 +115,7 @@ export class LookUp {
   #reportOf(id: string, replies: readonly Reply[]): EntityReport {
     const { placement } = this.context
     const shard = shardOf(id)
-    const process = ownerIn(placement.teamOf(shard))
+    const process = ownerIn(placement.replicaSetOf(shard))
     const owner = process === undefined ? null : nameOf(process)
     const holdings = replies.flatMap(({ sight }) => sight?.holding ?? [])
     // A former owner believes that it serves until it next hears from its backup.

@@ -18,7 +18,7 @@ const countsDelayMs = 3000
 /** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
 export class ReplicatedBackend implements Backend {
   readonly changed$: Observable<unknown>
-  readonly #holder: ShardHost
+  readonly #host: ShardHost
   readonly #routes: readonly ShardRoute[]
   readonly #queues: readonly CommandQueue[]
 
@@ -28,18 +28,18 @@ export class ReplicatedBackend implements Backend {
     private readonly type: string,
     private readonly context: EntitiesContext,
   ) {
-    this.#holder = new ShardHost(context)
+    this.#host = new ShardHost(context)
     this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
     this.#queues = this.#routes.map((route) => new CommandQueue(route, context))
-    this.changed$ = merge(this.#holder.changed$, context.placement.changed$)
+    this.changed$ = merge(this.#host.changed$, context.placement.changed$)
   }
 
   get hasHandedOver(): boolean {
-    return this.#holder.hasHandedOver
+    return this.#host.hasHandedOver
   }
 
-  get farewell(): Deregistration {
-    return this.#holder.farewell
+  get deregistration(): Deregistration {
+    return this.#host.deregistration
   }
 
   get idLists(): readonly IdList[] {
@@ -55,31 +55,31 @@ export class ReplicatedBackend implements Backend {
   }
 
   held$(id: string): Observable<HeldEntity> {
-    const { copy, config, owner } = this.#holder.shards[shardOf(id)] as Shard
-    if (copy === undefined) return EMPTY
-    const backup = backupIn(config?.team ?? [])
+    const { replica, config, owner } = this.#host.shards[shardOf(id)] as Shard
+    if (replica === undefined) return EMPTY
+    const backup = backupIn(config?.replicaSet ?? [])
     return of({
       isServing: owner !== undefined,
       secondCopy: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
-      record: copy.entities.get(id) ?? absent,
+      record: replica.entities.get(id) ?? absent,
     })
   }
 
   work$(): Observable<unknown> {
-    const counts$ = this.#holder.changed$.pipe(
+    const counts$ = this.#host.changed$.pipe(
       debounceTime(countsDelayMs, this.context.scheduler),
-      switchMap(() => written$(this.keys, () => this.#publishCounts(this.#holder.counts))),
+      switchMap(() => written$(this.keys, () => this.#publishCounts(this.#host.counts))),
     )
     // The counts come first, because a lone process takes its shards in the turn in which it begins.
-    return merge(counts$, placeShards$(this.#holder.shards, this.context))
+    return merge(counts$, placeShards$(this.#host.shards, this.context))
   }
 
   retire(): void {
-    this.#holder.close()
+    this.#host.close()
   }
 
   end(): void {
-    if (this.#holder.hasEntities) {
+    if (this.#host.hasEntities) {
       const detail = 'this process ends, and no other process has taken all of them'
       this.context.reports.warn('entities-not-handed-over', detail)
     }

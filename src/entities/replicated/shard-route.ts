@@ -21,7 +21,7 @@ export class ShardRoute implements Route, IdList {
   ) {}
 
   get owner(): Process | undefined {
-    return ownerIn(this.context.placement.teamOf(this.shard))
+    return ownerIn(this.context.placement.replicaSetOf(this.shard))
   }
 
   servingOwner$(): Observable<Process> {
@@ -39,16 +39,16 @@ export class ShardRoute implements Route, IdList {
 
   send(owner: Process, { number, commands, length }: OpenBatch, respond: (answer: Answer<string>) => void): void {
     const { shard } = this
-    const { placement, bundles, reports } = this.context
-    const step = { shard, caller: placement.self, number, calls: commands.map(({ json }) => json) }
+    const { placement, rpcs, reports } = this.context
+    const request = { shard, caller: placement.self, number, calls: commands.map(({ json }) => json) }
     // Only shards with the same backup share a request, so a backup that hangs delays no others.
-    const packing = { length, group: backupIn(placement.teamOf(shard)) }
+    const packing = { length, group: backupIn(placement.replicaSetOf(shard)) }
     const takeAnswer = (answer: Answer<{ readonly branch: number; readonly results: string }>): void => {
       if (answer.kind !== 'done') return respond(answer)
       reports.noteBranch(shard, answer.response.branch)
       respond({ kind: 'done', response: answer.response.results })
     }
-    bundles.ask(owner, 'run', step, takeAnswer, packing)
+    rpcs.ask(owner, 'run', request, takeAnswer, packing)
   }
 
   /** Each owner begins with a committed read, so its first state is never older than the last one of its predecessor. */

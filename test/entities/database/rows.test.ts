@@ -184,7 +184,7 @@ describe('a deploy', () => {
 })
 
 test.each<[GameOptions, string]>([
-  [{ patienceMs: 1000 }, 'option "patienceMs" has no meaning with "store"'],
+  [{ quorumTimeoutMs: 1000 }, 'option "quorumTimeoutMs" has no meaning with "store"'],
   [{ waitForBackup: true }, 'option "waitForBackup" has no meaning with "store"'],
   [{ store: { query: () => [] } as never }, 'option "store" must be a store such as postgresStore(pool)'],
 ])('createEntities refuses %j', (options, message) => {

@@ -44,7 +44,7 @@ const peakBytesPerSecond = 150_000
 export const entities: Workload = {
   name: 'entities',
   actEveryMs: 250,
-  // The rest of a leave, and then the patience.
+  // The rest of a leave, and then the quorum timeout.
   settleMs: 90_000,
   // With the default, about one history in a thousand loses both copies: on the slowest links, a fault delays a handover by more.
   leaveTimeoutMs: (latencyMs) => (latencyMs > 80 ? 60_000 : undefined),
@@ -185,7 +185,7 @@ const hasLostBothHolders = (history: History): boolean =>
 
 /**
  * A shard that lacks two voters waits, and reports a possible loss. Two leaves can time out while two processes are cut off. On the
- * slowest links, they can also time out before a fault is detected, and a crash can precede the first takeover.
+ * slowest links, they can also time out before a fault is detected, and a crash can precede the first failover.
  */
 const mayLackVoters = (history: History): boolean => {
   const isSlow = history.fault !== undefined && history.plan.latencyMs > 80

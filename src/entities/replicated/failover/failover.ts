@@ -1,6 +1,6 @@
 /**
- * How a process becomes the owner of a shard. Two owners cannot both confirm commands: a change needs both holders of its epoch, and
- * a takeover needs a promise from one of them. The voters decide between two takeovers that each have one holder. test/model checks
+ * How a process becomes the owner of a shard. Two owners cannot both confirm commands: a change needs both replicas of its epoch, and
+ * a failover needs a promise from one of them. The voters decide between two failovers that each have one replica. test/model checks
  * these rules.
  */
 import {
@@ -58,16 +58,16 @@ const branchCount = 2 ** 30
 
 /** What the promises allow. */
 type Decision =
-  /** The takeover must try again later. */
+  /** The failover must try again later. */
   | { readonly kind: 'retry' }
-  /** The votes include a copy with all committed changes, or the shard is new. */
-  | { readonly kind: 'continue'; readonly formerTeams: readonly ReplicaSet[] }
-  /** The takeover goes on without processes that may have had a newer copy. */
-  | { readonly kind: 'branch'; readonly formerTeams: readonly ReplicaSet[]; readonly reason: string }
+  /** The votes include a replica with all committed changes, or the shard is new. */
+  | { readonly kind: 'continue'; readonly formerReplicaSets: readonly ReplicaSet[] }
+  /** The failover goes on without processes that may have had a newer replica. */
+  | { readonly kind: 'branch'; readonly formerReplicaSets: readonly ReplicaSet[]; readonly reason: string }
 
 /** How an attempt has ended. */
 interface Attempt {
-  readonly team: ReplicaSet
+  readonly replicaSet: ReplicaSet
   readonly isServing: boolean
 }
 
@@ -82,16 +82,16 @@ export class Failover {
     private readonly context: EntitiesContext,
   ) {}
 
-  /** Emits the team once it serves, and completes. */
+  /** Emits the replica set once it serves, and completes. */
   run$(): Observable<ReplicaSet> {
     const { placement, scheduler } = this.context
-    const moved$ = placement.teamOf$(this.shard.number).pipe(skip(1))
+    const moved$ = placement.replicaSetOf$(this.shard.number).pipe(skip(1))
     const pause$ = (attempts: number): Observable<unknown> =>
       race(timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1)), scheduler), moved$)
     return defer(() => this.#attempt$()).pipe(
       repeat({ delay: pause$ }),
       first(({ isServing }) => isServing),
-      map(({ team }) => team),
+      map(({ replicaSet }) => replicaSet),
     )
   }
 
@@ -100,64 +100,69 @@ export class Failover {
     const { placement, clock } = this.context
     // The clock only saves a new process the attempt in which it would learn the current epoch.
     const epoch = Math.max(this.#rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
-    const step = { shard: shard.number, epoch }
-    const team = placement.teamOf(shard.number)
-    const poll = new PreparePhase({
-      team,
+    const request = { shard: shard.number, epoch }
+    const replicaSet = placement.replicaSetOf(shard.number)
+    const phase = new PreparePhase({
+      replicaSet,
       live: placement.live,
       mustAskAll: shard.mustAskAll,
       knownVoters: this.#knownVoters,
     })
-    const established$ = defer(() => this.#establish$(step, poll, this.#decide(poll)))
-    return concat(this.#collectPromises$(step, poll), established$).pipe(map((isServing) => ({ team, isServing })))
+    const established$ = defer(() => this.#establish$(request, phase, this.#decide(phase)))
+    return concat(this.#collectPromises$(request, phase), established$).pipe(
+      map((isServing) => ({ replicaSet, isServing })),
+    )
   }
 
-  /** Completes when the poll has ended. This process promises first, so that no earlier takeover can give it a copy meanwhile. */
-  #collectPromises$(step: InEpoch, poll: PreparePhase): Observable<never> {
+  /** Completes when the prepare phase has ended. This process promises first, so that no earlier failover can give it a replica meanwhile. */
+  #collectPromises$(request: InEpoch, phase: PreparePhase): Observable<never> {
     const { shard } = this
-    const { placement, bundles } = this.context
+    const { placement, rpcs } = this.context
     const take = (process: Process, answer: Answer<PromiseResponse>): void => {
-      poll.noteAnswer(process, answer)
-      if (answer.kind === 'done' && answer.response.kind === 'promised') shard.patience.adopt(answer.response.vote.wait)
+      phase.noteAnswer(process, answer)
+      if (answer.kind === 'done' && answer.response.kind === 'promised')
+        shard.quorumTimeout.adopt(answer.response.vote.wait)
     }
     const ask$ = (process: Process): Observable<Move> => {
-      poll.noteAsked(process)
-      return bundles.ask$(process, 'promise', { ...step, team: poll.team, wait: shard.patience.wait }).pipe(
-        tap((answer) => take(process, answer)),
-        map(() => poll.nextMove()),
-      )
+      phase.noteAsked(process)
+      return rpcs
+        .ask$(process, 'prepare', { ...request, replicaSet: phase.replicaSet, wait: shard.quorumTimeout.wait })
+        .pipe(
+          tap((answer) => take(process, answer)),
+          map(() => phase.nextMove()),
+        )
     }
-    poll.noteAsked(placement.self)
-    take(placement.self, shard.promise({ ...step, team: poll.team }))
-    return of(poll.nextMove()).pipe(
+    phase.noteAsked(placement.self)
+    take(placement.self, shard.prepare({ ...request, replicaSet: phase.replicaSet }))
+    return of(phase.nextMove()).pipe(
       expand((move) => (move.kind === 'ask' ? merge(...move.processes.map(ask$)) : EMPTY)),
       takeWhile(({ kind }) => kind === 'ask'),
       ignoreElements(),
     )
   }
 
-  #decide(poll: PreparePhase): Decision {
-    const { present, rivalEpoch, team, voters } = poll
+  #decide(phase: PreparePhase): Decision {
+    const { present, rivalEpoch, replicaSet, voters } = phase
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
-    // The patience also runs while the new holders are absent.
-    const decision = this.#decideOnVoters(poll)
-    return replicasIn(team).every((holder) => present.includes(holder)) ? decision : { kind: 'retry' }
+    // The quorum timeout also runs while the new replicas are absent.
+    const decision = this.#decideOnVoters(phase)
+    return replicasIn(replicaSet).every((replica) => present.includes(replica)) ? decision : { kind: 'retry' }
   }
 
-  #decideOnVoters(poll: PreparePhase): Decision {
-    const { config, needed, present, team } = poll
-    const formerTeams =
-      config === undefined ? [] : replicaSetsOf(config).filter((other) => !isSameReplicaSet(other, team))
-    if (needed.length === 0) return { kind: 'continue', formerTeams }
-    const awaited = poll.lacksOnlyRestartedVoters ? this.#othersThan(present) : needed
+  #decideOnVoters(phase: PreparePhase): Decision {
+    const { config, needed, present, replicaSet } = phase
+    const formerReplicaSets =
+      config === undefined ? [] : replicaSetsOf(config).filter((other) => !isSameReplicaSet(other, replicaSet))
+    if (needed.length === 0) return { kind: 'continue', formerReplicaSets }
+    const awaited = phase.lacksOnlyRestartedVoters ? this.#othersThan(present) : needed
     if (awaited.length > 0) return this.#decideWhileBlocked(config, awaited)
-    // The former teams still count. Otherwise this takeover and one that it has not heard of could both succeed.
-    return { kind: 'branch', formerTeams, reason: `these processes have restarted: ${needed.join(', ')}` }
+    // The former replica sets still count. Otherwise this failover and one that it has not heard of could both succeed.
+    return { kind: 'branch', formerReplicaSets, reason: `these processes have restarted: ${needed.join(', ')}` }
   }
 
-  /** No takeover waits for a voter that has restarted. But that voter may have passed the shard on to any other member. */
+  /** No failover waits for a voter that has restarted. But that voter may have passed the shard on to any other member. */
   #othersThan(present: readonly Process[]): PeerName[] {
     const { live, awaited } = this.context.placement
     return [...new Set([...live.filter((process) => !present.includes(process)).map(nameOf), ...awaited])]
@@ -165,73 +170,72 @@ export class Failover {
 
   #decideWhileBlocked(config: Config | undefined, awaited: readonly PeerName[]): Decision {
     const { shard } = this
-    const { placement, patienceMs, isLossy, reports } = this.context
+    const { placement, quorumTimeoutMs, isLossy, reports } = this.context
     const reason = `these processes do not answer: ${awaited.join(', ')}`
-    const waitedMs = shard.patience.noteBlocked(config?.epoch ?? 0)
-    const hasWaitedEnough = waitedMs >= patienceMs || (isLossy && awaited.every((name) => placement.isGone(name)))
+    const waitedMs = shard.quorumTimeout.noteBlocked(config?.epoch ?? 0)
+    const hasWaitedEnough = waitedMs >= quorumTimeoutMs || (isLossy && awaited.every((name) => placement.isGone(name)))
     // The larger side of a partition may go on without a loss, so the small side begins no branch that no caller needs.
     // Lossy entities do, because their first caller could not wait for the next attempt.
     const isNeeded = isLossy || shard.isWanted || !placement.isMinority
-    if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerTeams: [], reason }
+    if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerReplicaSets: [], reason }
     // Widening circles would make each further attempt take several round trips.
     shard.mustAskAll = true
     if (waitedMs >= longWaitMs)
-      reports.warn('entities-waiting', `commands wait for up to ${patienceMs} ms, because ${reason}`)
+      reports.warn('entities-waiting', `commands wait for up to ${quorumTimeoutMs} ms, because ${reason}`)
     return { kind: 'retry' }
   }
 
-  /** Fills both holders, has the other processes accept them, and serves. Emits whether all of that has succeeded. */
-  #establish$(step: InEpoch, { team, heads, present }: PreparePhase, decision: Decision): Observable<boolean> {
+  /** Fills both replicas, has the other processes accept them, and serves. Emits whether all of that has succeeded. */
+  #establish$(request: InEpoch, { replicaSet, heads, present }: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
-    const { bundles, reports, random } = this.context
-    if (decision.kind === 'branch') reports.noteLoss(step.shard, decision.reason)
+    const { rpcs, reports, random } = this.context
+    if (decision.kind === 'branch') reports.noteLoss(request.shard, decision.reason)
     const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
     const branch = continued?.branch ?? Math.floor(random() * branchCount)
-    const config = { ...step, team, formerTeams: decision.formerTeams }
+    const config = { ...request, replicaSet, formerReplicaSets: decision.formerReplicaSets }
     const sources = heads.filter(({ isEmpty }) => !isEmpty)
-    const others = present.filter((process) => !replicasIn(team).includes(process))
+    const others = present.filter((process) => !replicasIn(replicaSet).includes(process))
     return concat(
       this.#install$({ config, branch, sources }),
-      defer(() => merge(...others.map((process) => bundles.ask$(process, 'accept', config)))),
+      defer(() => merge(...others.map((process) => rpcs.ask$(process, 'accept', config)))),
       defer(() => of(this.#serve(config, branch))),
     ).pipe(every(({ kind }) => kind === 'done'))
   }
 
-  /** Makes both processes holders. It has succeeded if each emitted answer is `done`. */
+  /** Makes both processes replicas. It has succeeded if each emitted answer is `done`. */
   #install$(installation: Installation): Observable<Answer> {
-    const { bundles, placement } = this.context
+    const { rpcs, placement } = this.context
     const { config, branch, sources } = installation
-    const backup = backupIn(config.team)
+    const backup = backupIn(config.replicaSet)
     const own$ = defer(() => this.shard.install$(installation))
     if (backup === undefined) return own$
     const backup$ = (from: readonly Head[]): Observable<Answer> =>
-      bundles.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
+      rpcs.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
     if (sources.length <= 1) {
-      this.shard.offeredTeam = config.team
-      // The backup may have ended since its promise. A configuration with it would make the next takeover wait for it.
-      return forkJoin({ answer: backup$(sources), copy: this.shard.copyFor$(installation) }).pipe(
-        handle(({ answer, copy }, emit: Emit<Answer>) => {
-          emit(answer.kind === 'done' ? this.shard.hold(copy, installation) : answer)
+      this.shard.offeredReplicaSet = config.replicaSet
+      // The backup may have ended since its promise. A configuration with it would make the next failover wait for it.
+      return forkJoin({ answer: backup$(sources), replica: this.shard.replicaFor$(installation) }).pipe(
+        handle(({ answer, replica }, emit: Emit<Answer>) => {
+          emit(answer.kind === 'done' ? this.shard.hold(replica, installation) : answer)
         }),
         catchError(() => of(refused)),
       )
     }
-    // Two merges could decide a close conflict differently, so the backup copies the result of the owner.
+    // Two merges could decide a close conflict differently, so the backup replicas the result of the owner.
     const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false }
     return concat(own$, backup$([merged]))
   }
 
-  /** Serves, and releases the former teams. It does not wait for the answers, because a voter that misses the release asks for it. */
+  /** Serves, and releases the former replica sets. It does not wait for the answers, because a voter that misses the release asks for it. */
   #serve(config: Config, branch: Branch): Answer {
-    const { bundles, placement } = this.context
+    const { rpcs, placement } = this.context
     const answer = this.shard.serve(config)
     if (answer.kind !== 'done') return answer
-    const release = { config: { ...config, formerTeams: [] }, branch }
+    const release = { config: { ...config, formerReplicaSets: [] }, branch }
     const voters = replicaSetsOf(config).flat()
     this.shard.learn(release)
     for (const process of placement.live) {
-      if (process !== placement.self && voters.includes(process))
-        bundles.ask(process, 'learn', release, () => undefined)
+      if (process !== placement.self && voters.includes(process)) rpcs.ask(process, 'learn', release, () => undefined)
     }
     return answer
   }

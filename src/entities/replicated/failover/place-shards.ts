@@ -27,13 +27,13 @@ import { firstRetryMs, Failover } from './failover.js'
 
 const tickMs = 2000
 
-/** The first nudge usually settles the matter. If the owner is only slow, more nudges would make it slower. */
-const isNudgeDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
+/** The first catch-up request usually settles the matter. If the owner is only slow, more catch-up requests would make it slower. */
+const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
 
 /** Keeps all shards where the placement wants them. Never completes. */
 export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext): Observable<never> => {
   const { placement, scheduler } = context
-  // One timer serves all shards, so that their nudges share requests. It waits while shards still move, because their owners are at work.
+  // One timer serves all shards, so that their catch-up requests share requests. It waits while shards still move, because their owners are at work.
   const ticks$ = merge(...shards.map(({ changed$ }) => changed$)).pipe(
     startWith(undefined),
     switchMap(() => interval(tickMs, scheduler)),
@@ -49,20 +49,20 @@ export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext)
 }
 
 /**
- * Takes the shard over, and again whenever its team has changed or this process has resigned. A change of the team does not end a
- * takeover. The next one covers all changes since, so a slow process makes fewer takeovers.
+ * Takes the shard over, and again whenever its replica set has changed or this process has resigned. A change of the replica set does not end a
+ * failover. The next one covers all changes since, so a slow process makes fewer failovers.
  */
 const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
   const { placement, scheduler } = context
-  const replaced$ = (team: ReplicaSet) =>
-    placement.teamOf$(shard.number).pipe(first((next) => !isSameReplicaSet(next, team)))
-  // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
+  const replaced$ = (replicaSet: ReplicaSet) =>
+    placement.replicaSetOf$(shard.number).pipe(first((next) => !isSameReplicaSet(next, replicaSet)))
+  // The pause lets the failover of a rival end. Gossip soon makes one of the two give up.
   const resigned$ = shard.owner$.pipe(
     first((owner) => owner === undefined),
     switchMap(() => timer(firstRetryMs, scheduler)),
   )
-  const takeovers$ = defer(() => new Failover(shard, context).run$()).pipe(
-    switchMap((team) => race(replaced$(team), resigned$)),
+  const failovers$ = defer(() => new Failover(shard, context).run$()).pipe(
+    switchMap((replicaSet) => race(replaced$(replicaSet), resigned$)),
     repeat(),
   )
   // A process that returns may bring another branch. A command that ran before the merge would change a stale state.
@@ -72,29 +72,29 @@ const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
   return placement.returned$.pipe(
     tap(askAll),
     startWith(undefined),
-    switchMap(() => takeovers$),
+    switchMap(() => failovers$),
     ignoreElements(),
   )
 }
 
-/** The owner does not know of a voter that has missed its takeover, for example in a partition. So that voter asks, one nudge at a time. */
+/** The owner does not know of a voter that has missed its failover, for example in a partition. So that voter asks, one catch-up request at a time. */
 const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: EntitiesContext): Observable<never> => {
-  const { placement, bundles } = context
-  const due$ = merge(ticks$.pipe(filter((_, index) => isNudgeDue(index + 1))), placement.returned$)
-  const nudges$ = (team: ReplicaSet): Observable<never> => {
-    const owner = ownerIn(team)
+  const { placement, rpcs } = context
+  const due$ = merge(ticks$.pipe(filter((_, index) => isCatchUpDue(index + 1))), placement.returned$)
+  const catchUps$ = (replicaSet: ReplicaSet): Observable<never> => {
+    const owner = ownerIn(replicaSet)
     if (!shard.isVoter || owner === undefined) return EMPTY
-    if (shard.teams.every((other) => isSameReplicaSet(other, team))) return EMPTY
+    if (shard.replicaSets.every((other) => isSameReplicaSet(other, replicaSet))) return EMPTY
     return due$.pipe(
       exhaustMap(() =>
-        bundles.ask$(owner, 'nudge', { shard: shard.number, epoch: shard.promised, branch: shard.copy?.branch }),
+        rpcs.ask$(owner, 'catchUp', { shard: shard.number, epoch: shard.promised, branch: shard.replica?.branch }),
       ),
       perform((answer) => {
         if (answer.kind === 'done') shard.learn(answer.response)
       }),
     )
   }
-  return merge(placement.teamOf$(shard.number), shard.changed$).pipe(
-    switchMap(() => nudges$(placement.teamOf(shard.number))),
+  return merge(placement.replicaSetOf$(shard.number), shard.changed$).pipe(
+    switchMap(() => catchUps$(placement.replicaSetOf(shard.number))),
   )
 }

@@ -9,22 +9,22 @@ import {
 import { replicasIn, nameOf, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
 import type { PeerName } from '../../../index.js'
 
-/** What a poll does next. */
+/** What a prepare phase does next. */
 export type Move =
-  /** Ask these processes, and wait for the next answer. The list is empty if the poll only waits. */
+  /** Ask these processes, and wait for the next answer. The list is empty if the prepare phase only waits. */
   | { readonly kind: 'ask'; readonly processes: readonly Process[] }
   /** No further answer is needed, or none can come. */
   | { readonly kind: 'end' }
 
-/** What a poll knows before it asks. */
+/** What a prepare phase knows before it asks. */
 export interface Start {
-  /** The new team. */
-  readonly team: ReplicaSet
+  /** The new replica set. */
+  readonly replicaSet: ReplicaSet
   /** The processes that may be asked. */
   readonly live: readonly Process[]
-  /** Whether the poll waits for all of them in any case. */
+  /** Whether the prepare phase waits for all of them in any case. */
   readonly mustAskAll: boolean
-  /** The voters that an earlier poll has found. They have started before any answer to this one. */
+  /** The voters that an earlier prepare phase has found. They have started before any answer to this one. */
   readonly knownVoters: readonly Process[]
 }
 
@@ -32,10 +32,10 @@ export interface Start {
  * Collects the promises for one epoch, and says what they show. It sends nothing itself.
  *
  * It asks as few processes as it can, so that a process that hangs delays only the shards that it holds. That is safe, because a majority
- * of a replaced team includes a voter that has the newer configuration, and the poll then asks on.
+ * of a replaced replica set includes a voter that has the newer configuration, and the prepare phase then asks on.
  */
 export class PreparePhase {
-  /** The highest epoch that has outbid this poll. */
+  /** The highest epoch that has preempted this prepare phase. */
   rivalEpoch: number | undefined
   readonly #votes = new Map<Process, Vote>()
   readonly #asked = new Set<Process>()
@@ -43,8 +43,8 @@ export class PreparePhase {
 
   constructor(private readonly start: Start) {}
 
-  get team(): ReplicaSet {
-    return this.start.team
+  get replicaSet(): ReplicaSet {
+    return this.start.replicaSet
   }
 
   /** The processes that have promised. */
@@ -52,19 +52,19 @@ export class PreparePhase {
     return [...this.#votes.keys()]
   }
 
-  /** The newest configuration in the votes. Within an epoch, that is the one without the former teams. */
+  /** The newest configuration in the votes. Within an epoch, that is the one without the former replica sets. */
   get config(): Config | undefined {
     const configs = [...this.#votes.values()].flatMap(({ config }) => config ?? [])
-    return configs.sort((a, b) => b.epoch - a.epoch || a.formerTeams.length - b.formerTeams.length)[0]
+    return configs.sort((a, b) => b.epoch - a.epoch || a.formerReplicaSets.length - b.formerReplicaSets.length)[0]
   }
 
-  /** The voters of all teams in that configuration. */
+  /** The voters of all replica sets in that configuration. */
   get voters(): Process[] {
     const { config } = this
     return config === undefined ? [] : replicaSetsOf(config).flat()
   }
 
-  /** The newest copy of each branch. */
+  /** The newest replica of each branch. */
   get heads(): Head[] {
     const heads = [...this.#votes.values()].flatMap(({ head }) => head ?? [])
     heads.sort((a, b) => b.epoch - a.epoch || b.version - a.version)
@@ -97,16 +97,16 @@ export class PreparePhase {
     else this.rivalEpoch = Math.max(response.epoch, this.rivalEpoch ?? 0)
   }
 
-  /** Asks in widening circles: the old and the new holders; if a majority is missing, the other voters; and then all. */
+  /** Asks in widening circles: the old and the new replicas; if a majority is missing, the other voters; and then all. */
   nextMove(): Move {
     if (this.rivalEpoch !== undefined) return { kind: 'end' }
     const { config, voters } = this
-    const { team, live, mustAskAll } = this.start
+    const { replicaSet, live, mustAskAll } = this.start
     const mayHaveBranches = mustAskAll || this.heads.length > 1
     const isEnough = config !== undefined && this.#absentVoters.length === 0
     // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
-    const holders = [...replicasIn(team), ...replicasIn(config?.team ?? [])]
-    const circles = [mayHaveBranches ? live : holders, ...(isEnough ? [] : [voters, live])]
+    const replicas = [...replicasIn(replicaSet), ...replicasIn(config?.replicaSet ?? [])]
+    const circles = [mayHaveBranches ? live : replicas, ...(isEnough ? [] : [voters, live])]
     for (const circle of circles) {
       const processes = live.filter((process) => circle.includes(process) && !this.#asked.has(process))
       const isOpen = processes.length > 0 || circle.some((process) => this.#unanswered.has(process))
@@ -115,22 +115,24 @@ export class PreparePhase {
     return { kind: 'end' }
   }
 
-  /** The voters that have not promised, in those teams of the configuration that lack a majority. */
+  /** The voters that have not promised, in those replica sets of the configuration that lack a majority. */
   get #absentVoters(): Process[] {
     const { config } = this
-    const teams = config === undefined ? [] : replicaSetsOf(config)
-    return teams.filter((team) => !this.#hasMajorityOf(team)).flatMap((team) => this.#absentOf(team))
+    const replicaSets = config === undefined ? [] : replicaSetsOf(config)
+    return replicaSets
+      .filter((replicaSet) => !this.#hasMajorityOf(replicaSet))
+      .flatMap((replicaSet) => this.#absentOf(replicaSet))
   }
 
-  #absentOf(team: ReplicaSet): Process[] {
-    return team.filter((process) => !this.#votes.has(process))
+  #absentOf(replicaSet: ReplicaSet): Process[] {
+    return replicaSet.filter((process) => !this.#votes.has(process))
   }
 
-  /** Half of a team is enough if the other half has restarted, and so cannot vote elsewhere. */
-  #hasMajorityOf(team: ReplicaSet): boolean {
-    const absent = this.#absentOf(team)
-    if (2 * absent.length < team.length) return true
-    return 2 * absent.length === team.length && absent.every((process) => this.#hasRestarted(process))
+  /** Half of a replica set is enough if the other half has restarted, and so cannot vote elsewhere. */
+  #hasMajorityOf(replicaSet: ReplicaSet): boolean {
+    const absent = this.#absentOf(replicaSet)
+    if (2 * absent.length < replicaSet.length) return true
+    return 2 * absent.length === replicaSet.length && absent.every((process) => this.#hasRestarted(process))
   }
 
   /**

@@ -60,12 +60,12 @@ export class Owner {
   #isStopped = false
 
   /**
-   * @param copy The backup has it, too, so its events count as committed.
+   * @param replica The backup has it, too, so its events count as committed.
    * @param resign Is called when the backup refuses or fails. It must stop this owner.
    */
   constructor(
     private readonly shard: number,
-    private readonly copy: ShardReplica,
+    private readonly replica: ShardReplica,
     readonly backup: Process | undefined,
     private readonly context: EntitiesContext,
     private readonly resign: () => void,
@@ -73,7 +73,7 @@ export class Owner {
     const { idleMs, scheduler } = context
     this.#alarms = new Alarms(context)
     this.#outbox = new Outbox(context, (id, key) => this.#commit({ delivered: { id, key } }, () => undefined))
-    for (const [id, entity] of copy.scheduled) {
+    for (const [id, entity] of replica.scheduled) {
       this.#alarms.set(id, firstTimerMs(entity))
       this.#outbox.add(id, entity.events)
     }
@@ -93,16 +93,19 @@ export class Owner {
 
   /** Applies a batch unless it is a repetition, and responds with its results. */
   run(batch: CommandBatch, respond: Respond<'run'>): void {
-    const { copy, context } = this
-    const last = copy.deduplicationRecords.get(batch.caller)?.deduplicationRecord
+    const { replica, context } = this
+    const last = replica.deduplicationRecords.get(batch.caller)?.deduplicationRecord
     if (last !== undefined && batch.number < last.number) return respond(inDoubt) // the caller has given it up
-    const turn = new Turn(copy, context)
+    const turn = new Turn(replica, context)
     const { caller, number, calls } = batch
     const deduplicationRecord = number === last?.number ? last : { caller, number, results: turn.run(calls) }
     this.#setAlarms(turn)
     const { written, used } = turn.change
     const change = { written, used, deduplicationRecord }
-    const results = { kind: 'done', response: { branch: copy.branch, results: deduplicationRecord.results } } as const
+    const results = {
+      kind: 'done',
+      response: { branch: replica.branch, results: deduplicationRecord.results },
+    } as const
     this.#warnOfWeakBackup()
     // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
     if (context.waitForBackup || this.#uncommittedLength >= fullLength) {
@@ -115,10 +118,10 @@ export class Owner {
 
   /** The committed state of an entity after its due timers, and then its changes. */
   watch$(id: string): Observable<StateNotification> {
-    const { copy, context } = this
+    const { replica, context } = this
     const changes$ = this.#committed.of$(id)
     const updates$ = defer(() => {
-      const turn = new Turn(copy, context)
+      const turn = new Turn(replica, context)
       turn.fireTimers(id)
       const state = turn.activations.get(id)?.state ?? null
       this.#setAlarms(turn)
@@ -127,19 +130,19 @@ export class Owner {
       return this.#whenCommitted$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
     })
     // The first subscription keeps the entity from being evicted while the backup confirms the read.
-    return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: copy.branch, update })))
+    return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: replica.branch, update })))
   }
 
   /** Emits a page of ids, unless this process turns out to be the owner no longer. */
   ids$(afterId: string): Observable<IdsPage> {
     return defer(() => {
-      const page = this.copy.idsAfter(afterId)
+      const page = this.replica.idsAfter(afterId)
       return this.#whenCommitted$({}).pipe(map(() => page))
     })
   }
 
   #fireDueTimers$(): Observable<unknown> {
-    const turn = new Turn(this.copy, this.context)
+    const turn = new Turn(this.replica, this.context)
     while (!turn.isFull && turn.activations.size < maxAlarmsPerTurn) {
       const id = this.#alarms.takeDue()
       if (id === undefined) break
@@ -158,9 +161,9 @@ export class Owner {
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
   #commit(whole: Change, respond: Respond<'append'>): void {
     if (this.#isStopped) return respond(refused)
-    const { shard, copy, backup, context } = this
-    const change = copy.asPatches(whole)
-    copy.apply(whole, context.scheduler.now())
+    const { shard, replica, backup, context } = this
+    const change = replica.asPatches(whole)
+    replica.apply(whole, context.scheduler.now())
     const length = lengthOf(whole)
     this.#uncommittedLength += length
     const takeAnswer: Respond<'append'> = (answer) => {
@@ -170,9 +173,9 @@ export class Owner {
       respond(answer)
     }
     if (backup === undefined) return takeAnswer(done)
-    const step = { shard, epoch: copy.epoch, version: copy.version, change }
+    const request = { shard, epoch: replica.epoch, version: replica.version, change }
     const collectMs = context.waitForBackup ? 0 : lateBackupMs
-    context.bundles.ask(backup, 'append', step, takeAnswer, { length, collectMs })
+    context.rpcs.ask(backup, 'append', request, takeAnswer, { length, collectMs })
   }
 
   #commit$(change: Change): Observable<Answer> {
@@ -195,7 +198,7 @@ export class Owner {
   /** Sweeps a part in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
     const part$ = defer(() => {
-      const change = sweepOf(this.copy, (id) => this.#committed.isObserved(id), this.context)
+      const change = sweepOf(this.replica, (id) => this.#committed.isObserved(id), this.context)
       if (change === undefined) return of({ hasMore: false })
       return this.#commit$(change).pipe(map(({ kind }) => ({ hasMore: kind === 'done' })))
     })
@@ -211,7 +214,7 @@ export class Owner {
     if (this.backup === undefined)
       reports.warn('entities-no-backup', 'they have no backup, because no other process can hold one')
     else if (placement.lacksZones && placement.candidates.length > 1)
-      reports.warn('entities-one-zone', 'all processes that hold them are in one zone, so its loss takes both copies')
+      reports.warn('entities-one-zone', 'all processes that hold them are in one zone, so its loss takes both replicas')
   }
 }
 

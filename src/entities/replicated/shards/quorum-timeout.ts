@@ -1,7 +1,7 @@
 import type { SchedulerLike } from 'rxjs'
 import type { Wait } from '../../cluster/rpcs.js'
 
-/** After this long without a sign of a blocked takeover, the wait has ended, even if this process was not told. */
+/** After this long without a sign of a blocked failover, the wait has ended, even if this process was not told. */
 const maxBreakMs = 20_000
 
 /** A wait by the scheduler of this process. */
@@ -12,7 +12,7 @@ interface OwnWait {
 }
 
 /**
- * Measures how long the takeovers of one shard have waited for missing voters. Promises and votes pass the time on, so the next owner
+ * Measures how long the failovers of one shard have waited for missing voters. Promises and votes pass the time on, so the next owner
  * continues it when processes join or crash meanwhile.
  */
 export class QuorumTimeout {
@@ -20,7 +20,7 @@ export class QuorumTimeout {
 
   constructor(private readonly scheduler: SchedulerLike) {}
 
-  /** `undefined` unless takeovers are blocked. */
+  /** `undefined` unless failovers are blocked. */
   get wait(): Wait | undefined {
     const nowMs = this.scheduler.now()
     if (this.#wait === undefined || nowMs - this.#wait.lastSignMs > maxBreakMs) return undefined

@@ -9,7 +9,7 @@ import { Shard } from './shard.js'
 /** How the shards are spread, for the metrics and the dashboard. */
 export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
 
-/** The holding side of a process: it has a `Shard` for each number, with or without a copy, and passes each request to its shard. */
+/** The holding side of a process: it has a `Shard` for each number, with or without a replica, and passes each request to its shard. */
 export class ShardHost {
   readonly shards: readonly Shard[]
   /** Emits when the configuration or the owner of a shard has changed. */
@@ -17,23 +17,23 @@ export class ShardHost {
   readonly #closed = new Subject<void>()
 
   constructor(private readonly context: EntitiesContext) {
-    const { messages, bundles } = context
+    const { messages, rpcs } = context
     this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
     this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
-    bundles.answer({
+    rpcs.answer({
       run: (batch, respond) => {
         const { owner } = this.#at(batch.shard)
         if (owner === undefined) respond(refused)
         else owner.run(batch, respond)
       },
-      append: (step, respond) => respond(this.#at(step.shard).append(step)),
-      promise: (step, respond) => respond(this.#at(step.shard).promise(step)),
-      install: (step, respond) => this.#at(step.config.shard).install$(step).subscribe(respond),
+      append: (request, respond) => respond(this.#at(request.shard).append(request)),
+      prepare: (request, respond) => respond(this.#at(request.shard).prepare(request)),
+      install: (request, respond) => this.#at(request.config.shard).install$(request).subscribe(respond),
       accept: (config, respond) => respond(this.#at(config.shard).accept(config)),
       learn: (release, respond) => respond(this.#at(release.config.shard).learn(release)),
-      nudge: (step, respond) => respond(this.#at(step.shard).nudge(step)),
+      catchUp: (request, respond) => respond(this.#at(request.shard).catchUp(request)),
     })
-    messages.answer('page', (step, { peer }) => this.#at(step.shard).page(step, peer))
+    messages.answer('page', (request, { peer }) => this.#at(request.shard).page(request, peer))
     messages.answerStream('serving', (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
     messages.answerStream('watch', (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
     messages.answerStream('ids', ({ shard, afterId }) =>
@@ -46,22 +46,22 @@ export class ShardHost {
     const owners = this.shards.flatMap(({ owner }) => owner ?? [])
     return {
       owned: owners.length,
-      backedUp: this.shards.filter(({ config }) => config !== undefined && backupIn(config.team) === self).length,
+      backedUp: this.shards.filter(({ config }) => config !== undefined && backupIn(config.replicaSet) === self).length,
       withoutBackup: owners.filter(({ backup }) => backup === undefined).length,
     }
   }
 
   get hasEntities(): boolean {
-    return this.shards.some(({ copy }) => copy !== undefined && copy.entities.size > copy.tombstones.size)
+    return this.shards.some(({ replica }) => replica !== undefined && replica.entities.size > replica.tombstones.size)
   }
 
-  get farewell(): Deregistration {
+  get deregistration(): Deregistration {
     const { self } = this.context.placement
-    const shared = this.shards.filter(({ teams }) => teams.flat().some((voter) => voter !== self))
+    const shared = this.shards.filter(({ replicaSets }) => replicaSets.flat().some((voter) => voter !== self))
     return { sharedShards: shared.map(({ number }) => number) }
   }
 
-  /** Whether this process may end: no takeover needs it, or no other process is left to take over. */
+  /** Whether this process may end: no failover needs it, or no other process is left to take over. */
   get hasHandedOver(): boolean {
     const { self, live, candidates, missing } = this.context.placement
     const votingShards = this.shards.filter(({ isVoter }) => isVoter)

@@ -5,7 +5,7 @@ import type { Process } from '../../cluster/replica-set.js'
 
 /** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
 export interface Entity extends EntityRecord {
-  /** The branch, epoch and version of the copy at the last change. They never repeat, not even after an eviction. */
+  /** The branch, epoch and version of the replica at the last change. They never repeat, not even after an eviction. */
   readonly branch: Branch
   readonly epoch: number
   readonly version: number
@@ -29,7 +29,7 @@ const maxPageRows = 200
 const maxPageLength = 128 * 1024
 const maxIdsLength = 512 * 1024
 
-/** One of the two copies of a shard: its entities, and the last deduplication record of each caller. */
+/** One of the two replicas of a shard: its entities, and the last deduplication record of each caller. */
 export class ShardReplica {
   /** In the order of use, so the idle ones come first. */
   readonly entities = new Map<string, Entity>()
@@ -74,7 +74,7 @@ export class ShardReplica {
     for (const caller of forgotten) this.deduplicationRecords.delete(caller)
   }
 
-  /** A change for a process that has this copy: each large state is a patch of the present one. */
+  /** A change for a process that has this replica: each large state is a patch of the present one. */
   asPatches(change: Change): Change<StateUpdate> {
     const asPatch = (one: Written): Written<StateUpdate> => {
       const state = one.state === undefined ? undefined : updateBetween(this.#stateOf(one.id), one.state)
@@ -83,7 +83,7 @@ export class ShardReplica {
     return { ...change, written: change.written?.map(asPatch) }
   }
 
-  /** The reverse of `asPatches`. Returns `undefined` if a patch does not fit this copy. */
+  /** The reverse of `asPatches`. Returns `undefined` if a patch does not fit this replica. */
   fromPatches(change: Change<StateUpdate>): Change | undefined {
     const written: Written[] = []
     for (const one of change.written ?? []) {
@@ -109,7 +109,7 @@ export class ShardReplica {
     return { ids, hasMore: true }
   }
 
-  /** The copy must not change until the last page has been taken. */
+  /** The replica must not change until the last page has been taken. */
   *pages(nowMs: number): Generator<Page, undefined> {
     let page = emptyPage()
     let length = 0
@@ -135,7 +135,7 @@ export class ShardReplica {
   }
 
   /**
-   * Adds a page of another copy. Pages of several branches may have the same entity. Then the state that continues the other one stays,
+   * Adds a page of another replica. Pages of several branches may have the same entity. Then the state that continues the other one stays,
    * or else the one that was changed later, so a side of a partition that was idle undoes nothing.
    *
    * @returns The ids of the entities that have lost commands in this way.

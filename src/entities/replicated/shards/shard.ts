@@ -40,22 +40,22 @@ import { QuorumTimeout } from './quorum-timeout.js'
 export class Shard {
   /** The highest epoch that this process has promised. */
   promised = 0
-  /** The configuration of the latest takeover that has reached this process. */
+  /** The configuration of the latest failover that has reached this process. */
   config: Config | undefined
-  /** The team that this process has offered to a backup, until it accepts a configuration. The backup may have accepted that team. */
-  offeredTeam: ReplicaSet | undefined
-  /** Exists while this process is a holder in that configuration. */
-  copy: ShardReplica | undefined
+  /** The replica set that this process has offered to a backup, until it accepts a configuration. The backup may have accepted that replica set. */
+  offeredReplicaSet: ReplicaSet | undefined
+  /** Exists while this process is a replica in that configuration. */
+  replica: ShardReplica | undefined
   /** Exists while this process serves the shard. */
   owner: Owner | undefined
-  /** Whether the next takeover of this process must hear all processes, because one of them may have another branch. */
+  /** Whether the next failover of this process must hear all processes, because one of them may have another branch. */
   mustAskAll = false
-  readonly patience: QuorumTimeout
-  /** The voters of the teams that this process has promised before its first configuration. They may have installed one. */
+  readonly quorumTimeout: QuorumTimeout
+  /** The voters of the replica sets that this process has promised before its first configuration. They may have installed one. */
   readonly #promisedVoters = new Set<PeerName>()
   #waitingCallers = 0
   #isClosed = false
-  /** The pages that each new holder has not taken yet. */
+  /** The pages that each new replica has not taken yet. */
   readonly #readers = new Map<PeerName, ReturnType<ShardReplica['pages']>>()
   readonly #changed = new Subject<void>()
 
@@ -72,18 +72,18 @@ export class Shard {
     readonly number: number,
     private readonly context: EntitiesContext,
   ) {
-    this.patience = new QuorumTimeout(context.scheduler)
+    this.quorumTimeout = new QuorumTimeout(context.scheduler)
   }
 
-  /** The teams that the next takeover may need, as far as this process knows. */
-  get teams(): readonly ReplicaSet[] {
+  /** The replica sets that the next failover may need, as far as this process knows. */
+  get replicaSets(): readonly ReplicaSet[] {
     const accepted = this.config === undefined ? [] : replicaSetsOf(this.config)
-    return this.offeredTeam === undefined ? accepted : [...accepted, this.offeredTeam]
+    return this.offeredReplicaSet === undefined ? accepted : [...accepted, this.offeredReplicaSet]
   }
 
-  /** Whether a takeover may need this process. */
+  /** Whether a failover may need this process. */
   get isVoter(): boolean {
-    return this.teams.some((team) => team.includes(this.context.placement.self))
+    return this.replicaSets.some((replicaSet) => replicaSet.includes(this.context.placement.self))
   }
 
   /** Whether a command or a subscriber waits for this process to serve the shard. */
@@ -105,77 +105,77 @@ export class Shard {
     )
   }
 
-  // The steps of a takeover, in their order.
+  // The steps of a failover, in their order.
 
-  /** After its promise, the process stops serving, and refuses all steps of lower epochs. So its copy no longer changes. */
-  promise({ epoch, team, wait }: ReplicationRpcs['promise']['request']): Answer<PromiseResponse> {
+  /** After its promise, the process stops serving, and refuses all steps of lower epochs. So its replica no longer changes. */
+  prepare({ epoch, replicaSet, wait }: ReplicationRpcs['prepare']['request']): Answer<PromiseResponse> {
     if (this.#isClosed) return refused
-    this.patience.adopt(wait)
-    if (epoch <= this.promised) return { kind: 'done', response: { kind: 'outbid', epoch: this.promised } }
+    this.quorumTimeout.adopt(wait)
+    if (epoch <= this.promised) return { kind: 'done', response: { kind: 'preempted', epoch: this.promised } }
     this.#enterEpoch(epoch)
     const vote = this.#vote()
-    if (this.config === undefined) for (const voter of team) this.#promisedVoters.add(nameOf(voter))
+    if (this.config === undefined) for (const voter of replicaSet) this.#promisedVoters.add(nameOf(voter))
     return { kind: 'done', response: { kind: 'promised', vote } }
   }
 
-  /** The next page of this copy for a new holder. Throws if another takeover has begun. */
+  /** The next page of this replica for a new replica. Throws if another failover has begun. */
   page({ epoch }: InEpoch, reader: PeerName): Page {
-    if (epoch !== this.promised || this.copy === undefined) throw new Error('another takeover has begun')
-    const pages = this.#readers.get(reader) ?? this.copy.pages(this.context.scheduler.now())
+    if (epoch !== this.promised || this.replica === undefined) throw new Error('another failover has begun')
+    const pages = this.#readers.get(reader) ?? this.replica.pages(this.context.scheduler.now())
     this.#readers.set(reader, pages)
     return pages.next().value ?? { entities: [], deduplicationRecords: [], isLast: true }
   }
 
-  /** Makes this process a holder, and accepts the configuration. */
+  /** Makes this process a replica, and accepts the configuration. */
   install$(installation: Installation): Observable<Answer> {
-    return this.copyFor$(installation).pipe(
-      handle((copy, emit: Emit<Answer>) => emit(this.hold(copy, installation))),
+    return this.replicaFor$(installation).pipe(
+      handle((replica, emit: Emit<Answer>) => emit(this.hold(replica, installation))),
       catchError(() => of(refused)),
     )
   }
 
   /** The first half of an installation. It reads the sources, unless this process has the only one already, and errors if that fails. */
-  copyFor$({ config, sources }: Installation): Observable<ShardReplica> {
-    const { copy: own } = this
+  replicaFor$({ config, sources }: Installation): Observable<ShardReplica> {
+    const { replica: own } = this
     const isOwn = ({ branch, epoch, version }: Head): boolean =>
       own?.branch === branch && own.epoch === epoch && own.version === version
     return own !== undefined && sources.length === 1 && sources.every(isOwn) ? of(own) : this.#read$(config, sources)
   }
 
   /** The second half of an installation. */
-  hold(copy: ShardReplica, { config, branch }: Installation): Answer {
+  hold(replica: ShardReplica, { config, branch }: Installation): Answer {
     if (config.epoch !== this.promised || this.#isClosed) return refused
-    copy.beginEpoch(config.epoch, branch)
-    this.copy = copy
+    replica.beginEpoch(config.epoch, branch)
+    this.replica = replica
     return this.accept(config)
   }
 
-  /** Both holders have their copies before any other process gets this step, so that process can drop its own. */
+  /** Both replicas have their replicas before any other process gets this step, so that process can drop its own. */
   accept(config: Config): Answer {
     if (config.epoch !== this.promised) return refused
     this.config = config
-    this.offeredTeam = undefined
-    this.patience.end()
-    if (!replicasIn(config.team).includes(this.context.placement.self)) {
-      this.copy = undefined
+    this.offeredReplicaSet = undefined
+    this.quorumTimeout.end()
+    if (!replicasIn(config.replicaSet).includes(this.context.placement.self)) {
+      this.replica = undefined
       this.#readers.clear()
     }
     this.#changed.next()
     return done
   }
 
-  /** Makes this process the owner. Only its own takeover calls this. */
-  serve({ epoch, team }: Config): Answer {
-    if (epoch !== this.promised || this.copy === undefined || this.#isClosed) return refused
+  /** Makes this process the owner. Only its own failover calls this. */
+  serve({ epoch, replicaSet }: Config): Answer {
+    if (epoch !== this.promised || this.replica === undefined || this.#isClosed) return refused
     this.mustAskAll = false
-    this.owner = new Owner(this.number, this.copy, backupIn(team), this.context, () => this.resign())
+    this.owner = new Owner(this.number, this.replica, backupIn(replicaSet), this.context, () => this.resign())
     this.#changed.next()
     return done
   }
 
   /**
-   * Takes the release of the former teams. It needs no earlier promise, because the takeover has had its majorities. But only a takeover
-   * may drop the copy of another branch.
+   * Takes the release of the former replica sets. It needs no earlier promise, because the failover has had its majorities. But only a failover
+   * may drop the replica of another branch.
    */
   learn({ config, branch }: Release): Answer {
     if (config.epoch < this.promised || this.#hasOtherBranchThan(branch)) return refused
@@ -183,23 +183,23 @@ export class Shard {
     return this.accept(config)
   }
 
-  // The steps between two takeovers.
+  // The steps between two failovers.
 
   /** The backup takes each change of its epoch, and in order. */
   append({ epoch, version, change }: ReplicationRpcs['append']['request']): Answer {
-    if (epoch !== this.promised || this.copy?.version !== version - 1) return refused
-    const whole = this.copy.fromPatches(change)
+    if (epoch !== this.promised || this.replica?.version !== version - 1) return refused
+    const whole = this.replica.fromPatches(change)
     if (whole === undefined) return refused
-    this.copy.apply(whole, this.context.scheduler.now())
+    this.replica.apply(whole, this.context.scheduler.now())
     return done
   }
 
-  /** Tells a voter the release that it has missed. Only a voter that could not learn it causes another takeover. */
-  nudge({ epoch, branch }: ReplicationRpcs['nudge']['request']): Answer<Release> {
-    const { owner, config, copy } = this
-    if (owner === undefined || config === undefined || copy === undefined) return refused
-    const canLearn = epoch <= config.epoch && (branch === undefined || branch === copy.branch)
-    if (canLearn) return { kind: 'done', response: { config, branch: copy.branch } }
+  /** Tells a voter the release that it has missed. Only a voter that could not learn it causes another failover. */
+  catchUp({ epoch, branch }: ReplicationRpcs['catchUp']['request']): Answer<Release> {
+    const { owner, config, replica } = this
+    if (owner === undefined || config === undefined || replica === undefined) return refused
+    const canLearn = epoch <= config.epoch && (branch === undefined || branch === replica.branch)
+    if (canLearn) return { kind: 'done', response: { config, branch: replica.branch } }
     this.mustAskAll = true
     this.resign()
     return refused
@@ -225,32 +225,32 @@ export class Shard {
   }
 
   #hasOtherBranchThan(branch: Release['branch']): boolean {
-    return this.copy !== undefined && this.copy.branch !== branch
+    return this.replica !== undefined && this.replica.branch !== branch
   }
 
   #vote(): Vote {
-    const { config, copy } = this
+    const { config, replica } = this
     const { placement } = this.context
-    const { wait } = this.patience
+    const { wait } = this.quorumTimeout
     if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
-    if (copy === undefined) return { config, wait }
-    const { branch, epoch, version, isEmpty } = copy
+    if (replica === undefined) return { config, wait }
+    const { branch, epoch, version, isEmpty } = replica
     return { config, head: { process: placement.self, branch, epoch, version, isEmpty }, wait }
   }
 
-  /** Reads the sources one after the other, page by page, and emits the combined copy. */
+  /** Reads the sources one after the other, page by page, and emits the combined replica. */
   #read$({ shard, epoch }: InEpoch, sources: readonly Head[]): Observable<ShardReplica> {
     const { messages, scheduler, reports } = this.context
-    const copy = new ShardReplica()
+    const replica = new ShardReplica()
     const pagesOf$ = ({ process }: Head): Observable<Page> =>
       defer(() => messages.request$(nameOf(process), 'page', { shard, epoch })).pipe(
         repeat(),
         takeWhile(({ isLast }) => !isLast, true),
       )
     const add = (page: Page): void => {
-      const conflicts = copy.merge(page, scheduler.now())
+      const conflicts = replica.merge(page, scheduler.now())
       if (conflicts.length > 0) reports.noteConflicts(conflicts)
     }
-    return concat(...sources.map(pagesOf$)).pipe(perform(add), endWith(copy))
+    return concat(...sources.map(pagesOf$)).pipe(perform(add), endWith(replica))
   }
 }

@@ -1,4 +1,4 @@
-/** What an owner removes from its copy as time passes. */
+/** What an owner removes from its replica as time passes. */
 import type { EntitiesContext } from '../../context.js'
 import type { Change } from '../../cluster/rpcs.js'
 import type { Process } from '../../cluster/replica-set.js'
@@ -12,21 +12,21 @@ const maxEntitiesPerSweep = 200
 
 /** The next part of a sweep, or `undefined` if nothing is left. */
 export const sweepOf = (
-  copy: ShardReplica,
+  replica: ShardReplica,
   isWatched: (id: string) => boolean,
   { scheduler, idleMs, placement }: EntitiesContext,
 ): Change | undefined => {
   const nowMs = scheduler.now()
-  const idle = unusedSince(nowMs - idleMs, copy.entities.keys(), copy)
-  // The other side of a partition would bring a deleted entity back, so its tombstone stays while any holder is missing.
+  const idle = unusedSince(nowMs - idleMs, replica.entities.keys(), replica)
+  // The other side of a partition would bring a deleted entity back, so its tombstone stays while any replica is missing.
   const keepsTombstones = placement.missing.length > 0
   const isNeeded = (id: string): boolean =>
-    copy.scheduled.has(id) || isWatched(id) || (keepsTombstones && copy.tombstones.has(id))
-  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneTtlMs, copy.tombstones, copy)
+    replica.scheduled.has(id) || isWatched(id) || (keepsTombstones && replica.tombstones.has(id))
+  const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneTtlMs, replica.tombstones, replica)
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
   // These go to the end of the order of use, so the next sweeps do not pass them again.
   const used = idle.filter(isNeeded)
-  const forgotten = callersSilentSince(nowMs - deduplicationTtlMs, copy)
+  const forgotten = callersSilentSince(nowMs - deduplicationTtlMs, replica)
   return evicted.length + used.length + forgotten.length > 0 ? { evicted, used, forgotten } : undefined
 }
 

@@ -8,7 +8,7 @@ import type { ShardReplica } from './shard-replica.js'
 /** The owner leaves the rest of a batch to the next one when its commands have produced this much string. */
 const maxOutputLength = 1024 * 1024
 
-/** The commands and timers that an owner runs for one change. The copy stays as it is until the owner applies that change. */
+/** The commands and timers that an owner runs for one change. The replica stays as it is until the owner applies that change. */
 export class Turn {
   /** The entities of this turn. Only the last state of each one travels to the backup. */
   readonly activations = new Map<string, Activation>()
@@ -18,7 +18,7 @@ export class Turn {
   #timerWork = 0
 
   constructor(
-    private readonly copy: ShardReplica,
+    private readonly replica: ShardReplica,
     private readonly context: EntitiesContext,
   ) {
     this.#nowMs = context.clock().wallMs
@@ -54,7 +54,7 @@ export class Turn {
     const written: Written[] = []
     const used: string[] = []
     for (const [id, activation] of this.activations) {
-      const before = this.copy.entities.get(id) ?? absent
+      const before = this.replica.entities.get(id) ?? absent
       const state = activation.state === before.state ? undefined : activation.state
       const timers = activation.timers === before.timers ? undefined : activation.timers
       const addedEvents =
@@ -69,7 +69,7 @@ export class Turn {
   #activationOf(id: string): Activation {
     const known = this.activations.get(id)
     if (known !== undefined) return known
-    const activation = new Activation(this.copy.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
+    const activation = new Activation(this.replica.entities.get(id) ?? absent, { id, nowMs: this.#nowMs }, this.context)
     this.activations.set(id, activation)
     this.#length += id.length + activation.length
     return activation
