@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { exampleFolder as cwd, installExample } from '../test/drill/example.ts'
+import { exampleFolder as cwd, installExample } from '../test/chaos/example.ts'
 import { startBrowser } from '../test/support/browser.ts'
 
 installExample()

@@ -18,7 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         # The two jobs below run the steps `test` and `workflows`.
-        steps: [format types, lint, api package, model, site, demo hosts, example drill, slow]
+        steps: [format types, lint, api package, model, site, demo hosts, example chaos, slow]
     # The script installs Debian's packages, and makes network namespaces. Some tests use IPv6 on loopback.
     container:
       image: node:20-bookworm

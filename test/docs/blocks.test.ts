@@ -5,11 +5,11 @@ import { parseAllDocuments } from 'yaml'
 import { parseFlags } from '../../bench/main.js'
 import { optionsOf } from '../../src/cli/commands/simulate.js'
 import { createProgram } from '../../src/cli/program.js'
-import { parseFlags as parseDrillFlags } from '../drill/drill.js'
+import { parseFlags as parseChaosFlags } from '../chaos/chaos-test.js'
 import { parseFlags as parseHistoriesFlags } from '../histories/flags.js'
 import { parseFlags as parseModelFlags } from '../model/flags.js'
 import { parseFlags as parseSoakFlags } from '../soak/flags.js'
-import { parseFlags as parseCampaignFlags } from '../storms/campaign/flags.js'
+import { parseFlags as parseFuzzFlags } from '../fault-simulation/fuzz/flags.js'
 import { type Block, blocksOf, codeSpans, pages, read } from './support.js'
 
 /** Throws if the real command line refuses these arguments. */
@@ -28,11 +28,11 @@ const parseCommandLine = (args: readonly string[]): void => {
 const scripts: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
   simulate: (args) => parseCommandLine(['simulate', ...args]),
   bench: (args) => parseFlags(args, new Command().exitOverride()),
-  drill: (args) => parseDrillFlags(args, new Command().exitOverride()),
+  chaos: (args) => parseChaosFlags(args, new Command().exitOverride()),
   soak: (args) => parseSoakFlags(args, new Command().exitOverride()),
   histories: (args) => parseHistoriesFlags(args, new Command().exitOverride()),
   model: (args) => parseModelFlags(args, new Command().exitOverride()),
-  campaign: (args) => parseCampaignFlags(args, new Command().exitOverride()),
+  fuzz: (args) => parseFuzzFlags(args, new Command().exitOverride()),
 }
 
 /** Finds this project's commands in a text of the shell. A command ends at a comment, a pipe or the like. */

@@ -1,7 +1,7 @@
 import type { Diagnostic, Gossip, MembershipEvent } from 'grapevine-rx'
 import { type NodeTime, seededRandom, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, type Observable, timer } from 'rxjs'
-import { Dice } from '../storms/storm/dice.js'
+import { Dice } from '../fault-simulation/simulation/dice.js'
 import type { FaultKind, Plan } from './plan.js'
 
 /** Fixed, so that a seed always gives the same history. */
@@ -93,7 +93,7 @@ export class History {
     this.violations.push({ rule, detail })
   }
 
-  /** Counts something for the summary of a campaign, which thereby shows that the checks had something to check. */
+  /** Counts something for the summary of a fuzz run, which thereby shows that the checks had something to check. */
   count(what: string, count = 1): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + count)
   }

@@ -23,7 +23,7 @@ const chosenSeeds = (): number[] => {
 }
 
 /** Prints the first failing history in full, and one line for each further one. */
-const runCampaign = async (workload: Workload): Promise<void> => {
+const fuzz = async (workload: Workload): Promise<void> => {
   const counts = new Map<string, number>()
   let failed = 0
   for (const [done, seed] of chosenSeeds().entries()) {
@@ -42,4 +42,4 @@ const runCampaign = async (workload: Workload): Promise<void> => {
 }
 
 const chosen = workloads.filter(({ name }) => flags.workload?.includes(name) ?? true)
-for (const workload of flags.together === true ? [together(chosen)] : chosen) await runCampaign(workload)
+for (const workload of flags.together === true ? [together(chosen)] : chosen) await fuzz(workload)

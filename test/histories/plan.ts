@@ -1,5 +1,5 @@
 import { seededRandom } from 'grapevine-rx/testing'
-import { Dice } from '../storms/storm/dice.js'
+import { Dice } from '../fault-simulation/simulation/dice.js'
 
 /** The fault that happens during the deploy, with the shortest and the longest time for which it lasts. */
 const durationsMs = {

@@ -1,4 +1,4 @@
-/** What the drill adds to the server of the Docker guide: requests between pods, entities, a rate limit, a shared map and a job. */
+/** What the chaos test adds to the server of the Docker guide: requests between pods, entities, a rate limit, a shared map and a job. */
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'

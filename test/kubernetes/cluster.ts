@@ -1,5 +1,5 @@
 /**
- * A Kubernetes cluster of three machines. The sandbox of the drill has the control plane, DNS and kube-proxy, and routes between the
+ * A Kubernetes cluster of three machines. The sandbox of the chaos test has the control plane, DNS and kube-proxy, and routes between the
  * machines. All files go into the working directory.
  */
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
@@ -63,10 +63,10 @@ const startApiServer = (kubeconfig: string): void => {
   writeFileSync(
     kubeconfig,
     stringify({
-      clusters: [{ name: 'drill', cluster }],
+      clusters: [{ name: 'chaos', cluster }],
       users: [{ name: 'admin', user: { token } }],
-      contexts: [{ name: 'drill', context: { cluster: 'drill', user: 'admin' } }],
-      'current-context': 'drill',
+      contexts: [{ name: 'chaos', context: { cluster: 'chaos', user: 'admin' } }],
+      'current-context': 'chaos',
     }),
   )
   startServer('etcd', { 'data-dir': '/run/etcd' })
@@ -91,7 +91,7 @@ const startDns = (kubeconfig: string): void => {
     `.:53 {
       bind ${dnsIp}
       kubernetes cluster.local in-addr.arpa {
-        kubeconfig ${kubeconfig} drill
+        kubeconfig ${kubeconfig} chaos
         pods insecure
         ttl ${dnsCacheSeconds}
       }

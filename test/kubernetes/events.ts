@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
-import { until, within } from '../drill/deployment.js'
+import { until, within } from '../chaos/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
 import { type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'

@@ -1,4 +1,4 @@
-/** The files and commands of the Docker and Kubernetes guides. The drill has no copy of them. */
+/** The files and commands of the Docker and Kubernetes guides. The chaos test has no copy of them. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -17,10 +17,10 @@ export const allManifests = (): string =>
     .flatMap(({ code }) => (code.startsWith('apiVersion:') ? code : []))
     .join('---\n')
 
-/** Throws if the guide no longer has the part that the drill changes. */
+/** Throws if the guide no longer has the part that the chaos test changes. */
 export const replace = (code: string, part: string | RegExp, replacement: string): string => {
   const hasPart = typeof part === 'string' ? code.includes(part) : part.test(code)
-  if (!hasPart) throw new Error(`the drill expects ${part} in this block of a guide:\n${code}`)
+  if (!hasPart) throw new Error(`the chaos test expects ${part} in this block of a guide:\n${code}`)
   return code.replace(part, replacement)
 }
 

@@ -44,11 +44,11 @@ export const whileDropping = async <T>(packets: string, during: () => Promise<T>
   const onEachMachine = (rules: string): Promise<unknown> =>
     Promise.all(machines.map(({ network }) => shell(`nsenter --net=${network} nft -f -`, rules)))
   await onEachMachine(
-    `table bridge drill { chain drops { type filter hook prerouting priority 0; ${packets} drop; }; }`,
+    `table bridge chaos { chain drops { type filter hook prerouting priority 0; ${packets} drop; }; }`,
   )
   try {
     return await during()
   } finally {
-    await onEachMachine('delete table bridge drill')
+    await onEachMachine('delete table bridge chaos')
   }
 }

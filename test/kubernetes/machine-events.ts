@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
-import { until } from '../drill/deployment.js'
+import { until } from '../chaos/deployment.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
 import { type Course, type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'
@@ -166,7 +166,7 @@ const blueGreen: KubernetesEvent = {
   },
 }
 
-/** Kubernetes replaces the pods of an unreachable machine after five minutes. The drill does not wait that long. */
+/** Kubernetes replaces the pods of an unreachable machine after five minutes. The chaos test does not wait that long. */
 const toleration = '{ key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute, tolerationSeconds: 1 }'
 
 const lastMachineLost: KubernetesEvent = {

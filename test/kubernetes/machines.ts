@@ -52,7 +52,7 @@ export class Machine {
       wait -n || tail -n 20 /var/log/*.log`
     const power = new AbortController()
     const sandbox = { folder: this.#path(), network: this.network }
-    // Nothing awaits this while the machine is on, so an unexpected end fails the drill.
+    // Nothing awaits this while the machine is on, so an unexpected end fails the chaos test.
     const ended = runInSandbox(sandbox, ['bash', '-ec', script], power.signal).then(
       () => Promise.reject(new Error(`${this.name} has ended`)),
       (error: unknown) => {

@@ -1,4 +1,4 @@
-// npm run test:kubernetes: fetches all that needs a network, runs drill.ts in a sandbox, and removes what that has made.
+// npm run test:kubernetes: fetches all that needs a network, runs chaos-test.ts in a sandbox, and removes what that has made.
 // It runs without the command tsx, which kills a process that does not take a Ctrl-C within milliseconds.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -16,7 +16,7 @@ const args = process.argv.slice(2)
 const { build, names } = parseFlags(args)
 const missing = missingRequirements()
 if (missing.length > 0) {
-  console.error(['The drill cannot run on this machine.', ...missing].join('\n'))
+  console.error(['The chaos test cannot run on this machine.', ...missing].join('\n'))
   process.exit(1)
 }
 
@@ -35,10 +35,10 @@ try {
   createProject(folder, 'dns')
   if (events.some(({ name, seeds }) => seeds === 'api-server' && names.includes(name)))
     createProject(folder, 'api-server')
-  const drill = [process.execPath, '--import=tsx', join(import.meta.dirname, 'drill.ts'), folder, ...args]
+  const command = [process.execPath, '--import=tsx', join(import.meta.dirname, 'chaos-test.ts'), folder, ...args]
   process.exitCode = await runInSandbox(
     { folder, variables: { DEBIAN_PACKAGES: tools.debian } },
-    drill,
+    command,
     interruption.signal,
   )
 } catch (error) {

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { from, mergeMap } from 'rxjs'
 import { seconds } from '../../bench/lib/report.js'
-import { within } from '../drill/deployment.js'
+import { within } from '../chaos/deployment.js'
 import type { KubernetesEvent } from './event.js'
 import { listPods } from './kubectl.js'
 import type { Line, Logs } from './logs.js'

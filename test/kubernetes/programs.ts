@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process'
 import { openSync } from 'node:fs'
 import { promisify } from 'node:util'
-import { until } from '../drill/deployment.js'
+import { until } from '../chaos/deployment.js'
 
 /** Resolves to the output of a shell script, and rejects at its first command that fails. */
 export const shell = async (script: string, input = ''): Promise<string> => {
@@ -19,7 +19,7 @@ export const untilSucceeds = (what: string, script: string): Promise<void> =>
     ),
   )
 
-/** Starts a server that logs to `/var/log/PROGRAM.log`. The drill fails if it ends. */
+/** Starts a server that logs to `/var/log/PROGRAM.log`. The chaos test fails if it ends. */
 export const startServer = (program: string, flags: Readonly<Record<string, string | number | boolean>>): void => {
   const logFile = `/var/log/${program}.log`
   const log = openSync(logFile, 'w')

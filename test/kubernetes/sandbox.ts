@@ -2,13 +2,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import { until } from '../drill/deployment.js'
+import { until } from '../chaos/deployment.js'
 import { searchPath } from './tools.js'
 
 const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids', 'systemd']
 const namespaces = ['--mount', '--pid', '--ipc', '--uts', '--cgroup']
 
-/** A set of namespaces and cgroups. The drill runs in one, and each machine of its cluster in another one inside that. */
+/** A set of namespaces and cgroups. The chaos test runs in one, and each machine of its cluster in another one inside that. */
 export interface Sandbox {
   /** The sandbox may write to it. Its last part names the cgroups. */
   readonly folder: string

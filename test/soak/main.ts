@@ -1,6 +1,6 @@
 // npm run soak: see docs/internals/soak.md.
 import { writeFileSync } from 'node:fs'
-import { buildServer } from '../drill/example.js'
+import { buildServer } from '../chaos/example.js'
 import { parseFlags } from './flags.js'
 import { soakProcesses } from './processes.js'
 import { problemsOf, reportOf, type Result } from './result.js'

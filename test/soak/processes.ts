@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { mean, progress, sum } from '../../bench/lib/report.js'
-import { DeployedExample, type Pod, until } from '../drill/deployment.js'
-import { damageOf, observe, type Outcome, settleMs } from '../drill/observe.js'
-import { Users } from '../drill/users.js'
+import { DeployedExample, type Pod, until } from '../chaos/deployment.js'
+import { damageOf, observe, type Outcome, settleMs } from '../chaos/observe.js'
+import { Users } from '../chaos/users.js'
 import { describeSample, replacementMs, type Result, type Sample } from './result.js'
 
 /** What `probe.cjs` prints. */
@@ -21,7 +21,7 @@ const idleMs = 60_000
 const maxFlags = 100
 
 /**
- * Runs the application of the drill under its load. One web process and one worker stay for the whole time, because a leak shows only
+ * Runs the application of the chaos test under its load. One web process and one worker stay for the whole time, because a leak shows only
  * in a process that lives long. The other three are replaced in turn.
  */
 export const soakProcesses = async (minutes: number, log: string | undefined): Promise<Result> => {

@@ -1,8 +1,8 @@
 import Sequencer from '@jest/test-sequencer'
 
-/** Short files that wait for minutes, run whole campaigns, or install and build a framework. */
+/** Short files that wait for minutes, run whole fuzz runs, or install and build a framework. */
 const longFiles =
-  /\/(old-suite|histories|campaign|storms|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
+  /\/(old-suite|histories|fuzz-run|fault-simulation|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
 
 /**
  * Starts the long files first, so that no worker runs one of them alone at the end. Without the times of an earlier run,

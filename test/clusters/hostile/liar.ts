@@ -10,7 +10,7 @@ import type {
   Sender,
   SuspicionReport,
 } from '../../../src/core/state/messages/message.js'
-import { Dice } from '../../storms/storm/dice.js'
+import { Dice } from '../../fault-simulation/simulation/dice.js'
 import type { Random } from '../../../src/core/lib/random.js'
 import { deleted, expired, set } from '../../core/support/make.js'
 import type { RecordedNode } from '../recorded-cluster.js'

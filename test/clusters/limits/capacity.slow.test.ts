@@ -1,13 +1,13 @@
 import type { FlatOptions } from '../../../src/api/options/config.js'
-import { type Action, type Outcome, runStorm, type Storm } from '../../storms/storm/index.js'
+import { type Action, type Outcome, runSimulation, type FaultSimulation } from '../../fault-simulation/simulation/index.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
 /** Messages of a few entries. */
 const small = { maxMessageBytes: 1280, maxEntryBytes: 320, tombstoneGraceMs: 1000 }
 
-const stormOfFive = (seed: number, { options, ...rest }: Pick<Storm, 'options' | 'actions' | 'endsMs'>): Outcome =>
-  runStorm({
+const simulateFiveNodes = (seed: number, { options, ...rest }: Pick<FaultSimulation, 'options' | 'actions' | 'endsMs'>): Outcome =>
+  runSimulation({
     seed,
     family: 'caps',
     nodes: hosts(5),
@@ -23,7 +23,7 @@ test('a node at its peer limit still resyncs its known peers', () => {
   const gone = ['k14', 'k15', 'k16', 'k17', 'k18', 'k19']
   const seen = { full: 0, copied: 0 }
   for (let seed = 1; seed <= 6; seed++) {
-    const { violations, census, convergedMs } = stormOfFive(seed, {
+    const { violations, census, convergedMs } = simulateFiveNodes(seed, {
       options: { maxPeers: 3, seedBackoffCapMs: 2000, fanout: 3 },
       actions: [
         { atMs: 5000, kind: 'write', node: 'n3', keys: deep, bytes: 0 },
@@ -81,7 +81,7 @@ const write = (node: string, atMs: number, keys: number, bytes: number): Action 
 test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the others', (maxPeers) => {
   let full = 0
   for (let seed = 1; seed <= 6; seed++) {
-    const { violations, census, convergedMs } = stormOfFive(seed, {
+    const { violations, census, convergedMs } = simulateFiveNodes(seed, {
       options: { maxPeers, seedBackoffCapMs: 5000, partners: 0 },
       // two large entries with their headers exceed one message
       actions: [write('n3', 10_000, 20, 0), write('n1', 16_000, 9, 1000), write('n0', 30_000, 11, 1000)],

@@ -1,4 +1,4 @@
-import { runStorm } from '../../storms/storm/index.js'
+import { runSimulation } from '../../fault-simulation/simulation/index.js'
 import { hosts, observed } from '../support.js'
 
 const hour = 3_600_000
@@ -68,7 +68,7 @@ describe('a node whose clock went back', () => {
 })
 
 test('two nodes with one name resolve the conflict through a new seed, after the only seed has lost the same name', () => {
-  const { violations, census } = runStorm({
+  const { violations, census } = runSimulation({
     seed: 1,
     family: 'name conflicts',
     nodes: hosts(2),

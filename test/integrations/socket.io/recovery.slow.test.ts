@@ -244,7 +244,7 @@ describe.each([
   )
 
   test.each([1, 2, 3])(
-    'in a storm of deploys, drops and slow links, clients get each event once (seed %i)',
+    'under random deploys, drops and slow links, clients get each event once (seed %i)',
     async (seed) => {
       site = new Site({ recovery: {}, routeByRoom, seed })
       const random = seededRandom(seed)

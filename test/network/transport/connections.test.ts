@@ -380,7 +380,7 @@ describe('at maxOutboundConnections', () => {
   })
 })
 
-describe('error storms', () => {
+describe('bursts of errors', () => {
   test('connections reset in the middle of a message do not end the receive loop', async () => {
     const node = await listening()
     for (let i = 0; i < 30; i++) {

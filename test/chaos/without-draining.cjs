@@ -1,0 +1,11 @@
+// Loaded into the processes of the chaos test's control run. Their node does not drain, and leaves without waiting for its work.
+const { createRequire } = require('node:module')
+
+const { createGossip } = createRequire(`${process.cwd()}/`)('grapevine-rx')
+const node = Object.getPrototypeOf(createGossip({ cluster: 'unused' }))
+const { leave } = node
+
+node.drain = () => Promise.resolve()
+node.leave = function () {
+  return leave.call(this, { timeoutMs: 0 })
+}

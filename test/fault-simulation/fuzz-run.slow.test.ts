@@ -1,0 +1,16 @@
+import { fuzz } from './fuzz/fuzz-run.js'
+import { describeFailure } from './fuzz/describe.js'
+import { drawSimulation, runSimulation } from './simulation/index.js'
+
+// A simulation in which nodes fail takes minutes to shrink on a busy machine, so the limit is generous.
+test('40 fault simulations break no rule', async () => {
+  const { runs, failed } = await fuzz({ from: 1, seeds: 40, mostFailures: 1 })
+  expect(failed.map(describeFailure).join('\n')).toBe('')
+  expect(runs).toBe(40)
+}, 900_000)
+
+test.each([454, 770])('fault simulation %i, whose clocks are years apart, converges without a restart', (seed) => {
+  const simulation = drawSimulation(seed)
+  expect(simulation.family).toBe('far clocks')
+  expect(runSimulation(simulation).violations).toEqual([])
+})

@@ -1,0 +1,47 @@
+import { runSimulation, shrinkSimulation, type FaultSimulation } from '../simulation/index.js'
+import type { FuzzRunResult, Failed } from './fuzz-run.js'
+
+/** A failure in words: the seed, what broke, how to see it again, and the smallest simulation that still breaks the same rule. */
+export const describeFailure = ({ seed, simulation, violations }: Failed): string => {
+  const rules = new Set(violations.map(({ rule }) => rule))
+  const smallest = shrinkSimulation(simulation, (candidate) => runSimulation(candidate).violations.some(({ rule }) => rules.has(rule)))
+  const found = runSimulation(smallest).violations
+  return [
+    `seed ${seed} fails:`,
+    ...violations.map(({ rule, detail }) => `  ${rule}: ${detail}`),
+    `replay: npm run fuzz -- --seeds 1 --from ${seed}${simulation.options.encryptionKeys === undefined ? '' : ' --encrypted'}`,
+    `smallest simulation (${smallest.actions.length} of ${simulation.actions.length} actions):`,
+    ...describeSimulation(smallest),
+    'which fails with:',
+    ...found.map(({ rule, detail }) => `  ${rule}: ${detail}`),
+  ].join('\n')
+}
+
+/** Formats a simulation with one line per action. */
+const describeSimulation = ({
+  seed,
+  family,
+  nodes,
+  stableNames,
+  options,
+  own = {},
+  encode,
+  actions,
+  endsMs,
+}: FaultSimulation): string[] => [
+  `  seed ${seed} (${family}), nodes ${nodes.join(' ')}, named by ${stableNames ? 'their first host' : 'their address'}`,
+  `  ${encode ? 'encoded, ' : ''}calm from ${endsMs} ms`,
+  `  options ${JSON.stringify(options)}`,
+  ...Object.entries(own).map(([host, its]) => `  on ${host} ${JSON.stringify(its)}`),
+  ...actions.map(({ atMs, ...fault }) => `  ${String(atMs).padStart(6)} ms ${JSON.stringify(fault)}`),
+]
+
+/** What a fuzz run has seen. */
+export const describeResult = ({ runs, failed, census, missing, slowestMs }: FuzzRunResult): string => {
+  const seen = Object.entries(census).sort(([a], [b]) => (a < b ? -1 : 1))
+  return [
+    `${runs} runs, ${failed.length} failed; slowest convergence ${slowestMs.defaults / 1000} s with default options, ${slowestMs.others / 1000} s with others`,
+    ...seen.map(([what, count]) => `  ${what.padEnd(20)} ${count}`),
+    missing.length === 0 ? 'every kind of fault happened' : `never happened: ${missing.join(', ')}`,
+  ].join('\n')
+}

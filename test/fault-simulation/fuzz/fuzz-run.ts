@@ -1,0 +1,68 @@
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Violation } from '../checkers/index.js'
+import { add, type Census, wanted } from '../simulation/census.js'
+import {
+  defaultSimulationConfig,
+  drawSimulation,
+  hasDefaultOptions,
+  runSimulation,
+  type FaultSimulation,
+  type SimulationConfig,
+} from '../simulation/index.js'
+
+/** Fixed, so that a seed always gives the same simulation. */
+const keys = [Buffer.from('a key for tests, and not secret.').toString('base64')]
+
+/** A seed whose simulation broke a rule. */
+export interface Failed {
+  readonly seed: number
+  readonly simulation: FaultSimulation
+  readonly violations: readonly Violation[]
+}
+
+/** What a fuzz run found. */
+export interface FuzzRunResult {
+  readonly runs: number
+  readonly failed: readonly Failed[]
+  readonly census: Census
+  /** Kinds of faults and of their effects that never happened: the fuzz run has not proved anything about them. */
+  readonly missing: readonly string[]
+  /** The longest time to converge, among the simulations with default options and among the others. */
+  readonly slowestMs: { readonly defaults: number; readonly others: number }
+}
+
+/** Which seeds a fuzz run runs. */
+export interface FuzzRunOptions {
+  readonly from: number
+  readonly seeds: number
+  readonly config?: SimulationConfig
+  /** Whether the nodes encrypt their messages. */
+  readonly encrypted?: boolean
+  /** Gives up after so many failures. Default 5. */
+  readonly mostFailures?: number
+  /** Called after each run. */
+  readonly progress?: (done: number, failed: number) => void
+}
+
+/** Runs the simulations of a range of seeds. */
+export const fuzz = async (options: FuzzRunOptions): Promise<FuzzRunResult> => {
+  const { from, seeds, config = defaultSimulationConfig, mostFailures = 5, progress } = options
+  const census: Census = {}
+  const failed: Failed[] = []
+  const slowestMs = { defaults: 0, others: 0 }
+  let runs = 0
+  for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
+    const drawn = drawSimulation(seed, config)
+    const simulation = options.encrypted === true ? { ...drawn, options: { ...drawn.options, encryptionKeys: keys } } : drawn
+    const outcome = runSimulation(simulation)
+    runs += 1
+    add(census, outcome.census)
+    const group = hasDefaultOptions(seed) ? 'defaults' : 'others'
+    slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
+    if (outcome.violations.length > 0) failed.push({ seed, simulation, violations: outcome.violations })
+    progress?.(runs, failed.length)
+    await nextTurn() // until the turn ends, the callbacks of settled promises keep the whole cluster in memory
+  }
+  const missing = wanted.filter((what) => (census[what] ?? 0) === 0)
+  return { runs, failed, census, missing, slowestMs }
+}

@@ -1,0 +1,26 @@
+import { fuzz } from './fuzz-run.js'
+import { describeFailure, describeResult } from './describe.js'
+import { parseFlags } from './flags.js'
+
+/** A shorter fuzz run cannot be expected to meet every kind of fault. */
+const seedsForAllKinds = 200
+
+const { seeds, from, failures, encrypted } = parseFlags(process.argv.slice(2))
+
+const showProgress = (text: string): void => {
+  if (process.stderr.isTTY) process.stderr.write(`${text.padEnd(60)}\r`)
+}
+
+const result = await fuzz({
+  from,
+  seeds,
+  encrypted,
+  mostFailures: failures,
+  progress: (done, failed) => showProgress(`${done}/${seeds} seeds, ${failed} failed (seed ${from + done - 1})`),
+})
+showProgress('')
+for (const failure of result.failed) console.log(`${describeFailure(failure)}\n`)
+console.log(describeResult(result))
+
+const isIncomplete = seeds >= seedsForAllKinds && result.missing.length > 0
+if (result.failed.length > 0 || isIncomplete) process.exitCode = 1

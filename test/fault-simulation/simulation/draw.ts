@@ -1,0 +1,85 @@
+import { seededRandom } from '../../../src/lib/random.js'
+import { Dice } from './dice.js'
+import { families, type Family, smallMessages } from './families.js'
+import { drawMixed } from './mixed.js'
+import type { Action, FaultSimulation } from './simulation.js'
+
+/** Limits for the generated simulations. */
+export interface SimulationConfig {
+  readonly minNodes: number
+  readonly maxNodes: number
+  readonly minDurationMs: number
+  readonly maxDurationMs: number
+  /** One simulation in so many goes through the wire format. */
+  readonly encodeEvery: number
+}
+
+export const defaultSimulationConfig: SimulationConfig = {
+  minNodes: 3,
+  maxNodes: 8,
+  minDurationMs: 20_000,
+  maxDurationMs: 60_000,
+  encodeEvery: 11,
+}
+
+/** Spare hosts for nodes that move. */
+const spareHosts = ['s0', 's1']
+
+/** Every second simulation has the faults of its family, but sets no option. */
+export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
+
+/** The simulation of a seed: the same seed and configuration give the same list. */
+export const drawSimulation = (seed: number, config: SimulationConfig = defaultSimulationConfig): FaultSimulation => {
+  const random = seededRandom(seed)
+  for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
+  const dice = new Dice(random)
+  const family = dice.one(families)
+  const size = family.crowd * dice.between(config.minNodes, config.maxNodes)
+  const nodes = Array.from({ length: size }, (_, i) => `n${i}`)
+  const endsMs = dice.between(config.minDurationMs, config.maxDurationMs)
+  const options = { ...drawOptions(dice), ...family.options(dice, nodes.length) }
+  const stableNames = family.stableNames(dice)
+  const hosts = stableNames ? [...nodes, ...spareHosts] : nodes
+  const faults = family.faults(dice, stableNames)
+  const actions: Action[] = Array.from({ length: dice.between(10, 60) }, () => ({
+    atMs: dice.between(0, endsMs),
+    ...dice.one(faults)(dice, hosts),
+  }))
+  for (let busy = family.busy(dice, nodes.length); busy > 0; busy--) {
+    actions.push(...steadyWork(dice, family, hosts, endsMs))
+  }
+  actions.sort((a, b) => a.atMs - b.atMs)
+  const encode = seed % config.encodeEvery === 0
+  const heartbeatIntervalMs = dice.one([1000, 1000, 1000, 100])
+  const all = { ...options, heartbeatIntervalMs }
+  // Drawn last, so that it does not change the rest of the simulation.
+  const own = drawMixed(dice, hosts, { nodes, options: all })
+  const configuration = hasDefaultOptions(seed) ? { options: {} } : { options: all, own }
+  return { seed, family: family.name, nodes, stableNames, ...configuration, encode, actions, endsMs }
+}
+
+// Short grace times make collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds the
+// detection time.
+const drawOptions = (dice: Dice): FaultSimulation['options'] => ({
+  ...smallMessages(dice.one([1024, 1280, 1536, 2048, 4096, 65_536])),
+  tombstoneGraceMs: dice.one([200, 800, 2000, 5000]) + dice.between(0, 500),
+  failedGraceMs: dice.between(8000, 20_000),
+  maxIntervalMs: 5000,
+  seedBackoffCapMs: dice.one([2000, 5000]),
+  phiDistribution: dice.chance(0.8) ? 'normal' : 'exponential',
+  fanout: dice.one([1, 1, 2, 3]),
+  partners: dice.one([0, 1, 2, 4]),
+  roundJitterMs: dice.one([0, 100, 300]),
+  maxPeers: 64,
+  phiWindow: dice.one([10, 50]),
+})
+
+/** One node writes and deletes constantly, so that resyncs race with tombstone collection. */
+const steadyWork = (dice: Dice, family: Family, hosts: readonly string[], endsMs: number): Action[] => {
+  const host = dice.one(hosts)
+  const everyMs = dice.one(family.writeEveryMs)
+  const draws = dice.one(family.steadyDraws)
+  const fromMs = dice.between(0, endsMs)
+  const times = Array.from({ length: dice.between(5, 150) }, (_, i) => fromMs + i * everyMs)
+  return times.filter((atMs) => atMs < endsMs).map((atMs) => ({ atMs, ...dice.one(draws)(dice, [host]) }))
+}

@@ -1,0 +1,5 @@
+export { type Census } from './census.js'
+export { defaultSimulationConfig, drawSimulation, hasDefaultOptions, type SimulationConfig } from './draw.js'
+export { type Outcome, runSimulation } from './run.js'
+export { shrinkSimulation } from './shrink.js'
+export type { Action, Fault, FaultSimulation } from './simulation.js'

@@ -1,5 +1,0 @@
-export { type Census } from './census.js'
-export { defaultStormConfig, drawStorm, hasDefaultOptions, type StormConfig } from './draw.js'
-export { type Outcome, runStorm } from './run.js'
-export { shrinkStorm } from './shrink.js'
-export type { Action, Fault, Storm } from './storm.js'
