@@ -22,6 +22,7 @@ export default {
   sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object String Symbol'.split(' '),
   modulePathIgnorePatterns: ['<rootDir>/dist/', '<rootDir>/coverage/'],
   moduleNameMapper: {
+    '^execa$': '<rootDir>/test/support/execa.cjs',
     '^fast-check$': '<rootDir>/test/support/fast-check.cjs',
     // Each test file loads all of its modules again. This build of RxJS is one module instead of two hundred.
     '^rxjs$': `${import.meta.dirname}/node_modules/rxjs/dist/bundles/rxjs.umd.js`,

@@ -62,7 +62,9 @@ export const runChaosTest = async ({ short, build, only = '', log }: Flags): Pro
       .filter((outcome) => damageOf(outcome).length === 0)
       .map(() => 'the control run shows no loss, so the chaos test proves nothing'),
   ]
-  console.log(problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed:\n${problems.join('\n')}`)
+  console.log(
+    problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed:\n${problems.join('\n')}`,
+  )
   return problems.length === 0
 }
 

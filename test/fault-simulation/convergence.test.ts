@@ -4,7 +4,13 @@ import { convergenceBoundMs } from './simulation/bound.js'
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'
 import { timeToConverge } from './simulation/run.js'
 
-const quiet: FaultSimulation = { ...drawSimulation(1), nodes: ['n0', 'n1'], stableNames: true, actions: [], endsMs: 3000 }
+const quiet: FaultSimulation = {
+  ...drawSimulation(1),
+  nodes: ['n0', 'n1'],
+  stableNames: true,
+  actions: [],
+  endsMs: 3000,
+}
 
 test('a simulation with an odd seed sets no option, and must converge within exactly 25 s', () => {
   const simulation = drawSimulation(7)
@@ -24,7 +30,10 @@ test.each<[string, (ms: number) => boolean, number | undefined]>([
 
 test('a simulation fails if only another restart would make the cluster converge [slow]', () => {
   const clockOffsetMs = 101 * 365 * 86_400_000
-  const { violations } = runSimulation({ ...quiet, actions: [{ atMs: 2000, kind: 'restart', node: 'n1', clockOffsetMs }] })
+  const { violations } = runSimulation({
+    ...quiet,
+    actions: [{ atMs: 2000, kind: 'restart', node: 'n1', clockOffsetMs }],
+  })
   expect(violations.map(({ rule }) => rule)).toEqual(['converges'])
 })
 

@@ -35,8 +35,13 @@ test('some simulations mix options, except for message limits and the peer limit
 
 test('a failing simulation shrinks to a minimal one', () => {
   const simulation = drawSimulation(2)
-  const crashes = { ...simulation, actions: [...simulation.actions, { atMs: simulation.endsMs, kind: 'crash', node: 'n1' } as const] }
-  const smallest = shrinkSimulation(crashes, ({ actions }) => actions.some((a) => a.kind === 'crash' && a.node === 'n1'))
+  const crashes = {
+    ...simulation,
+    actions: [...simulation.actions, { atMs: simulation.endsMs, kind: 'crash', node: 'n1' } as const],
+  }
+  const smallest = shrinkSimulation(crashes, ({ actions }) =>
+    actions.some((a) => a.kind === 'crash' && a.node === 'n1'),
+  )
   expect(smallest.actions).toHaveLength(1)
   expect(smallest.nodes).toHaveLength(2)
 })

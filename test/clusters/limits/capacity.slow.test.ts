@@ -1,12 +1,20 @@
 import type { FlatOptions } from '../../../src/api/options/config.js'
-import { type Action, type Outcome, runSimulation, type FaultSimulation } from '../../fault-simulation/simulation/index.js'
+import {
+  type Action,
+  type Outcome,
+  runSimulation,
+  type FaultSimulation,
+} from '../../fault-simulation/simulation/index.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
 /** Messages of a few entries. */
 const small = { maxMessageBytes: 1280, maxEntryBytes: 320, tombstoneGraceMs: 1000 }
 
-const simulateFiveNodes = (seed: number, { options, ...rest }: Pick<FaultSimulation, 'options' | 'actions' | 'endsMs'>): Outcome =>
+const simulateFiveNodes = (
+  seed: number,
+  { options, ...rest }: Pick<FaultSimulation, 'options' | 'actions' | 'endsMs'>,
+): Outcome =>
   runSimulation({
     seed,
     family: 'caps',

@@ -4,7 +4,9 @@ import type { FuzzRunResult, Failed } from './fuzz-run.js'
 /** A failure in words: the seed, what broke, how to see it again, and the smallest simulation that still breaks the same rule. */
 export const describeFailure = ({ seed, simulation, violations }: Failed): string => {
   const rules = new Set(violations.map(({ rule }) => rule))
-  const smallest = shrinkSimulation(simulation, (candidate) => runSimulation(candidate).violations.some(({ rule }) => rules.has(rule)))
+  const smallest = shrinkSimulation(simulation, (candidate) =>
+    runSimulation(candidate).violations.some(({ rule }) => rules.has(rule)),
+  )
   const found = runSimulation(smallest).violations
   return [
     `seed ${seed} fails:`,

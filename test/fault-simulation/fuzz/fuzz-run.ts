@@ -53,7 +53,8 @@ export const fuzz = async (options: FuzzRunOptions): Promise<FuzzRunResult> => {
   let runs = 0
   for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
     const drawn = drawSimulation(seed, config)
-    const simulation = options.encrypted === true ? { ...drawn, options: { ...drawn.options, encryptionKeys: keys } } : drawn
+    const simulation =
+      options.encrypted === true ? { ...drawn, options: { ...drawn.options, encryptionKeys: keys } } : drawn
     const outcome = runSimulation(simulation)
     runs += 1
     add(census, outcome.census)

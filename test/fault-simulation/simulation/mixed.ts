@@ -31,7 +31,11 @@ const oneSimulationIn = 3
  * Draws different options for some hosts, as in a rolling update. Seeds keep the full peer limit, because a node that
  * no seed accepts might never become known.
  */
-export const drawMixed = (dice: Dice, hosts: readonly string[], simulation: Pick<FaultSimulation, 'nodes' | 'options'>): Own => {
+export const drawMixed = (
+  dice: Dice,
+  hosts: readonly string[],
+  simulation: Pick<FaultSimulation, 'nodes' | 'options'>,
+): Own => {
   if (!dice.chance(1 / oneSimulationIn)) return {}
   const seeds = seedsOf(simulation)
   const isRoomy = (simulation.options.maxPeers ?? Infinity) >= simulation.nodes.length
@@ -40,7 +44,10 @@ export const drawMixed = (dice: Dice, hosts: readonly string[], simulation: Pick
     hosts.map((host) => {
       const its = some.filter((option) => option !== 'maxPeers' || (isRoomy && !seeds.includes(host)))
       const differing = its.filter(() => dice.chance(0.5))
-      return [host, Object.fromEntries(differing.map((option) => [option, draws[option](dice, simulation.nodes.length)]))]
+      return [
+        host,
+        Object.fromEntries(differing.map((option) => [option, draws[option](dice, simulation.nodes.length)])),
+      ]
     }),
   )
 }
@@ -48,7 +55,10 @@ export const drawMixed = (dice: Dice, hosts: readonly string[], simulation: Pick
 type Own = NonNullable<FaultSimulation['own']>
 
 /** How a node is configured on that host. */
-export const optionsOn = ({ options, own = {} }: Pick<FaultSimulation, 'options' | 'own'>, host: string): FaultSimulation['options'] => ({
+export const optionsOn = (
+  { options, own = {} }: Pick<FaultSimulation, 'options' | 'own'>,
+  host: string,
+): FaultSimulation['options'] => ({
   ...options,
   ...own[host],
 })

@@ -4,7 +4,11 @@ import type { Action, FaultSimulation } from './simulation.js'
  * The smallest simulation found that still fails, by delta debugging (Zeller & Hildebrandt 2002): ever smaller pieces of the
  * list are left out for as long as the rest fails.
  */
-export const shrinkSimulation = (simulation: FaultSimulation, fails: (simulation: FaultSimulation) => boolean, mostRuns = 300): FaultSimulation => {
+export const shrinkSimulation = (
+  simulation: FaultSimulation,
+  fails: (simulation: FaultSimulation) => boolean,
+  mostRuns = 300,
+): FaultSimulation => {
   let runs = 0
   const stillFails = (candidate: FaultSimulation): boolean => {
     runs += 1
@@ -27,7 +31,10 @@ export const shrinkSimulation = (simulation: FaultSimulation, fails: (simulation
 const without = (simulation: FaultSimulation, size: number): FaultSimulation[] => {
   const { actions } = simulation
   const starts = Array.from({ length: Math.ceil(actions.length / size) }, (_, i) => i * size)
-  return starts.map((start) => ({ ...simulation, actions: [...actions.slice(0, start), ...actions.slice(start + size)] }))
+  return starts.map((start) => ({
+    ...simulation,
+    actions: [...actions.slice(0, start), ...actions.slice(start + size)],
+  }))
 }
 
 const fewerNodes = (simulation: FaultSimulation, fails: (simulation: FaultSimulation) => boolean): FaultSimulation => {
