@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { createEntities } from '../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
 import {
   digits,
@@ -134,6 +134,7 @@ const simulate = async (seeds: number): Promise<Row[]> => {
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1 } })
     const start = (host: string) =>
       createEntities(cluster.start(host, { seeds: cluster.names }), 'counter', {
+        store: replicatedMemory(),
         initial: 0,
         commands: { add: (n) => ({ state: n + 1 }) },
       })

@@ -1,6 +1,6 @@
 // One node with counters, in its own process. `main.ts` calls its commands.
 import { readFileSync } from 'node:fs'
-import { createEntities } from '../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
 import { median } from '../lib/report.js'
 import { cpuMs, liveHeapBytes } from '../lib/usage.js'
@@ -31,7 +31,7 @@ const commands = {
   async start(seeds: readonly string[], key: string, redisPort: number): Promise<string> {
     gossip = createGossip({ cluster: 'bench', host, port: 0, seeds, encryptionKeys: [key] })
     const [safe, fast] = [true, false].map((waitForBackup) =>
-      createEntities(gossip, `counter-${waitForBackup}`, { ...counter, waitForBackup }),
+      createEntities(gossip, `counter-${waitForBackup}`, { ...counter, store: replicatedMemory({ waitForBackup }) }),
     )
     const redis = new (loadClient('ioredis') as Redis)(redisPort, host)
     systems.backup = (id, by) => safe!.dispatch(id, 'add', by)

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { filter, Subject, take } from 'rxjs'
-import { createEntities } from '../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
 import { digits, kilobytes, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
 import { cpuMs } from '../lib/usage.js'
@@ -117,7 +117,9 @@ const startEntities = async (): Promise<System> => {
     fill: (_: Room, room: Room) => ({ state: room }),
     say: (room: Room, n: number) => ({ state: say(room, n) }),
   }
-  const rooms = nodes.map((node) => createEntities(node, 'room', { initial: { count: 0, lines: [] }, commands }))
+  const rooms = nodes.map((node) =>
+    createEntities(node, 'room', { store: replicatedMemory(), initial: { count: 0, lines: [] }, commands }),
+  )
   const backedUpBy = (node: Gossip): number =>
     (node.namespace('entities').get('shards') as { room?: { backedUp: number } } | undefined)?.room?.backedUp ?? 0
   while (sum(nodes.map(backedUpBy)) < 64) await setTimeout(100)

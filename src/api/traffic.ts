@@ -1,3 +1,4 @@
+import type { RequestErrorCode } from '../lib/call-error.js'
 import * as t from 'io-ts'
 import type { PeerName } from '../core/state/messages/message.js'
 import type { Stats } from '../core/stats.js'
@@ -10,7 +11,7 @@ export interface MessageCount {
 }
 
 /** `OK`, or the `code` of a `RequestError`. */
-export type RequestResult = 'OK' | 'GONE' | 'HANDLER_FAILED' | 'INVALID' | 'NO_HANDLER' | 'OVERFLOW' | 'TIMEOUT'
+export type RequestResult = 'OK' | RequestErrorCode
 
 /** The messages that a node has sent and received since it was created. */
 export interface Traffic {
@@ -28,7 +29,16 @@ export interface Traffic {
 
 /** Counts frames in sessions and channels, so that it works with every transport. */
 export class TrafficCounter {
-  readonly requests = { OK: 0, GONE: 0, HANDLER_FAILED: 0, INVALID: 0, NO_HANDLER: 0, OVERFLOW: 0, TIMEOUT: 0 }
+  readonly requests = {
+    OK: 0,
+    UNAVAILABLE: 0,
+    HANDLER_FAILED: 0,
+    INCOMPATIBLE: 0,
+    INVALID_INPUT: 0,
+    NO_HANDLER: 0,
+    OVERLOADED: 0,
+    TIMEOUT: 0,
+  }
   readonly sent = { messages: 0, bytes: 0 }
   readonly received = { messages: 0, bytes: 0 }
 

@@ -6,4 +6,5 @@
  */
 export { createEntities } from './create-entities.js'
 export { EntityError, Refusal } from './errors.js'
+export { replicatedMemory, type ReplicatedMemory, type ReplicatedMemoryOptions } from './replicated-memory.js'
 export type * from './types.js'

@@ -17,6 +17,7 @@ import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
 import { toJsonString } from './runtime/json-string.js'
 import type { Store } from '../storage/store.js'
+import { isReplicatedMemory, replicatedMemory } from './replicated-memory.js'
 import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
 export type AnyOptions = EntitiesOptions<unknown>
@@ -31,6 +32,7 @@ export interface Settings {
   readonly timers: ReadonlyMap<string, Timer>
   readonly handlers: ReadonlyMap<string, Handler>
   readonly migrate: AnyOptions['migrate']
+  /** `undefined` selects the replicated backend. */
   readonly store: Store | undefined
   readonly role: string | undefined
   readonly idleMs: number
@@ -44,8 +46,9 @@ export interface Settings {
 
 const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
 
-const aStore = where('a store such as postgresStore(pool), with the methods load, save, due and list', (value) =>
-  ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
+const aStore = where(
+  'a store such as postgresStore(pool), or replicatedMemory()',
+  (value) => isReplicatedMemory(value) || ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
 )
 
 /** Throws a `ConfigError` that names the invalid option. */
@@ -57,15 +60,13 @@ export const settingsOf = (options: AnyOptions): Settings => {
     onEvent: anObject,
     migrate: aFunction,
     schemas: anObject,
-    store: aStore,
+    store: anything,
     role: aText,
     idleMs: numberIn(1),
     timeoutMs: numberIn(1, 300_000),
-    quorumTimeoutMs: numberIn(1),
-    waitForBackup: aFlag,
     showStates: aFlag,
   })
-  checkFitsStore(options)
+  checkValue('option "store"', options.store, aStore)
   checkValue('option "commands"', options.commands, anObject)
   const functions = tableOf<Commands<unknown>[string]>('commands', options.commands, aFunction)
   const schemas = tableOf<Schema[string]>('schemas', options.schemas, aSchema)
@@ -73,27 +74,23 @@ export const settingsOf = (options: AnyOptions): Settings => {
   checkNames('schemas', schemas, functions)
   checkNames('timers', timers, functions)
   const codecOf = (schema: Schema[string] | undefined) => (schema === undefined ? anyValue : valueCodecOf(schema))
+  const store = isReplicatedMemory(options.store) ? undefined : options.store
+  const { quorumTimeoutMs, waitForBackup } = isReplicatedMemory(options.store) ? options.store : replicatedMemory()
   return {
     initialJson: initialJsonOf(options.initial),
     commands: new Map([...functions].map(([name, run]) => [name, { run, codec: codecOf(schemas.get(name)) }])),
     timers,
     handlers: tableOf<Handler>('onEvent', options.onEvent, aFunction),
     migrate: options.migrate,
-    store: options.store,
+    store,
     role: options.role,
-    idleMs: options.idleMs ?? (options.store === undefined ? Infinity : 300_000),
+    idleMs: options.idleMs ?? (store === undefined ? Infinity : 300_000),
     timeoutMs: options.timeoutMs ?? 30_000,
-    quorumTimeoutMs: options.quorumTimeoutMs ?? 60_000,
-    waitForBackup: options.waitForBackup ?? true,
+    quorumTimeoutMs,
+    waitForBackup,
     showStates: options.showStates ?? false,
     isLossy: false,
   }
-}
-
-const checkFitsStore = (options: AnyOptions): void => {
-  const misfit = (['quorumTimeoutMs', 'waitForBackup'] as const).find((name) => options[name] !== undefined)
-  if (options.store !== undefined && misfit !== undefined)
-    throw new ConfigError(`option "${misfit}" has no meaning with "store", because such entities have no backup`)
 }
 
 /** Unlike an object, a map has no inherited entries such as `toString`. */

@@ -3,6 +3,7 @@ import type { Schema, StandardSchema } from '../api/schema.js'
 import type { PeerName } from '../index.js'
 import type { Awaitable } from '../lib/awaited.js'
 import type { Store } from '../storage/store.js'
+import type { ReplicatedMemory } from './replicated-memory.js'
 
 /** Something that a command wants done outside the entity, as JSON. `kind` selects its handler. */
 export interface EntityEvent {
@@ -115,7 +116,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    *
    * @see docs/guides/entity-stores.md
    */
-  readonly store?: Store | undefined
+  readonly store: Store | ReplicatedMemory
   /**
    * This node holds entities only if it has this role. It can dispatch and subscribe in any case. By default, all nodes except tools
    * hold them. A deploy may change this option.
@@ -128,16 +129,6 @@ export interface EntitiesOptions<S, C = Commands<S>> {
   readonly idleMs?: number | undefined
   /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
   readonly timeoutMs?: number | undefined
-  /**
-   * How long entities wait for missing processes that may hold a newer state, before they go on without them. A partition that lasts
-   * longer can cause a conflict. Default `60_000`.
-   */
-  readonly quorumTimeoutMs?: number | undefined
-  /**
-   * With `false`, `dispatch` resolves before the backup has the result. A crash, a pause or a partition can then lose the last commands
-   * without a report. For a crash, those are the commands of about 100 ms. Default `true`.
-   */
-  readonly waitForBackup?: boolean | undefined
   /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
   readonly showStates?: boolean | undefined
 }

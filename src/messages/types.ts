@@ -156,7 +156,7 @@ export interface Messages extends AsyncDisposable {
   /** Like `stream`, from a node that is chosen as for `requestAny`. While no node is available, it waits up to 10 s. */
   streamAny<R = unknown>(topic: string, value?: unknown, options?: SendOptions): Observable<R>
   /**
-   * Like `answer`, for streams. A slow receiver pauses an async iterable. An Observable cannot pause, so its stream ends with `OVERFLOW`
+   * Like `answer`, for streams. A slow receiver pauses an async iterable. An Observable cannot pause, so its stream ends with `OVERLOADED`
    * when the queue is full.
    *
    * @example messages.answerStream('file', (name: string, { signal }) => createReadStream(pathOf(name), { signal }))

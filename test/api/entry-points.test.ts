@@ -1,6 +1,6 @@
 // All entry points are created, awaited and closed in the same way.
 import { ConfigError, type Gossip, LifecycleError } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { createPubSub } from 'grapevine-rx/graphql'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -18,7 +18,12 @@ interface Part extends AsyncDisposable {
 const factories: Record<string, (gossip: Gossip, options?: object) => Part> = {
   createAdapter,
   createEntities: (gossip, options) =>
-    createEntities(gossip, 'room', { initial: 0, commands: { add: () => ({}) }, ...options }),
+    createEntities(gossip, 'room', {
+      store: replicatedMemory(),
+      initial: 0,
+      commands: { add: () => ({}) },
+      ...options,
+    }),
   createJobs,
   createMessages,
   createPresence,

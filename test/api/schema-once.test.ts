@@ -1,6 +1,6 @@
 // Each entry point applies a schema once to a value, whichever library the schema comes from.
 import { clusterFeed, type Gossip, type Schema, ValueError } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
@@ -82,6 +82,7 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
     const { cluster, nodes, schema } = startTwo(cents)
     const tills = both(nodes, (gossip) =>
       createEntities(gossip, 'till', {
+        store: replicatedMemory(),
         schemas: { add: schema },
         initial: 0,
         commands: { add: (_, amount: number) => ({ reply: amount }) },

@@ -54,7 +54,7 @@ test('a request times out after 10 s, and waits 3 s for a peer that gossip does 
   }
   expect([failureOf(b.name), failureOf('unknown')]).toEqual([
     ['TIMEOUT', 10],
-    ['GONE', 3],
+    ['UNAVAILABLE', 3],
   ])
 })
 

@@ -1,4 +1,4 @@
-import { createEntities, type EntityError } from 'grapevine-rx/entities'
+import { createEntities, type EntityError, replicatedMemory } from 'grapevine-rx/entities'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { CounterFleet, ids } from './counter-fleet.js'
 
@@ -29,7 +29,9 @@ test('a peak of nine times the load is refused early, and normal service returns
   const add = ({ edits }: { edits: number }) => ({ state: { edits: edits + 1, text } })
   const [docs] = cluster
     .startMany(['a', 'b', 'c'])
-    .map((gossip) => createEntities(gossip, 'doc', { initial: { edits: 0 }, commands: { add } }))
+    .map((gossip) =>
+      createEntities(gossip, 'doc', { store: replicatedMemory(), initial: { edits: 0 }, commands: { add } }),
+    )
   await cluster.advanceByAsync(3000)
   let sent = 0
   /** Returns the outcomes of the commands, which fill up as they end. */
@@ -50,13 +52,17 @@ test('a peak of nine times the load is refused early, and normal service returns
   await offer(20, 30)
   const after = await offer(20, 5)
   await offer(20, 10)
-  expect(peak).toContain('BACKLOG')
+  expect(peak).toContain('OVERLOADED')
   expect(after.filter((outcome) => outcome === 'committed').length).toBeGreaterThanOrEqual(18 * 5)
 })
 
 test('a scale-up from 6 to 12 on a tight CPU with 20 commands a second settles within 30 s, and no command times out [slow]', async () => {
   const cluster = new SimulatedCluster({ inputCostMs: 0.001 })
-  const options = { initial: 0, commands: { add: (count: number, by: number) => ({ state: count + by }) } }
+  const options = {
+    store: replicatedMemory(),
+    initial: 0,
+    commands: { add: (count: number, by: number) => ({ state: count + by }) },
+  }
   const start = (host: string) => {
     const gossip = cluster.start(host, { seeds: cluster.names.slice(0, 6) })
     return ['one', 'other'].map((type) => createEntities(gossip, type, options))
@@ -78,7 +84,7 @@ test('a scale-up from 6 to 12 on a tight CPU with 20 commands a second settles w
 })
 
 test('commands that do not wait for the backup all survive a deploy', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { waitForBackup: false })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ waitForBackup: false }) })
   await fleet.addToAll('c')
   await fleet.leave('a')
   expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], []])

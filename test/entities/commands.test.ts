@@ -1,5 +1,5 @@
 import { ConfigError, LifecycleError } from 'grapevine-rx'
-import { createEntities, Refusal } from 'grapevine-rx/entities'
+import { createEntities, Refusal, replicatedMemory } from 'grapevine-rx/entities'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { z } from 'zod'
 import { CounterFleet, ids } from './counter-fleet.js'
@@ -40,7 +40,13 @@ test('owner names the node that runs the commands', async () => {
   const cluster = new SimulatedCluster()
   const types = cluster
     .startMany(['a', 'b', 'c'])
-    .map((gossip) => createEntities(gossip, 'x', { initial: 0, commands: { add: () => ({ reply: gossip.name }) } }))
+    .map((gossip) =>
+      createEntities(gossip, 'x', {
+        store: replicatedMemory(),
+        initial: 0,
+        commands: { add: () => ({ reply: gossip.name }) },
+      }),
+    )
   const [entities] = types as [(typeof types)[number]]
   const some = ids.slice(0, 20)
   cluster.advanceBy(2000)
@@ -86,22 +92,23 @@ describe('a command that is refused changes nothing, and the commands around it 
   test.each<[unknown, object]>([
     [
       'throw',
-      { code: 'COMMAND_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
+      { code: 'HANDLER_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
     ],
     ['refuse', { name: 'Refusal', code: 'FULL', message: 'the room is full', data: { seats: 2 } }],
-    ['number', { code: 'COMMAND_FAILED' }],
-    ['laterReply', { code: 'COMMAND_FAILED' }],
-    ['both', { code: 'COMMAND_FAILED' }],
-    ['event', { code: 'COMMAND_FAILED' }],
-    ['rejection', { code: 'COMMAND_FAILED' }],
-    ['large', { code: 'COMMAND_FAILED' }],
-    ['map', { code: 'COMMAND_FAILED' }],
-    ['bare', { code: 'COMMAND_FAILED' }],
-    ['promise', { code: 'COMMAND_FAILED' }],
+    ['number', { code: 'HANDLER_FAILED' }],
+    ['laterReply', { code: 'HANDLER_FAILED' }],
+    ['both', { code: 'HANDLER_FAILED' }],
+    ['event', { code: 'HANDLER_FAILED' }],
+    ['rejection', { code: 'HANDLER_FAILED' }],
+    ['large', { code: 'HANDLER_FAILED' }],
+    ['map', { code: 'HANDLER_FAILED' }],
+    ['bare', { code: 'HANDLER_FAILED' }],
+    ['promise', { code: 'HANDLER_FAILED' }],
     [7, { code: 'INVALID_INPUT' }],
   ])('%s', async (command, expected) => {
     const fleet = new CounterFleet(['a'])
     const lists = createEntities(fleet.cluster.gossip('a'), 'list', {
+      store: replicatedMemory(),
       initial: [] as unknown[],
       commands: { act: (list, action: string) => actions[action]!(list) as object },
       schemas: { act: z.string() },
@@ -117,7 +124,7 @@ test('commands that exceed the size of a batch keep their order [slow]', async (
   const fleet = new CounterFleet(['a', 'b'])
   const add = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
   const [texts] = ['a', 'b'].map((host) =>
-    createEntities(fleet.cluster.gossip(host), 'text', { initial: '', commands: { add } }),
+    createEntities(fleet.cluster.gossip(host), 'text', { store: replicatedMemory(), initial: '', commands: { add } }),
   )
   const lengths = await fleet.settle(Array.from({ length: 8 }, () => texts!.dispatch('x', 'add', 100_000)))
   expect(lengths).toEqual(Array.from({ length: 8 }, (_, i) => (i + 1) * 100_000))
@@ -135,7 +142,7 @@ test('state$ works in a marble test, and continues when the entity moves', () =>
 
 test('createEntities refuses invalid options and a second creation, and close makes room for another', async () => {
   const gossip = new SimulatedCluster().start('a')
-  const options = { initial: 0, commands: { add: () => ({}) } }
+  const options = { store: replicatedMemory(), initial: 0, commands: { add: () => ({}) } }
   const mistakes = [
     { commands: undefined },
     { commands: { add: 1 } },

@@ -1,5 +1,11 @@
 import type { Diagnostic } from 'grapevine-rx'
-import { createEntities, type Entities, type EntitiesOptions, type EntityError } from 'grapevine-rx/entities'
+import {
+  createEntities,
+  type Entities,
+  type EntitiesOptions,
+  type EntityError,
+  replicatedMemory,
+} from 'grapevine-rx/entities'
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
 
 const commands = { add: (count: number, by: number) => ({ state: count + by, reply: count + by }) }
@@ -52,7 +58,7 @@ export class CounterFleet {
   create(host: string, options = this.options): Counters {
     const gossip = this.cluster.gossip(host)
     gossip.diagnostics$.subscribe((diagnostic) => this.#crashed.has(gossip) || this.diagnostics.push(diagnostic))
-    const counters = createEntities(gossip, 'counter', { initial: 0, commands, ...options })
+    const counters = createEntities(gossip, 'counter', { store: replicatedMemory(), initial: 0, commands, ...options })
     this.#counters.set(host, counters)
     return counters
   }

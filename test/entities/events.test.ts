@@ -107,7 +107,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
       }
       const { games, texts } = gamesWith(handle)
       for (const id of ['x', 'y']) await games.settle(games.latest.dispatch(id, 'announce', ['first', large, large]))
-      expect(await games.settle(games.latest.dispatch('x', 'announce', ['more']))).toMatchObject({ code: 'BACKLOG' })
+      expect(await games.settle(games.latest.dispatch('x', 'announce', ['more']))).toMatchObject({ code: 'OVERLOADED' })
       expect(await games.settle(games.latest.dispatch('x', 'note', 'without an event'))).toBe(1)
       gate.complete()
       await games.cluster.advanceByAsync(500)
@@ -123,7 +123,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
       const { games } = gamesWith(() => gate, { commands: { ...commands, finish } })
       await games.settle(games.latest.dispatch('x', 'announce', [large, large]))
       await games.settle(games.latest.dispatch('x', 'start', 0))
-      expect(await games.settle(games.latest.dispatch('x', 'note', 'late'))).toMatchObject({ code: 'BACKLOG' })
+      expect(await games.settle(games.latest.dispatch('x', 'note', 'late'))).toMatchObject({ code: 'OVERLOADED' })
       gate.complete()
       await games.cluster.advanceByAsync(2000)
       expect([await games.logOf('x'), games.messagesOf('entities-bug')]).toEqual([['finished'], []])

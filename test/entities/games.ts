@@ -1,5 +1,11 @@
 import type { Diagnostic } from 'grapevine-rx'
-import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
+import {
+  type Commands,
+  createEntities,
+  type Entities,
+  type EntitiesOptions,
+  replicatedMemory,
+} from 'grapevine-rx/entities'
 import { memoryStore, type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
 
 /** The options that select each backend of entities. Each call begins with nothing stored. */
@@ -44,7 +50,17 @@ export class Games {
     const gossip = this.cluster.start(host, { seeds: this.cluster.names, ...node })
     gossip.diagnostics$.subscribe((diagnostic) => this.diagnostics.push(diagnostic))
     const timers = { finish: ({ endsAtMs }: Game) => endsAtMs }
-    this.#games.set(host, createEntities(gossip, 'game', { initial, commands, timers, ...this.options, ...release }))
+    this.#games.set(
+      host,
+      createEntities(gossip, 'game', {
+        store: replicatedMemory(),
+        initial,
+        commands,
+        timers,
+        ...this.options,
+        ...release,
+      }),
+    )
   }
 
   on(host: string): Entities<Game, typeof commands> {

@@ -1,3 +1,4 @@
+import { replicatedMemory } from 'grapevine-rx/entities'
 import { ConfigError, type Json } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { type GameOptions, Games, backends } from './games.js'
@@ -60,7 +61,7 @@ describe('a process whose voters have gone while it was cut off', () => {
   ])(
     'begins no entity again beside another version of %s, also after its quorum timeout [slow]',
     async (_, own, listing) => {
-      const games = new Games({ quorumTimeoutMs, timeoutMs: 3 * quorumTimeoutMs })
+      const games = new Games({ store: replicatedMemory({ quorumTimeoutMs }), timeoutMs: 3 * quorumTimeoutMs })
       await note(games, 'a', 'one')
       games.cluster.crash('b')
       games.cluster.crash('c')

@@ -146,9 +146,9 @@ describe.each(backends)('the metrics of commands $backend', ({ optionsOf }) => {
     expect(Object.keys(read('commands'))).toEqual(Object.keys(atStart))
     expect(Object.fromEntries(Object.entries(read('commands')).filter(([, count]) => count > 0))).toEqual({
       'game note OK': 1,
-      'game note INVALID_ID': 1,
+      'game note INVALID_INPUT': 1,
       'game remove REFUSED': 1,
-      'game (unknown) UNKNOWN_COMMAND': 1,
+      'game (unknown) NO_HANDLER': 1,
       'game finish OUTCOME_UNKNOWN': 1,
     })
     expect(read('command.duration')['game finish']).toBeCloseTo(2)

@@ -1,4 +1,4 @@
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
 
@@ -62,7 +62,9 @@ test('holders that were all given the same zone report that', async () => {
 describe('when a side returns from a partition that has outlasted the quorum timeout [slow]', () => {
   /** Two of six processes are cut off. They have both copies of some entities. */
   const cutOff = async (): Promise<CounterFleet> => {
-    const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], { quorumTimeoutMs: 8000 })
+    const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], {
+      store: replicatedMemory({ quorumTimeoutMs: 8000 }),
+    })
     for (let i = 0; i < 3; i++) await fleet.addToAll('a')
     fleet.cluster.network.partition(['e', 'f'])
     await fleet.cluster.advanceByAsync(20_000)
@@ -93,7 +95,7 @@ describe('when a side returns from a partition that has outlasted the quorum tim
 })
 
 test('a process that is cut off and gets no command begins no branch [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 3000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ quorumTimeoutMs: 3000 }) })
   await fleet.addToAll('a')
   fleet.cluster.network.partition(['c'])
   await fleet.cluster.advanceByAsync(12_000)
@@ -117,7 +119,7 @@ test('a caller reports the shard whose holders have all restarted, because no ho
 })
 
 test('the quorum timeout is a bound although a new process joins every three seconds [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 10_000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ quorumTimeoutMs: 10_000 }) })
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   let answered = 0
@@ -133,7 +135,7 @@ test('the quorum timeout is a bound although a new process joins every three sec
 })
 
 test('the quorum timeout is a bound although the last voter crashes during the wait [slow]', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 10_000 })
+  const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ quorumTimeoutMs: 10_000 }) })
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)
   fleet.start('d')
@@ -194,7 +196,12 @@ test('a command that crashes its owner is tried on two processes [slow]', async 
       return {}
     }
     const gossip = cluster.start(host, { seeds: cluster.names, options: { roles } })
-    return createEntities(gossip, 'bomb', { role: 'worker', initial: 0, commands: { explode } })
+    return createEntities(gossip, 'bomb', {
+      store: replicatedMemory(),
+      role: 'worker',
+      initial: 0,
+      commands: { explode },
+    })
   }
   const bombs = start('caller', [])
   for (const host of ['a', 'b', 'c', 'd', 'e']) start(host, ['worker'])

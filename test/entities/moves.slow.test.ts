@@ -1,4 +1,4 @@
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { CounterFleet, ids } from './counter-fleet.js'
 
 /** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
@@ -49,6 +49,7 @@ test('a rolling deploy loses none of the edits that all processes make meanwhile
 test('states of almost 1 MiB move, and so do replies that together exceed a response', async () => {
   const fleet = new CounterFleet(['a'])
   const options = {
+    store: replicatedMemory(),
     initial: '',
     commands: { add: (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text }) },
   }
@@ -113,7 +114,7 @@ test('new processes on the small side of a partition do not make it a majority',
 
 describe('beyond the guarantee', () => {
   test('entities that have lost both copies start again after the quorum timeout, and that is reported', async () => {
-    const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 15_000 })
+    const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ quorumTimeoutMs: 15_000 }) })
     await fleet.addToAll('a')
     for (const host of ['a', 'b']) fleet.crash(host)
     expect(await fleet.addToAll('c', 0)).toEqual([0, 1])
@@ -121,7 +122,7 @@ describe('beyond the guarantee', () => {
   })
 
   test('after a partition that outlasts the quorum timeout, the later change stays, and the entities are reported', async () => {
-    const fleet = new CounterFleet(['a', 'b'], { quorumTimeoutMs: 3000 })
+    const fleet = new CounterFleet(['a', 'b'], { store: replicatedMemory({ quorumTimeoutMs: 3000 }) })
     fleet.cluster.network.partition(['a'])
     for (const [host, by] of [
       ['a', 1],

@@ -29,7 +29,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
     })
     expect(await games.settle(games.latest.dispatch('x', 'note', 'refuse'))).toBeInstanceOf(Refusal)
     expect(games.messagesOf('entities-bug')).toEqual([])
-    expect(await games.settle(games.latest.dispatch('x', 'note', 'bug'))).toMatchObject({ code: 'COMMAND_FAILED' })
+    expect(await games.settle(games.latest.dispatch('x', 'note', 'bug'))).toMatchObject({ code: 'HANDLER_FAILED' })
     expect([await games.ids(), games.messagesOf('entities-bug')]).toEqual([
       [],
       [expect.stringMatching(/the command "note" has failed for "x": .*no such player.*at .*throwing/s)],
@@ -77,7 +77,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
       games.settle(Promise.all(calls.map((call) => call.catch((error: unknown) => error))))
     for (const id of ['', 'a\0', '\ud800', 'x'.repeat(1001), '語'.repeat(700)])
       expect(await errorsOf([...callsFor(id), firstValueFrom(latest.state$(id))])).toMatchObject(
-        Array(3).fill({ code: 'INVALID_ID' }),
+        Array(3).fill({ code: 'INVALID_INPUT' }),
       )
     const unavailable = { code: 'UNAVAILABLE', message: expect.stringContaining('role "absent"') as unknown }
     // With a store, the caller lists the ids itself.

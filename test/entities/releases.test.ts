@@ -16,9 +16,9 @@ describe.each(backends)('releases of entities $backend', ({ optionsOf }) => {
       const error = (await games.settle(games.latest.dispatch(id, 'finish'))) as { code: string } | undefined
       outcomes.add(`${error?.code ?? 'committed'}: ${(await games.logOf(id))?.join()}`)
     }
-    outcomes.delete('UNKNOWN_COMMAND: undefined')
+    outcomes.delete('NO_HANDLER: undefined')
     expect(outcomes).toEqual(new Set(['committed: finished']))
-    expect(await games.settle(games.on('a').dispatch('x', 'finish'))).toMatchObject({ code: 'UNKNOWN_COMMAND' })
+    expect(await games.settle(games.on('a').dispatch('x', 'finish'))).toMatchObject({ code: 'NO_HANDLER' })
   })
 
   test('an older release keeps the timers and events that it does not know [slow]', async () => {

@@ -1,4 +1,5 @@
 // Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
+import { replicatedMemory } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { timer } from 'rxjs'
 import type { Answer } from '../../src/entities/cluster/rpcs.js'
@@ -57,7 +58,11 @@ test('a process that creates the entities on the small side of a partition begin
 
 describe('a process that was cut off before it has heard of any shard', () => {
   const cutOff = async (...side: readonly string[]): Promise<CounterFleet> => {
-    const fleet = new CounterFleet(['a', 'b', 'c'], { quorumTimeoutMs: 120_000 }, { link: { latencyMs: 20 } })
+    const fleet = new CounterFleet(
+      ['a', 'b', 'c'],
+      { store: replicatedMemory({ quorumTimeoutMs: 120_000 }) },
+      { link: { latencyMs: 20 } },
+    )
     const { cluster } = fleet
     cluster.start('bystander')
     await fleet.addToAll('a')

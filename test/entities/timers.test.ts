@@ -68,7 +68,7 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
     { runs: 2500, length: 0 },
     { runs: 25, length: 400_000 },
   ])(
-    'commands get BACKLOG while a timer catches up with $runs runs on $length characters, and it misses none [slow]',
+    'commands get OVERLOADED while a timer catches up with $runs runs on $length characters, and it misses none [slow]',
     async (backlog) => {
       const finish = ({ log, endsAtMs }: Game) => {
         const runs = Number(log[0] ?? 0) + 1
@@ -84,7 +84,7 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
       // While the first command is in flight, the other two form one batch.
       void latest.dispatch('x', 'remove')
       void latest.dispatch('x', 'start', -10_000)
-      expect(await games.settle(latest.dispatch('x', 'note', 'early'))).toMatchObject({ code: 'BACKLOG' })
+      expect(await games.settle(latest.dispatch('x', 'note', 'early'))).toMatchObject({ code: 'OVERLOADED' })
       await games.cluster.advanceByAsync(3000)
       expect((await games.logOf('x'))?.[0]).toBe(String(backlog.runs))
     },

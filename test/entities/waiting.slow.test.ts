@@ -1,4 +1,5 @@
 // For which processes a failover waits, and for how long.
+import { replicatedMemory } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { NEVER } from 'rxjs'
 import { CounterFleet, ids } from './counter-fleet.js'
@@ -107,7 +108,7 @@ describe('after two voters have restarted', () => {
   })
 
   test('no failover waits for a member that failed longer ago than the quorum timeout', async () => {
-    const fleet = new CounterFleet(['a', 'b', 'c', 'd'], { quorumTimeoutMs: 15_000 })
+    const fleet = new CounterFleet(['a', 'b', 'c', 'd'], { store: replicatedMemory({ quorumTimeoutMs: 15_000 }) })
     await fleet.addToAll('a')
     fleet.crash('d')
     await fleet.cluster.advanceByAsync(20_000)
@@ -147,7 +148,7 @@ describe('after two voters have restarted', () => {
 })
 
 test('the quorum timeout is a bound although a new process vanishes every eight seconds', async () => {
-  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { quorumTimeoutMs: 21_000 })
+  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { store: replicatedMemory({ quorumTimeoutMs: 21_000 }) })
   const { cluster } = fleet
   await fleet.addToAll('a')
   for (const host of ['b', 'c']) fleet.crash(host)

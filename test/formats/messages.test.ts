@@ -94,7 +94,7 @@ describe.each([
     a.request(peer, 'price').subscribe({ error })
     a.send(peer, 'x')
     cluster.advanceBy(2000)
-    expect(error.mock.calls).toMatchObject([[{ code: 'INVALID', hasRun: 'no', message: explained }]])
+    expect(error.mock.calls).toMatchObject([[{ code: 'INCOMPATIBLE', isRetrySafe: true, message: explained }]])
     expect(a.lost).toMatchObject([{ peer, reason: 'invalid', detail: explained }])
   })
 

@@ -2,7 +2,7 @@
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
 import { createRateLimitStore } from 'grapevine-rx/rate-limit'
@@ -19,6 +19,7 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   const orders = createSharedMap(gossip, 'orders')
   gossip.delayReady('orders', orders.ready())
   const lists = createEntities(gossip, 'list', {
+    store: replicatedMemory(),
     initial: [] as readonly string[],
     commands: { append: (list, id: string) => ({ state: [...list, id], reply: [] }) },
   })

@@ -47,14 +47,14 @@ describe('a node that has just started', () => {
   })
 })
 
-test('a peer without messages gets no broadcasts, and a request to it fails with GONE [slow]', async () => {
+test('a peer without messages gets no broadcasts, and a request to it fails with UNAVAILABLE [slow]', async () => {
   const { cluster, a } = startThree()
   const { name } = cluster.start('d')
   cluster.advanceBy(2000)
   a.broadcast('x', 1)
   const outcome = outcomeOf(a.request(name, 'ping', null))
   cluster.advanceBy(4000)
-  expect([outcome, a.lost]).toMatchObject([['GONE'], []])
+  expect([outcome, a.lost]).toMatchObject([['UNAVAILABLE'], []])
 })
 
 test('a peer that publishes an invalid endpoint id still counts as present', async () => {
@@ -148,7 +148,7 @@ describe('a node that drains or leaves', () => {
     cluster.advanceBy(500)
     expect(cluster.names).toEqual(['a', 'c'])
     cluster.advanceBy(600)
-    expect([cluster.names, outcomes.map((outcome) => outcome.at(-1))]).toEqual([['a'], ['GONE', 'GONE']])
+    expect([cluster.names, outcomes.map((outcome) => outcome.at(-1))]).toEqual([['a'], ['UNAVAILABLE', 'UNAVAILABLE']])
   })
 })
 
@@ -203,7 +203,7 @@ describe('closing', () => {
     const again = attach(cluster, 'a')
     again.broadcast('x', 1)
     cluster.advanceBy(100)
-    expect([...outcomes, b.received]).toEqual([[true], ['GONE'], ['GONE'], [1]])
+    expect([...outcomes, b.received]).toEqual([[true], ['UNAVAILABLE'], ['UNAVAILABLE'], [1]])
   })
 })
 
@@ -271,7 +271,7 @@ describe('createMessages', () => {
     void gossip.stop()
     cluster.advanceBy(10)
     await expect(messages.ready()).rejects.toThrow(LifecycleError)
-    expect(outcomes).toMatchObject([[{ peer: 'b', reason: 'gone' }], ['GONE']])
+    expect(outcomes).toMatchObject([[{ peer: 'b', reason: 'gone' }], ['UNAVAILABLE']])
     expect(() => createMessages(gossip)).toThrow(LifecycleError)
   })
 
@@ -303,15 +303,15 @@ describe('unusual input', () => {
     b.answer('error', () => throwError(() => new Error(long)))
     const outcomes = ['answer', 'error'].map((topic) => outcomeOf(a.request(b.name, topic, null)))
     cluster.advanceBy(100)
-    expect(outcomes).toEqual([['INVALID'], ['HANDLER_FAILED']])
+    expect(outcomes).toEqual([['HANDLER_FAILED'], ['HANDLER_FAILED']])
   })
 
-  test('a request that is too long fails with INVALID in a later turn, so that retry cannot block the process', () => {
+  test('a request that is too long fails with INVALID_INPUT in a later turn, so that retry cannot block the process', () => {
     const { cluster, a, b } = startThree({ maxPayloadBytes: 4096 })
     const outcome = outcomeOf(a.request(b.name, 'ping', 'x'.repeat(5000)))
     expect(outcome).toEqual([])
     cluster.advanceBy(10)
-    expect(outcome).toEqual(['INVALID'])
+    expect(outcome).toEqual(['INVALID_INPUT'])
   })
 
   test('a buffer may be changed after it was sent', async () => {

@@ -98,7 +98,7 @@ describe('requests', () => {
     expect(await lastValueFrom(a.request('a', 'double', 4))).toBe('a: 8')
   })
 
-  test('a request fails with GONE if its peer stops before it answers', async () => {
+  test('a request fails with UNAVAILABLE if its peer stops before it answers', async () => {
     const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
     const asked = new Promise<void>((resolve) => {
       b.answer('never', () => {
@@ -109,7 +109,7 @@ describe('requests', () => {
     const failure = lastValueFrom(a.request('b', 'never', 1)).catch((error: unknown) => error)
     await asked
     await members[1]!.gossip.stop()
-    expect(await failure).toMatchObject({ code: 'GONE' })
+    expect(await failure).toMatchObject({ code: 'UNAVAILABLE' })
   })
 })
 

@@ -83,7 +83,7 @@ test('a request ignores the answer, the error and the reset of a third node [slo
     [hello],
     [
       ['next', 1, { value: 'forged' }],
-      ['error', 1, 'GONE', '', false, {}],
+      ['error', 1, 'UNAVAILABLE', '', false, {}],
       ['reset', 1],
     ],
   )

@@ -101,7 +101,7 @@ test('a request runs once and gets its answer although its connections are reset
 
 test.each([
   ['TIMEOUT', 1000],
-  ['GONE', 60_000],
+  ['UNAVAILABLE', 60_000],
 ])('a request that has failed with %s in a partition is not delivered afterwards [slow]', async (code, timeoutMs) => {
   const { cluster, a, b } = startThree()
   const signals = neverAnswer(b)
@@ -115,7 +115,7 @@ test.each([
   expect([signals, b.received]).toEqual([[], ['a message']])
 })
 
-test('a caller gets OVERFLOW at once if its request or its response finds a full queue', async () => {
+test('a caller gets OVERLOADED at once if its request or its response finds a full queue', async () => {
   const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 4096 })
   const long = 'x'.repeat(5000)
   for (const member of [b, c]) member.answer('x', () => long)
@@ -128,9 +128,9 @@ test('a caller gets OVERFLOW at once if its request or its response finds a full
   cluster.advanceBy(5)
   expect(outcomes.flat()).toMatchObject([
     long,
-    { code: 'OVERFLOW', hasRun: 'yes' },
+    { code: 'OVERLOADED', isRetrySafe: false },
     long,
-    { code: 'OVERFLOW', hasRun: 'no' },
+    { code: 'OVERLOADED', isRetrySafe: true },
   ])
 })
 
@@ -140,7 +140,7 @@ describe('the error of a call', () => {
     b.answer('open', () => throwError(() => thrown as Error))
     const outcome = endOf(a.request(b.name, 'open'))
     cluster.advanceBy(10)
-    expect(outcome[0]).toMatchObject({ code: 'HANDLER_FAILED', peer: b.name, topic: 'open', hasRun: 'yes' })
+    expect(outcome[0]).toMatchObject({ code: 'HANDLER_FAILED', peer: b.name, topic: 'open', isRetrySafe: false })
     return outcome[0]
   }
   const notFound = (data: unknown) => Object.assign(new RangeError('no such document'), { code: 404, data })
@@ -180,10 +180,10 @@ describe('the error of a call', () => {
     const outcomes = calls.map(endOf)
     cluster.advanceBy(10_000)
     expect(outcomes.flat()).toMatchObject([
-      { code: 'NO_HANDLER', hasRun: 'no' },
-      { code: 'GONE', hasRun: 'no' },
-      { code: 'TIMEOUT', hasRun: 'perhaps' },
-      { code: 'INVALID', hasRun: 'yes' },
+      { code: 'NO_HANDLER', isRetrySafe: true },
+      { code: 'UNAVAILABLE', isRetrySafe: true },
+      { code: 'TIMEOUT', isRetrySafe: false },
+      { code: 'HANDLER_FAILED', isRetrySafe: false },
     ])
   })
 })
@@ -316,7 +316,7 @@ describe('requestAny', () => {
     cluster.advanceBy(2)
     cluster.crash(atB.length === 1 ? 'b' : 'c')
     cluster.advanceBy(9000)
-    expect([outcome, atB.length + atC.length]).toEqual([['GONE'], 1])
+    expect([outcome, atB.length + atC.length]).toEqual([['UNAVAILABLE'], 1])
   })
 
   test('waits for a node that answers the topic, and fails with NO_HANDLER at its timeout', async () => {
@@ -329,9 +329,9 @@ describe('requestAny', () => {
   })
 })
 
-test('a request to the owner of a key fails with GONE while there is no owner', async () => {
+test('a request to the owner of a key fails with UNAVAILABLE while there is no owner', async () => {
   const { cluster, a } = startThree()
   const outcome = outcomeOf(a.request(cluster.gossip('a').owner('order', { role: 'worker' }), 'order'))
   cluster.advanceBy(10)
-  expect(outcome).toEqual(['GONE'])
+  expect(outcome).toEqual(['UNAVAILABLE'])
 })

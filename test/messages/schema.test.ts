@@ -47,7 +47,10 @@ test('a schema types the messages, and both sides check them', async () => {
 
   a.answer('price', (sku) => sku.length)
   expect(await lastValueFrom(b.request('a', 'price', 'apple'))).toBe(5)
-  await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({ code: 'INVALID', hasRun: 'no' })
+  await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    isRetrySafe: true,
+  })
 })
 
 test('a request succeeds if its schema has no answer and its handler returns nothing', async () => {

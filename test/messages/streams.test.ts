@@ -96,21 +96,21 @@ describe('a remote Observable', () => {
     expectObservable(remote(source)).toBe(expected)
   }))
 
-  test('errors with GONE when the peer closes', marbles(({ cold, hot, remote, b, expectObservable }) => {
+  test('errors with UNAVAILABLE when the peer closes', marbles(({ cold, hot, remote, b, expectObservable }) => {
     const source = cold(' -a------b')
     const close = hot('  -----x')
     const expected = '   ---a--#'
     close.subscribe(() => void b.close())
-    expectObservable(remote(source)).toBe(expected, undefined, new Error('GONE'))
+    expectObservable(remote(source)).toBe(expected, undefined, new Error('UNAVAILABLE'))
   }))
 })
 
-test('an endless synchronous Observable ends with OVERFLOW after the values that fit the queue', () => {
+test('an endless synchronous Observable ends with OVERLOADED after the values that fit the queue', () => {
   const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
   b.answerStream('count', () => range(0, Infinity))
   const outcome = outcomeOf(a.stream(b.name, 'count'))
   cluster.advanceBy(100)
-  expect(outcome).toEqual([...numbers(34), 'OVERFLOW'])
+  expect(outcome).toEqual([...numbers(34), 'OVERLOADED'])
 })
 
 test('an async iterable waits for a paused receiver, omits nothing, and ends at unsubscription', async () => {
@@ -143,7 +143,7 @@ const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
   return link
 }
 
-test('a quiet stream lasts while its source runs, and errors with GONE when no reply of its live source arrives [slow]', () => {
+test('a quiet stream lasts while its source runs, and errors with UNAVAILABLE when no reply of its live source arrives [slow]', () => {
   const { cluster, a } = startThree()
   const link = silenceConnectionsOf(cluster, 'd')
   const d = attach(cluster, 'd')
@@ -153,7 +153,7 @@ test('a quiet stream lasts while its source runs, and errors with GONE when no r
   expect(outcome).toEqual([])
   link.isSilent = true
   cluster.advanceBy(41_000)
-  expect([outcome, cluster.gossip('a').peers.get(d.name)?.status]).toEqual([['GONE'], 'alive'])
+  expect([outcome, cluster.gossip('a').peers.get(d.name)?.status]).toEqual([['UNAVAILABLE'], 'alive'])
 })
 
 test('an Observable of 20,000 rows of 500 bytes arrives whole [slow]', () => {
@@ -212,5 +212,5 @@ test('streamAny ends like requestAny if all nodes refuse the call', () => {
   a.send(b.name, 'x', 'x'.repeat(5000))
   const outcomes = [a.stream(b.name, 'stream'), a.streamAny('stream'), a.requestAny('request')].map(outcomeOf)
   cluster.advanceBy(10_200)
-  expect(outcomes).toEqual([['OVERFLOW'], ['NO_HANDLER'], ['NO_HANDLER']])
+  expect(outcomes).toEqual([['OVERLOADED'], ['NO_HANDLER'], ['NO_HANDLER']])
 })

@@ -1,7 +1,7 @@
 // Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
-import { createEntities } from 'grapevine-rx/entities'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { inspect } from 'grapevine-rx/inspector'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -30,6 +30,7 @@ async function start(name, seeds, { transport, options }) {
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
   const counters = createEntities(gossip, 'counter', {
+    store: replicatedMemory(),
     initial: 0,
     commands: { add: (n) => ({ state: n + 1, reply: n + 1 }) },
   })

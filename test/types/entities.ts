@@ -1,11 +1,12 @@
 // Compiled by `npm run typecheck`, never run: the commands of entities type their inputs, replies, timers and events.
 import { createGossip } from 'grapevine-rx'
-import { type Commands, createEntities, type Entities } from 'grapevine-rx/entities'
+import { type Commands, createEntities, type Entities, replicatedMemory } from 'grapevine-rx/entities'
 import * as t from 'io-ts'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip<{ load: number }>({ cluster: 'shop' })
+const store = replicatedMemory()
 
 interface Game {
   readonly players: readonly string[]
@@ -14,6 +15,7 @@ interface Game {
 const initial: Game = { players: [], endsAtMs: null }
 
 export const games = createEntities(gossip, 'game', {
+  store,
   initial,
   commands: {
     join: (game, player: string) => ({ state: { ...game, players: [...game.players, player] }, reply: 1 }),
@@ -35,7 +37,7 @@ const commands = {
   add: (count, by: number) => ({ state: count + by, events: [{ kind: 'added', by }] }),
   reset: () => ({ state: 0 }),
 } satisfies Commands<number>
-export const counters = createEntities(gossip, 'counter', { initial: 0, commands, schemas: { add: t.number } })
+export const counters = createEntities(gossip, 'counter', { store, initial: 0, commands, schemas: { add: t.number } })
 
 export type Checks = [
   Expect<Equal<typeof seat, Promise<number>>>,
@@ -45,7 +47,12 @@ export type Checks = [
 ]
 
 // A handler may ship one release before its events.
-createEntities(gossip, 'x', { initial: 0, commands, onEvent: { added: ({ by }) => by + 1, later: () => undefined } })
+createEntities(gossip, 'x', {
+  store,
+  initial: 0,
+  commands,
+  onEvent: { added: ({ by }) => by + 1, later: () => undefined },
+})
 
 // @ts-expect-error -- there is no such command
 void games.dispatch('17', 'leave')
@@ -56,18 +63,18 @@ void games.dispatch('17', 'join', 7)
 // @ts-expect-error -- the command has no input
 void games.dispatch('17', 'remove', 7)
 // @ts-expect-error -- the state has another type
-createEntities(gossip, 'x', { initial: 0, commands: { add: () => ({ state: 'one' }) } })
+createEntities(gossip, 'x', { store, initial: 0, commands: { add: () => ({ state: 'one' }) } })
 // @ts-expect-error -- a command returns an outcome, and not the bare state
-createEntities(gossip, 'x', { initial: 0, commands: { add: (count) => count + 1 } })
+createEntities(gossip, 'x', { store, initial: 0, commands: { add: (count) => count + 1 } })
 // @ts-expect-error -- a command is synchronous
-createEntities(gossip, 'x', { initial: 0, commands: { add: (count) => Promise.resolve({ state: count }) } })
+createEntities(gossip, 'x', { store, initial: 0, commands: { add: () => Promise.resolve({}) } })
 // @ts-expect-error -- a timer cannot give its command an input
-createEntities(gossip, 'x', { initial: 0, commands, timers: { add: () => null } })
+createEntities(gossip, 'x', { store, initial: 0, commands, timers: { add: () => null } })
 // @ts-expect-error -- a timer is a time
-createEntities(gossip, 'x', { initial: 0, commands, timers: { reset: () => new Date() } })
+createEntities(gossip, 'x', { store, initial: 0, commands, timers: { reset: () => new Date() } })
 // @ts-expect-error -- an event lacks its handler
-createEntities(gossip, 'x', { initial: 0, commands, onEvent: { aded: () => undefined } })
+createEntities(gossip, 'x', { store, initial: 0, commands, onEvent: { aded: () => undefined } })
 // @ts-expect-error -- the schema gives another type than the command takes
-createEntities(gossip, 'x', { initial: 0, commands, schemas: { add: z.string() } })
+createEntities(gossip, 'x', { store, initial: 0, commands, schemas: { add: z.string() } })
 // @ts-expect-error -- a migration is synchronous
-createEntities(gossip, 'x', { initial: 0, commands, migrate: (stored) => Promise.resolve(stored) })
+createEntities(gossip, 'x', { store, initial: 0, commands, migrate: (stored) => Promise.resolve(stored) })

@@ -14,5 +14,5 @@ export class ErrorsFilter extends BaseExceptionFilter {
 const responseTo = (error: Refusal | EntityError | z.ZodError): HttpException => {
   if (error instanceof z.ZodError) return new HttpException(z.prettifyError(error), 400)
   if (error instanceof Refusal) return new HttpException(error.message, 409)
-  return new HttpException(error.message, error.code === 'INVALID_ID' ? 400 : 503)
+  return new HttpException(error.message, error.code === 'INVALID_INPUT' ? 400 : 503)
 }

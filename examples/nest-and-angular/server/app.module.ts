@@ -1,3 +1,4 @@
+import { replicatedMemory } from 'grapevine-rx/entities'
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
 import { EntitiesModule, GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
@@ -24,7 +25,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, 
     }),
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
-    EntitiesModule.forRoot('likes', { initial: 0, commands: likeCommands }),
+    EntitiesModule.forRoot('likes', { store: replicatedMemory(), initial: 0, commands: likeCommands }),
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

@@ -46,7 +46,7 @@ export interface Route {
   send(owner: Process, batch: OpenBatch, respond: (answer: BatchResponse) => void): void
 }
 
-export const backlog: Failure = { code: 'BACKLOG', cause: 'too many commands wait before it; it was not applied' }
+export const backlog: Failure = { code: 'OVERLOADED', cause: 'too many commands wait before it; it was not applied' }
 
 const maxBatchCommands = 500
 /** A command may crash the process that runs it, and must not go on to crash all others. */

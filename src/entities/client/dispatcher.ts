@@ -121,7 +121,7 @@ export class Dispatcher {
     const command = context.commands.get(name)
     if (command === undefined) {
       const cause = `there is no such command, only ${[...context.commands.keys()].join(', ')}`
-      throw commandError({ code: 'UNKNOWN_COMMAND', cause }, id, name)
+      throw commandError({ code: 'NO_HANDLER', cause }, id, name)
     }
     try {
       return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), input: command.codec.encode(input) })

@@ -135,8 +135,8 @@ export class RpcBatcher {
 /** What the failure of a request means for its steps. */
 const answerFor = (error: unknown): Answer<never> => {
   if (!(error instanceof RequestError)) return inDoubt
-  if (error.hasRun === 'no') return refused
-  return error.code === 'GONE' ? { kind: 'gone' } : inDoubt
+  if (error.isRetrySafe) return refused
+  return error.code === 'UNAVAILABLE' ? { kind: 'gone' } : inDoubt
 }
 
 type RequestHandler = (request: unknown, respond: (answer: Answer<unknown>) => void) => TeardownLogic

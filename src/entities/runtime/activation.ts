@@ -80,10 +80,10 @@ export class Activation implements EntityRecord {
       // A stalled timer waits for the handlers, so their commands must not wait for it.
       const passesTimers = this.#isStalled && call.mayExceedEventLimit
       if (this.#dueTimer() !== undefined && !passesTimers)
-        throw new CommandFailure('BACKLOG', 'its timers are catching up; it was not applied')
+        throw new CommandFailure('OVERLOADED', 'its timers are catching up; it was not applied')
       const effect = effectOf(call, this.state, this.about, this.context)
       if (!this.#hasRoomFor(effect, call.mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength))
-        throw new CommandFailure('BACKLOG', 'too many of its events wait for their handler; it was not applied')
+        throw new CommandFailure('OVERLOADED', 'too many of its events wait for their handler; it was not applied')
       this.#apply(effect, this.#timersAfter(effect))
       return effect.result
     } catch (thrown) {
@@ -176,10 +176,10 @@ export class Activation implements EntityRecord {
       try {
         return toJsonString({ refusal: { code: thrown.code, message: thrown.message, data: thrown.data } })
       } catch (cause) {
-        return this.#resultOf(CommandFailure.because('COMMAND_FAILED', cause), name)
+        return this.#resultOf(CommandFailure.because('HANDLER_FAILED', cause), name)
       }
     }
-    if (thrown.code === 'COMMAND_FAILED') this.#reportBug(`the command ${show(name)}`, thrown)
+    if (thrown.code === 'HANDLER_FAILED') this.#reportBug(`the command ${show(name)}`, thrown)
     if (thrown.code === 'MIGRATION_FAILED') this.#reportBug('"migrate"', thrown)
     return JSON.stringify(thrown.failure)
   }

@@ -56,5 +56,5 @@ export const checkId = (id: string, call: string): void => {
   const fits = (): boolean => id.length > 0 && id.length <= maxIdLength && Buffer.byteLength(id) <= maxIdBytes
   if (typeof id === 'string' && fits() && !notPlainText.test(id)) return
   const cause = `an id must be a string of 1 to ${maxIdLength} characters and at most ${maxIdBytes} bytes, without NUL or a lone surrogate`
-  throw errorOf({ code: 'INVALID_ID', cause }, call, id)
+  throw errorOf({ code: 'INVALID_INPUT', cause }, call, id)
 }

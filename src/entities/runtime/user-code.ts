@@ -66,7 +66,7 @@ export const effectOf = (
   settings: Settings,
 ): Effect => {
   const command = settings.commands.get(name)
-  if (command === undefined) throw new CommandFailure('UNKNOWN_COMMAND', 'the release of its owner has no such command')
+  if (command === undefined) throw new CommandFailure('NO_HANDLER', 'the release of its owner has no such command')
   let decoded: unknown
   try {
     decoded = command.codec.decode(input as Json)
@@ -89,7 +89,7 @@ export const effectOf = (
   } catch (thrown) {
     throw thrown instanceof Refusal || thrown instanceof CommandFailure
       ? thrown
-      : CommandFailure.because('COMMAND_FAILED', thrown)
+      : CommandFailure.because('HANDLER_FAILED', thrown)
   }
 }
 

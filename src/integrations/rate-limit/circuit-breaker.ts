@@ -53,7 +53,7 @@ export class SilentOwners {
 
 /** Whether the owner has certainly not received an update, so that its hits can be sent again. */
 export const isUndelivered = (error: unknown): boolean =>
-  error instanceof EntityError && (error.code === 'UNAVAILABLE' || error.code === 'BACKLOG')
+  error instanceof EntityError && (error.code === 'UNAVAILABLE' || error.code === 'OVERLOADED')
 
 export const isUnanswered = (error: unknown): boolean =>
   isUndelivered(error) || (error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN')

@@ -2,7 +2,7 @@ import { defer, Subject, Subscription } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
 import { createLossyEntities } from '../../entities/create-entities.js'
-import { type CommandContext, type Entities, EntityError } from '../../entities/index.js'
+import { type CommandContext, type Entities, EntityError, replicatedMemory } from '../../entities/index.js'
 import type { Gossip, Namespace } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
@@ -79,7 +79,7 @@ export class Counters<S extends Counter, C extends Command> {
       initial: emptyBucket,
       commands: { update },
       timeoutMs: this.#timeoutMs,
-      waitForBackup: false,
+      store: replicatedMemory({ waitForBackup: false }),
     })
     this.#node = gossip.namespace('rate-limit')
     const { scheduler } = this.#node

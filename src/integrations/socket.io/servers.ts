@@ -277,4 +277,4 @@ export const codeOf = (error: unknown): RequestError['code'] | undefined =>
   error instanceof RequestError ? error.code : undefined
 
 /** Whether a call has failed because its server is gone, and its clients with it. */
-export const isGone = (error: unknown): boolean => codeOf(error) === 'GONE' || codeOf(error) === 'NO_HANDLER'
+export const isGone = (error: unknown): boolean => codeOf(error) === 'UNAVAILABLE' || codeOf(error) === 'NO_HANDLER'

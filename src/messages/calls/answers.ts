@@ -73,7 +73,7 @@ export class Answers {
     if (run.kind === 'request') this.runningRequests.started()
     if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, opening.body.value))
     else this.#awaitHandler(run, opening.body.value)
-    if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
+    if (this.#registrations.closed) this.#fail(run, 'UNAVAILABLE', closedDetail) // by the handler itself
     if (run.isOver) return
     this.#runs.add(peer, run)
     if (run.timeoutMs !== undefined) this.#timeouts.add(run, run.timeoutMs)
@@ -83,7 +83,7 @@ export class Answers {
   check(peer: PeerName, id: number): void {
     const detail = 'the peer has ended the stream'
     if (this.#runs.get(peer, id) !== undefined) this.outbox.send(peer, { kind: 'running', id })
-    else this.outbox.send(peer, { kind: 'error', id, code: 'GONE', detail, hasRun: true, body: {} })
+    else this.outbox.send(peer, { kind: 'error', id, code: 'UNAVAILABLE', detail, hasRun: true, body: {} })
   }
 
   cancel(peer: PeerName, id: number): void {
@@ -101,7 +101,7 @@ export class Answers {
 
   close(): void {
     this.#registrations.unsubscribe()
-    for (const run of this.#runs.all()) this.#fail(run, 'GONE', closedDetail)
+    for (const run of this.#runs.all()) this.#fail(run, 'UNAVAILABLE', closedDetail)
   }
 
   /** While `delayReady` holds the node, the application may still add the handler. */
@@ -120,7 +120,7 @@ export class Answers {
 
   #callHandler(run: Run, json: unknown): void {
     const registered = this.#handlers.get(run.topic)
-    if (this.#registrations.closed) return this.#fail(run, 'GONE', closedDetail)
+    if (this.#registrations.closed) return this.#fail(run, 'UNAVAILABLE', closedDetail)
     if (registered?.kind !== run.kind) {
       const method = run.kind === 'request' ? 'answer' : 'answerStream'
       const hint = registered === undefined ? '' : `; its handler needs ${registered.kind}()`
@@ -132,7 +132,7 @@ export class Answers {
       this.#follow(run, registered.handler(value, run))
     } catch (cause) {
       if (run.hasStarted) this.#threw(run, cause)
-      else this.#fail(run, 'INVALID', `the request fails validation: ${reasonOf(cause)}`)
+      else this.#fail(run, 'INVALID_INPUT', `the request fails validation: ${reasonOf(cause)}`)
     }
   }
 
@@ -178,7 +178,7 @@ export class Answers {
 
   /** Sends a value of a source that cannot wait for room in the queue. */
   #emit(run: Run, value: unknown): void {
-    if (this.outbox.isFull(run.peer)) this.#fail(run, 'OVERFLOW', `on that peer, ${causes.full.detail}`)
+    if (this.outbox.isFull(run.peer)) this.#fail(run, 'OVERLOADED', `on that peer, ${causes.full.detail}`)
     else this.#sendValue(run, value)
   }
 
@@ -190,7 +190,7 @@ export class Answers {
       this.outbox.send(run.peer, { kind: 'next', id: run.id, body }, binaries, run.kind === 'stream')
       if (run.kind === 'request') this.#end(run)
     } catch (cause) {
-      this.#fail(run, 'INVALID', `its response is invalid: ${reasonOf(cause)}`)
+      this.#fail(run, 'HANDLER_FAILED', `its response is invalid: ${reasonOf(cause)}`)
     }
   }
 

@@ -83,15 +83,15 @@ export class Call {
     )
   }
 
-  errorOf(code: RequestError['code'], detail: string, hasRun = this.#hasRun(), cause?: RemoteError): RequestError {
+  errorOf(
+    code: RequestError['code'],
+    detail: string,
+    isRetrySafe = !this.hasValues && !this.wasWritten,
+    cause?: RemoteError,
+  ): RequestError {
     const { peer } = this
     const { kind, topic } = this.question
     const message = `the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`
-    return new RequestError(message, { code, peer, topic, hasRun }, cause)
-  }
-
-  #hasRun(): RequestError['hasRun'] {
-    if (this.hasValues) return 'yes'
-    return this.wasWritten ? 'perhaps' : 'no'
+    return new RequestError(message, { code, peer, topic, isRetrySafe }, cause)
   }
 }

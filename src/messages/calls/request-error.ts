@@ -1,40 +1,24 @@
 import { types } from 'node:util'
-import { GossipError, type PeerName } from '../../index.js'
+import type { PeerName } from '../../index.js'
+import { CallError, type RemoteError, type RequestErrorCode } from '../../lib/call-error.js'
 import { show } from '../../lib/show.js'
 
-/** What a handler has thrown in another process. Its stack does not travel. */
-export interface RemoteError {
-  readonly name: string
-  readonly message: string
-  readonly code?: string | number | undefined
-  /** The property `data` of an `Error`. Any other thrown value arrives here whole. */
-  readonly data?: unknown
-}
+export type { RemoteError }
 
-/** Why a request has no response, or why a stream has ended early. */
-export class RequestError extends GossipError {
-  /**
-   * - `GONE`: the peer has left, failed or restarted, is unknown, or cannot be reached.
-   * - `HANDLER_FAILED`: the handler has thrown `cause`.
-   * - `INVALID`: the request or the response fails validation or is too large, the response cannot travel, or the peer's messages have another format.
-   * - `NO_HANDLER`: the peer does not answer this topic, or `requestAny` has found no available node that does.
-   * - `OVERFLOW`: a queue had no room for the request, the response or a value of the stream.
-   * - `TIMEOUT`: there was no response in time.
-   */
-  readonly code: 'GONE' | 'HANDLER_FAILED' | 'INVALID' | 'NO_HANDLER' | 'OVERFLOW' | 'TIMEOUT'
+/** Why a request has no response, or why a stream has ended early. {@link CallError.code} explains the codes. */
+export class RequestError extends CallError<RequestErrorCode> {
   /** The node that was asked, if there was one. */
   readonly peer: PeerName | undefined
   readonly topic: string
-  /** Whether the handler has started. With `no` it never will, so any call is safe to repeat. */
-  readonly hasRun: 'no' | 'perhaps' | 'yes'
-  declare readonly cause?: RemoteError
 
-  constructor(message: string, facts: Pick<RequestError, 'code' | 'peer' | 'topic' | 'hasRun'>, cause?: RemoteError) {
-    super(message, cause && { cause })
-    this.code = facts.code
+  constructor(
+    message: string,
+    facts: Pick<RequestError, 'code' | 'peer' | 'topic' | 'isRetrySafe'>,
+    cause?: RemoteError,
+  ) {
+    super(message, facts, cause)
     this.peer = facts.peer
     this.topic = facts.topic
-    this.hasRun = facts.hasRun
   }
 }
 

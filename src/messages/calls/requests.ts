@@ -26,7 +26,7 @@ const checkIntervalMs = 5000
 const maxQuietMs = 35_000
 const maxBalancedTopics = 1000
 
-const remoteCodes: readonly Code[] = ['GONE', 'INVALID', 'NO_HANDLER', 'OVERFLOW']
+const remoteCodes: readonly Code[] = ['UNAVAILABLE', 'INVALID_INPUT', 'NO_HANDLER', 'OVERLOADED']
 
 /** The statistics count the calls of the application. Other entry points expect theirs to fail during a deploy, and repeat them. */
 const countedServices: readonly string[] = ['messages', 'messages:nestjs']
@@ -98,7 +98,7 @@ export class Requests {
       if (isLast) call.complete()
     } catch (cause) {
       call.search?.balancer.failed(peer)
-      call.error(call.errorOf('INVALID', `the response fails validation: ${reasonOf(cause)}`))
+      call.error(call.errorOf('INCOMPATIBLE', `the response fails validation: ${reasonOf(cause)}`))
     }
   }
 
@@ -107,14 +107,15 @@ export class Requests {
     // A peer with another format is not gone. The node may learn its format only after the call has begun.
     const isOfOtherFormat = this.context.directory.formatFault(peer) !== undefined
     for (const call of this.#open.of(peer))
-      if (call.id <= lastId) this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INVALID' : 'GONE', detail)
+      if (call.id <= lastId)
+        this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INCOMPATIBLE' : 'UNAVAILABLE', detail)
     this.#open.release(peer)
   }
 
   /** Moves the calls of `requestAny` that still wait for a connection to this peer to other nodes. */
   reroute(peer: PeerName): void {
     for (const call of this.#open.of(peer))
-      if (call.search !== undefined && !call.wasWritten) this.#refuse(call, 'GONE', 'the peer cannot be reached')
+      if (call.search !== undefined && !call.wasWritten) this.#refuse(call, 'UNAVAILABLE', 'the peer cannot be reached')
   }
 
   #start(question: Question, subscriber: Subscriber<unknown>): void {
@@ -146,9 +147,10 @@ export class Requests {
   #ask(call: Call): void {
     call.waiting?.unsubscribe()
     call.entry = undefined
-    if (this.context.phase.value === 'closed') return this.#refuse(call, 'GONE', causes.closed.detail)
+    if (this.context.phase.value === 'closed') return this.#refuse(call, 'UNAVAILABLE', causes.closed.detail)
     if (call.search !== undefined) return this.#askAny(call, call.search)
-    if (call.peer === undefined) return this.#refuse(call, 'GONE', 'the peer is undefined; has this node joined?')
+    if (call.peer === undefined)
+      return this.#refuse(call, 'UNAVAILABLE', 'the peer is undefined; has this node joined?')
     this.#send(call, call.peer)
   }
 
@@ -171,16 +173,16 @@ export class Requests {
 
   #send(call: Call, peer: PeerName): void {
     if (this.context.directory.isDown(peer))
-      return this.#refuse(call, 'GONE', 'the peer has left, failed or closed its messages')
+      return this.#refuse(call, 'UNAVAILABLE', 'the peer has left, failed or closed its messages')
     const formatFault = this.context.directory.formatFault(peer)
-    if (formatFault !== undefined) return this.#refuse(call, 'INVALID', formatFault)
-    if (this.outbox.isFull(peer)) return this.#refuse(call, 'OVERFLOW', causes.full.detail)
+    if (formatFault !== undefined) return this.#refuse(call, 'INCOMPATIBLE', formatFault)
+    if (this.outbox.isFull(peer)) return this.#refuse(call, 'OVERLOADED', causes.full.detail)
     this.#lastId += 1
     call.id = this.#lastId
     try {
       call.entry = this.outbox.send(peer, openingOf(call), call.question.payload.binaries)
     } catch (tooLarge) {
-      return this.#refuse(call, 'INVALID', reasonOf(tooLarge))
+      return this.#refuse(call, 'INVALID_INPUT', reasonOf(tooLarge))
     }
     this.#open.add(peer, call)
     call.quietMs = 0
@@ -197,7 +199,7 @@ export class Requests {
     call.quietMs += checkIntervalMs
     if (call.quietMs > maxQuietMs) {
       this.#cancel(call)
-      return this.#refuse(call, 'GONE', `the peer has not replied for ${maxQuietMs / 1000} s`)
+      return this.#refuse(call, 'UNAVAILABLE', `the peer has not replied for ${maxQuietMs / 1000} s`)
     }
     this.#checks.add(call, checkIntervalMs)
     // An earlier check may still be in the queue.
@@ -217,7 +219,8 @@ export class Requests {
     this.#forget(call)
     call.waiting = scheduler.schedule(() => {
       if (peer !== undefined) search?.balancer.failed(peer)
-      const canMove = search !== undefined && error.hasRun === 'no' && error.code !== 'INVALID'
+      const canMove =
+        search !== undefined && error.isRetrySafe && error.code !== 'INVALID_INPUT' && error.code !== 'INCOMPATIBLE'
       if (canMove && phase.value !== 'closed') this.#ask(call)
       else call.error(error)
     })
@@ -255,5 +258,5 @@ const openingOf = ({ id, question: { kind, topic, payload, timeoutMs } }: Call):
 /** A code of a later release counts as a failure of the handler. */
 const remoteFailureOf = (call: Call, { code, detail, hasRun, body }: Failure): RequestError => {
   const knownCode = remoteCodes.find((known) => known === code) ?? 'HANDLER_FAILED'
-  return call.errorOf(knownCode, detail, hasRun ? 'yes' : 'no', body.value as RemoteError | undefined)
+  return call.errorOf(knownCode, detail, !hasRun, body.value as RemoteError | undefined)
 }

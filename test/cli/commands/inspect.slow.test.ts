@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
@@ -115,8 +115,12 @@ test('get prints one value or all, and reports an unknown member or key', async 
 test('entity names the process that runs the commands, also through a seed without the entities', async () => {
   const { ada, bob, flags } = await twoNodes()
   const commands = { put: (_: string, item: string) => ({ state: item }) }
-  await createEntities(bob, 'cart', { initial: '', commands }).dispatch('17', 'put', 'tea')
-  await createEntities(bob, 'menu', { initial: '', commands, showStates: true }).dispatch('17', 'put', 'tea\u009b')
+  await createEntities(bob, 'cart', { store: replicatedMemory(), initial: '', commands }).dispatch('17', 'put', 'tea')
+  await createEntities(bob, 'menu', { store: replicatedMemory(), initial: '', commands, showStates: true }).dispatch(
+    '17',
+    'put',
+    'tea\u009b',
+  )
   while (ada.namespace('entities').value('bob', 'process/menu') === undefined) await delay(10)
   const { status, out, err } = await run(['entity', 'cart', '17', ...flags])
   expect({ status, err }).toEqual({ status: 0, err: '' })

@@ -1,5 +1,5 @@
 import { ConfigError } from 'grapevine-rx'
-import { createEntities, Refusal } from 'grapevine-rx/entities'
+import { createEntities, Refusal, replicatedMemory } from 'grapevine-rx/entities'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, timer } from 'rxjs'
 import { commands, type Game, type GameOptions, Games, initial } from '../games.js'
@@ -120,7 +120,7 @@ test('only a process with the role loads and saves rows', async () => {
 
 test.each([
   { roles: ['worker'], outcomes: [undefined] },
-  { roles: [], outcomes: ['UNKNOWN_COMMAND'] },
+  { roles: [], outcomes: ['NO_HANDLER'] },
 ])('a command that the owner lacks is run by a caller with the role: $roles', async ({ roles, outcomes }) => {
   const { finish: _, ...old } = commands
   const games = new StoredGames({ role: 'worker' }, [])
@@ -148,7 +148,10 @@ test('a process that leaves finishes its handlers first, so a deploy repeats no 
 })
 
 describe('a deploy', () => {
-  const backends = (): Record<string, GameOptions> => ({ with: { store: memoryStore() }, without: {} })
+  const backends = (): Record<string, GameOptions> => ({
+    with: { store: memoryStore() },
+    without: { store: replicatedMemory() },
+  })
 
   test.each([
     ['adds', 'without', 'with'],
@@ -156,7 +159,7 @@ describe('a deploy', () => {
   ])('that %s the store is refused, and the old processes go on', async (_, before, after) => {
     const games = new Games(backends()[before]!)
     await games.settle(Promise.all(ids.map((id) => games.on('a').dispatch(id, 'note', 'one'))))
-    games.start('new', { store: backends()[after]!.store })
+    games.start('new', backends()[after])
     const early = games.latest.dispatch('x', 'note', 'early').catch((error: unknown) => error)
     const refusal = await games.settle(games.latest.ready())
     expect(refusal).toBeInstanceOf(ConfigError)
@@ -184,8 +187,7 @@ describe('a deploy', () => {
 })
 
 test.each<[GameOptions, string]>([
-  [{ quorumTimeoutMs: 1000 }, 'option "quorumTimeoutMs" has no meaning with "store"'],
-  [{ waitForBackup: true }, 'option "waitForBackup" has no meaning with "store"'],
+  [{ store: undefined as never }, 'or replicatedMemory(), not undefined'],
   [{ store: { query: () => [] } as never }, 'option "store" must be a store such as postgresStore(pool)'],
 ])('createEntities refuses %j', (options, message) => {
   const gossip = new SimulatedCluster().start('a')

@@ -11,7 +11,7 @@ import { isClockFault } from '../plan.js'
 /** Whether a call has found no owner or no store in time. */
 export const isLate = (error: unknown): error is EntityError =>
   error instanceof EntityError &&
-  ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'STORE_FAILED', 'BACKLOG', 'CLOSED'].includes(error.code)
+  ['OUTCOME_UNKNOWN', 'UNAVAILABLE', 'STORE_FAILED', 'OVERLOADED', 'CLOSED'].includes(error.code)
 
 /** Each bid is a unique token. The first one names the auction. */
 export interface Auction {

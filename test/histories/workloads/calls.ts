@@ -119,7 +119,7 @@ const makeCall = (history: History, caller: Process, messages: Messages, id: num
 
 const checkCall = (history: History, call: Call): void => {
   const { id, kind, caller, startMs, endMs, values, error, handlers } = call
-  const outcome = error instanceof RequestError ? `${error.code}, has run: ${error.hasRun}` : 'no error'
+  const outcome = error instanceof RequestError ? `${error.code}, retry is safe: ${error.isRetrySafe}` : 'no error'
   const expect = (rule: string, holds: boolean): void => {
     if (holds) return
     const times = `from ${seconds(startMs)} to ${seconds(endMs)}`
@@ -143,7 +143,7 @@ const checkCall = (history: History, call: Call): void => {
   if (endMs >= caller.endMs) return
   if (error === undefined) return expect('a call completes only after its last value', values.length === call.length)
   if (!(error instanceof RequestError)) return expect('a call fails with a RequestError', false)
-  expect('hasRun is true', error.hasRun === 'perhaps' || handlers.length === (error.hasRun === 'yes' ? 1 : 0))
+  expect('a retry is safe only if no handler has run', !error.isRetrySafe || handlers.length === 0)
   if (error.code === 'HANDLER_FAILED') expect('the error of a handler keeps its code', error.cause?.code === `E${id}`)
   else expect('only a fault fails a call, and a cut link only for 10 s', hasExcuse(history, call, error))
 }

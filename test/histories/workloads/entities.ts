@@ -3,7 +3,13 @@
  * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
  * `Auctions` adds timers, events and deletions.
  */
-import { type Commands, createEntities, type Entities, type EntitiesOptions } from 'grapevine-rx/entities'
+import {
+  type Commands,
+  createEntities,
+  type Entities,
+  type EntitiesOptions,
+  replicatedMemory,
+} from 'grapevine-rx/entities'
 import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
@@ -50,7 +56,8 @@ export const entities: Workload = {
   leaveTimeoutMs: (latencyMs) => (latencyMs > 80 ? 60_000 : undefined),
   begin: (history) =>
     runEntities(history, {
-      create: (process, options) => createEntities<Auction, typeof commands>(process.gossip, 'list', options),
+      create: (process, options) =>
+        createEntities<Auction, typeof commands>(process.gossip, 'list', { ...options, store: replicatedMemory() }),
       mayWait: (_, calledMs) => mayWait(history, calledMs),
     }),
 }
@@ -59,7 +66,7 @@ export const entities: Workload = {
 export interface Backend {
   readonly create: (
     process: Process,
-    options: EntitiesOptions<Auction, typeof commands>,
+    options: Omit<EntitiesOptions<Auction, typeof commands>, 'store'>,
   ) => Entities<Auction, typeof commands>
   /** Whether a fault excuses the timeout of a command that this process has sent at this time. */
   readonly mayWait: (process: Process, calledMs: number) => boolean

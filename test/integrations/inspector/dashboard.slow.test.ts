@@ -109,7 +109,7 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await shows('cluster-summary div', /Lost messages\s*12/)
   await shows('time-chart.large', /orders…x2k4p\s*max \d+.*web-0\s*max \d.*threshold\s*3/)
   await shows('job-table tr', /sync-prices.*Failed 00:01:00: Error: the supplier/)
-  await shows('cluster-summary div', /Failed requests and commands\s*\d+ of [\d.]+K?\s*\d+ (GONE|TIMEOUT)/)
+  await shows('cluster-summary div', /Failed requests and commands\s*\d+ of [\d.]+K?\s*\d+ (UNAVAILABLE|TIMEOUT)/)
   await shows('cluster-summary div', /Relayed peers\s*1\s*orders…/)
   await shows('node-map .group', /orders…\w+\s*relayed/)
   await shows('entity-shards', /basket.*web-0\s*\d+ owned, \d+ backups/)

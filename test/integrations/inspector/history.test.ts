@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import {
   addSample,
@@ -80,7 +80,13 @@ describe('the history of the inspector', () => {
   it('counts and times the commands of entities, also those that time out', async () => {
     const { cluster, ada, history } = inspected()
     const commands = { add: (state: number) => ({ state }), unused: (state: number) => ({ state }) }
-    const carts = createEntities(ada, 'cart', { initial: 0, commands, role: 'worker', timeoutMs: 500 })
+    const carts = createEntities(ada, 'cart', {
+      store: replicatedMemory(),
+      initial: 0,
+      commands,
+      role: 'worker',
+      timeoutMs: 500,
+    })
     await cluster.settle(Promise.allSettled(Array.from({ length: 50 }, () => carts.dispatch('17', 'add'))))
     cluster.advanceBy(1000)
     const { node, series } = snapshotOf(history)
@@ -93,7 +99,7 @@ describe('the history of the inspector', () => {
     const { cluster, ada, bob, history } = inspected()
     for (const node of [ada, bob]) {
       for (const type of ['room', 'cart'])
-        createEntities(node, type, { initial: 0, commands: { add: (state) => ({ state }) } })
+        createEntities(node, type, { store: replicatedMemory(), initial: 0, commands: { add: (state) => ({ state }) } })
     }
     const { metrics } = nodeMetrics(ada)
     const read = (count: string) => metrics.find(({ name }) => name === `grapevine.shards.${count}`)!.read()

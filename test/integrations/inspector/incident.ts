@@ -1,6 +1,6 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
 import { catchError, EMPTY, interval, mergeMap } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/entities/index.js'
+import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
@@ -91,7 +91,13 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
     if (items === 50) throw new Refusal('FULL')
     return { state: items + 1 }
   }
-  const baskets = createEntities(gossip, 'basket', { initial: 0, commands: { add }, timeoutMs: 2000, showStates: true })
+  const baskets = createEntities(gossip, 'basket', {
+    store: replicatedMemory(),
+    initial: 0,
+    commands: { add },
+    timeoutMs: 2000,
+    showStates: true,
+  })
   const messages = createMessages(gossip)
   messages.answer('price', () => 19)
   return { jobs, flags, secrets, baskets, messages }

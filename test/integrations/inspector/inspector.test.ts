@@ -11,7 +11,7 @@ import {
   type Gossip,
   LifecycleError,
 } from '../../../src/index.js'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { unhandledDuring } from '../../support/unhandled.js'
@@ -49,6 +49,7 @@ const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> 
 it('looks up an entity for a reader, and serves the metrics of its commands', async () => {
   const { gossip, inspector } = await inspected({ token })
   const carts = createEntities(gossip, 'cart', {
+    store: replicatedMemory(),
     initial: '',
     commands: { put: (_, item: string) => ({ state: item }) },
   })

@@ -1,6 +1,6 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { Registry } from 'prom-client'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
@@ -23,7 +23,11 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   await inspect(gossip, { registry })
   await gossip.start()
   // The SDK leaves out a metric without values, so the node has entities. They would publish their shards only seconds later.
-  const rooms = createEntities(gossip, 'room', { initial: 0, commands: { enter: (count) => ({ state: count + 1 }) } })
+  const rooms = createEntities(gossip, 'room', {
+    store: replicatedMemory(),
+    initial: 0,
+    commands: { enter: (count) => ({ state: count + 1 }) },
+  })
   await rooms.dispatch('lobby', 'enter')
   gossip.namespace('entities').set('shards', { room: { owned: 64, backedUp: 0, withoutBackup: 64 } })
 

@@ -1,5 +1,5 @@
 import type { Gossip } from 'grapevine-rx'
-import { type Commands, createEntities, Refusal } from 'grapevine-rx/entities'
+import { type Commands, createEntities, Refusal, replicatedMemory, type ReplicatedMemory } from 'grapevine-rx/entities'
 import { type Store, postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 import { note, patientMs, type Setting, watchedId } from './setting.js'
@@ -29,7 +29,7 @@ const commands = {
   },
 } satisfies Commands<Counter>
 
-const createCounters = (gossip: Gossip, type: CounterType, store?: Store) => {
+const createCounters = (gossip: Gossip, type: CounterType, store: Store | ReplicatedMemory) => {
   const counters = createEntities(gossip, type, {
     initial,
     commands,
@@ -45,7 +45,10 @@ const createCounters = (gossip: Gossip, type: CounterType, store?: Store) => {
 export const useEntities = async (gossip: Gossip, { connectionString }: Setting) => {
   const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
   await store.createTable()
-  const byType = { 'backed-up': createCounters(gossip, 'backed-up'), stored: createCounters(gossip, 'stored', store) }
+  const byType = {
+    'backed-up': createCounters(gossip, 'backed-up', replicatedMemory()),
+    stored: createCounters(gossip, 'stored', store),
+  }
   await Promise.all(Object.values(byType).map((counters) => counters.ready()))
   return {
     /** Resolves with the reply for each id, or the code of its refusal. */

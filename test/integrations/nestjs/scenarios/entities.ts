@@ -3,7 +3,7 @@ import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common
 import { APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities, type Entities } from 'grapevine-rx/entities'
+import { createEntities, type Entities, replicatedMemory } from 'grapevine-rx/entities'
 import { memoryStore } from 'grapevine-rx/testing'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
 import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
@@ -35,9 +35,12 @@ export const entities = async () => {
     const counters = EntitiesModule.forRootAsync('counter', {
       imports: [moduleOf({ providers: [Settings], exports: [Settings] })],
       inject: [Settings],
-      useFactory: ({ firstCount }: Settings) => ({ initial: firstCount, commands: { add } }),
+      useFactory: ({ firstCount }: Settings) => ({ store: replicatedMemory(), initial: firstCount, commands: { add } }),
     })
-    const imports = [counters, EntitiesModule.forRoot('other', { initial: 0, commands: { add } })]
+    const imports = [
+      counters,
+      EntitiesModule.forRoot('other', { store: replicatedMemory(), initial: 0, commands: { add } }),
+    ]
     return listen(seed, name, { imports, providers: [Visits] })
   }
   const a = await start('a')
@@ -53,7 +56,7 @@ export const entities = async () => {
 
 /** Why the node of an application is not ready whose entities cannot join those of the cluster. */
 export const refusedEntities = async () => {
-  const options = { initial: 0, commands: {} }
+  const options = { store: replicatedMemory(), initial: 0, commands: {} }
   const seed = await startSeed()
   await createEntities(seed, 'counter', options).ready()
   const imports = [nodeBeside(seed, 'new'), EntitiesModule.forRoot('counter', { ...options, store: memoryStore() })]
