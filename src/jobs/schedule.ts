@@ -5,13 +5,17 @@ import { messageOf, show } from '../lib/show.js'
 
 const minuteMs = 60_000
 const dayMs = 86_400_000
+/** A step without an upper bound, like `0/5`, is a wildcard, too. */
+const wildcard = /[*?]|^\d*\/|@hourly/i
 
-/** A parsed expression takes 80 kB, so schedules share the latest ones and keep none. */
+/** A parsed expression takes 80 kB, so all schedules share this small cache. */
 const parsed = new BoundedMap<string, Cron>(4)
 
 const nextMatch = (expression: string, timezone: string, afterMs: number): number => {
   const key = `${timezone} ${expression}`
-  const cron = parsed.get(key) ?? new Cron(expression, timezone === 'UTC' ? { utcOffset: 0 } : { timezone })
+  const zone = timezone === 'UTC' ? { utcOffset: 0 } : { timezone }
+  // `sloppyRanges` accepts steps like `0/5`, as Quartz and the `@Cron` of NestJS do.
+  const cron = parsed.get(key) ?? new Cron(expression, { ...zone, sloppyRanges: true })
   parsed.set(key, cron)
   if (cron.getOnce() !== null) throw new Error('it is a date')
   return cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
@@ -25,7 +29,7 @@ const nextMatch = (expression: string, timezone: string, afterMs: number): numbe
  */
 export class Schedule {
   readonly #hasFixedTimes: boolean
-  /** A waiting job repeats its question, and time zones are slow. */
+  /** Caches the last result of `after`, because a waiting job repeats that call and time zones are slow. */
   #latest = { afterMs: NaN, nextMs: NaN }
 
   /** @throws `ConfigError` if the expression or the time zone is invalid, or the expression matches no time. */
@@ -35,7 +39,8 @@ export class Schedule {
     private readonly catchUpMs: number,
   ) {
     const fields = expression.trim().split(/\s+/)
-    this.#hasFixedTimes = timezone !== 'UTC' && !/[*?]|@hourly/i.test(fields.slice(0, fields.length > 5 ? 3 : 2).join())
+    const timeFields = fields.slice(0, fields.length > 5 ? 3 : 2)
+    this.#hasFixedTimes = timezone !== 'UTC' && !timeFields.some((field) => wildcard.test(field))
     try {
       this.#offsetAt(0)
     } catch (cause) {

@@ -37,10 +37,23 @@ test.each<[string, keyof typeof days, string[]]>([
   expect(timesOf(new Schedule(expression, timezone, 0), from, 20)).toEqual(times)
 })
 
-test.each(['0 * * * *', '@hourly'])('%j is due every hour, also when the clocks change', (expression) => {
-  const schedule = new Schedule(expression, 'Europe/Berlin', 0)
-  expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
-  expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+test.each(['0 * * * *', '@hourly', '0 0/1 * * *'])(
+  '%j is due every hour, also when the clocks change',
+  (expression) => {
+    const schedule = new Schedule(expression, 'Europe/Berlin', 0)
+    expect(timesOf(schedule, '2027-03-27T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+    expect(timesOf(schedule, '2027-10-30T23:30Z', 3)).toEqual(['00:00', '01:00', '02:00'])
+  },
+)
+
+test('a step may begin at a number, as in @Cron', () => {
+  expect(timesOf(new Schedule('0 0/5 * * * *', 'UTC', 0), '2027-01-01T00:00Z', 0.2)).toEqual(['00:05', '00:10'])
+})
+
+test('of the runs that are more than catchUpMs late, only the newest starts', () => {
+  const schedule = new Schedule('*/10 * * * * *', 'UTC', 5000)
+  const starts = [10_000, 25_000, 25_001, 995_000].map((nowMs) => schedule.catchUp(10_000, nowMs))
+  expect(starts).toEqual([10_000, 10_000, 20_000, 980_000])
 })
 
 test('the next time and the time to catch up with do not depend on when a node asks [slow]', () => {

@@ -2,7 +2,10 @@ import type { Peer, PeerName } from '../../index.js'
 
 const maxDepartures = 1000
 
-/** This node's share of the tolerance: how many hits of a key it may admit before the owner has confirmed them. */
+/**
+ * This node's local quota: how many hits of a key it may admit before the owner of the counter has acknowledged them. The nodes
+ * divide `limit * tolerance` equally among themselves.
+ */
 export class Allowance {
   #livePeers: ReadonlySet<PeerName> = new Set()
   /** The times at which peers have left or failed, oldest first. */
@@ -11,7 +14,7 @@ export class Allowance {
 
   constructor(private readonly tolerance: number) {}
 
-  /** A process that has gone may have used its share, so the others do not get that share within the same window. */
+  /** A peer that has left or failed may have used its share, so it counts for one more window. */
   hitsFor(limit: number, windowMs: number, clockMs: number): number {
     if (this.tolerance === 0 || this.#isWithdrawn) return 0
     const lastExpired = this.#departuresMs.findLastIndex((departedMs) => departedMs + windowMs <= clockMs)
@@ -26,7 +29,7 @@ export class Allowance {
     this.#livePeers = live
   }
 
-  /** A process that ends could not report further hits. */
+  /** Sets the allowance to 0, because a process that is shutting down could not report further hits. */
   withdraw(): void {
     this.#isWithdrawn = true
   }

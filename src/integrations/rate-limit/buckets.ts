@@ -1,8 +1,15 @@
-// The owner's side of a rate limit: where a counter lives, and what a node sends to it.
+// The owner's side of a rate limit. Keys are hashed into buckets of counters, and each bucket is an entity with one command.
 import { hash as digestOf } from 'node:crypto'
 import type { Entities } from '../../entities/index.js'
 import { Format } from '../../lib/format.js'
-import { type Command, type Counter, type Kept, readAt, type Reading, type Rules } from './rules.js'
+import {
+  type CounterCommand,
+  type Counter,
+  type CounterSnapshot,
+  readAt,
+  type Reading,
+  type Algorithm,
+} from './algorithm.js'
 
 export const rateLimitFormat = new Format('rate-limit', 1)
 
@@ -16,20 +23,20 @@ const maxCountersPerBucket = 32
 const graceMs = 2000
 
 /** Where the counter of a key lives. */
-export interface Place {
+export interface CounterAddress {
   /** The id of the entity. */
   readonly bucket: string
-  /** Stands for the key within the bucket. */
+  /** Identifies the key within the bucket. */
   readonly hash: string
 }
 
-export const placeOf = (key: string): Place => {
+export const addressOf = (key: string): CounterAddress => {
   const digest = digestOf('sha256', key, 'buffer')
   return { bucket: String(digest.readUInt16BE() % bucketCount), hash: digest.toString('base64', 2, 14) }
 }
 
-/** A counter in a bucket. It is kept with the wall clock of the owner. */
-interface Slot<S> extends Kept<S> {
+/** A counter in a bucket. Its `takenAtMs` is on the wall clock of the owner. */
+interface BucketEntry<S> extends CounterSnapshot<S> {
   readonly hash: string
 }
 
@@ -37,71 +44,81 @@ interface Slot<S> extends Kept<S> {
 export interface Bucket<S> {
   readonly format: number
   /** A list, because V8 is slow with objects whose keys all differ. */
-  readonly counters: readonly Slot<S>[]
+  readonly counters: readonly BucketEntry<S>[]
 }
 
 export const emptyBucket: Bucket<never> = { format: rateLimitFormat.version, counters: [] }
 
-/** Hits that a node has counted by itself. A window that began with them would end in `leftMs`. */
-export interface Report {
+/** Hits that a node has counted locally. A window that began with them would end in `remainingMs`. */
+export interface HitReport {
   readonly hits: number
-  readonly leftMs: number
+  readonly remainingMs: number
 }
 
 /** The input of a bucket's command. The owner applies the reports, and then the command of a request that waits, if there is one. */
-export interface Update<C> {
+export interface CounterUpdate<C> {
   readonly format: number
   readonly hash: string
   readonly windowMs: number
-  readonly reports: readonly Report[]
+  readonly reports: readonly HitReport[]
   readonly command?: C | undefined
 }
 
-interface Updated<S> {
+interface UpdateResult<S> {
   readonly state: Bucket<S>
   readonly reply: Reading<S>
 }
 
-export type Buckets<S, C> = Entities<Bucket<S>, { update: (bucket: Bucket<S>, update: Update<C>) => Updated<S> }>
+export type Buckets<S, C> = Entities<
+  Bucket<S>,
+  { update: (bucket: Bucket<S>, update: CounterUpdate<C>) => UpdateResult<S> }
+>
 
-export const withReports = <S extends Counter, C extends Command>(
-  rules: Rules<S, C>,
+export const withReports = <S extends Counter, C extends CounterCommand>(
+  algorithm: Algorithm<S, C>,
   { counter, nowMs }: Reading<S>,
-  { reports, windowMs }: Pick<Update<C>, 'reports' | 'windowMs'>,
+  { reports, windowMs }: Pick<CounterUpdate<C>, 'reports' | 'windowMs'>,
 ): S =>
-  reports.reduce((sum, { hits, leftMs }) => rules.add(sum, { hits, endsMs: nowMs + leftMs }, windowMs, nowMs), counter)
+  reports.reduce(
+    (sum, { hits, remainingMs }) => algorithm.add(sum, { hits, endsMs: nowMs + remainingMs }, windowMs, nowMs),
+    counter,
+  )
 
 const checkFormat = (subject: string, version: number): void => {
   if (version === rateLimitFormat.version) return
   throw new Error(rateLimitFormat.explain({ subject, version, consequence: 'its owner does not count the request' }))
 }
 
-/** The counters that have ended at most `slackMs` ago, and none of them kept in the future. */
-const recentAmong = <S extends Counter>(slots: readonly Slot<S>[], wallMs: number, slackMs: number): Slot<S>[] =>
-  slots
-    .filter((slot) => readAt(slot, wallMs).nowMs < slot.counter.endsMs + slackMs)
-    .map((slot) => (slot.keptAtMs > wallMs ? { ...slot, keptAtMs: wallMs } : slot))
+/** Drops the counters that ended `slackMs` ago or earlier. If the wall clock was set back, the others continue from its new time. */
+const unexpired = <S extends Counter>(
+  entries: readonly BucketEntry<S>[],
+  wallMs: number,
+  slackMs: number,
+): BucketEntry<S>[] =>
+  entries
+    .filter((entry) => readAt(entry, wallMs).nowMs < entry.counter.endsMs + slackMs)
+    .map((entry) => (entry.takenAtMs > wallMs ? { ...entry, takenAtMs: wallMs } : entry))
 
 /** The one command of a bucket. It throws if the bucket is full, or if the bucket or the update has another format. */
-export const applyUpdate = <S extends Counter, C extends Command>(
-  rules: Rules<S, C>,
+export const applyUpdate = <S extends Counter, C extends CounterCommand>(
+  algorithm: Algorithm<S, C>,
   bucket: Bucket<S>,
-  update: Update<C>,
+  update: CounterUpdate<C>,
   wallMs: number,
-): Updated<S> => {
+): UpdateResult<S> => {
   checkFormat('a bucket of counters', bucket.format)
   checkFormat('the update of a counter', update.format)
   const { hash, command } = update
-  const recent = recentAmong(bucket.counters, wallMs, graceMs)
-  const kept = recent.find((slot) => slot.hash === hash)
-  let others = recent.filter((slot) => slot !== kept)
-  if (others.length >= maxCountersPerBucket) others = recentAmong(others, wallMs, 0)
+  const recent = unexpired(bucket.counters, wallMs, graceMs)
+  const existing = recent.find((entry) => entry.hash === hash)
+  let others = recent.filter((entry) => entry !== existing)
+  if (others.length >= maxCountersPerBucket) others = unexpired(others, wallMs, 0)
   if (others.length >= maxCountersPerBucket) throw new Error('the cluster has no room for the counter of another key')
 
-  const before = kept === undefined ? { counter: rules.empty, nowMs: 0 } : readAt(kept, wallMs)
+  const before = existing === undefined ? { counter: algorithm.empty, nowMs: 0 } : readAt(existing, wallMs)
   const { nowMs } = before
-  const reported = withReports(rules, before, update)
-  const counter = command === undefined ? reported : rules.step(reported, command, nowMs)
-  const counters = [...others, { hash, counter, nowMs, keptAtMs: wallMs }]
+  const reported = withReports(algorithm, before, update)
+  const counter = command === undefined ? reported : algorithm.step(reported, command, nowMs)
+  const counters = [...others, { hash, counter, nowMs, takenAtMs: wallMs }]
   return { state: { format: bucket.format, counters }, reply: { counter, nowMs } }
 }

@@ -1,49 +1,52 @@
 import { defer, EMPTY, finalize, mergeMap, type Observable, retry, type SchedulerLike, Subject, timer } from 'rxjs'
 import { EntityError } from '../../entities/index.js'
 import type { PeerName } from '../../index.js'
-import { type Buckets, type Place, rateLimitFormat } from './buckets.js'
-import type { Counter } from './rules.js'
+import { type Buckets, type CounterAddress, rateLimitFormat } from './buckets.js'
+import type { Counter } from './algorithm.js'
 
-/** It is `undefined` while this node knows no process for a bucket. Requests should not wait for that again and again, either. */
-export type Owner = PeerName | undefined
+/** `undefined` stands for all buckets that have no owner at the moment. They share one circuit. */
+type Owner = PeerName | undefined
 
-/** An owner, and the counter for which it has not answered. */
-interface Silence {
+/** An owner that has not answered, and the counter with which the node probes it. */
+interface OpenCircuit {
   readonly owner: Owner
-  readonly place: Place
+  readonly address: CounterAddress
 }
 
 /** The pause between two probes. A probe itself waits for up to `timeoutMs`, so an answer is noticed at once. */
 const probePauseMs = 50
 
-/** The owners that have let a request time out. No request waits for them, and a probe asks each one until it answers again. */
-export class SilentOwners {
+/**
+ * One circuit for each owner of counters. It opens when an update gets no answer, and requests then do not wait for that owner. The
+ * node probes the owner in the background, and closes the circuit at the first answer.
+ */
+export class CircuitBreaker {
   readonly #owners = new Set<Owner>()
-  readonly #added = new Subject<Silence>()
+  readonly #opened = new Subject<OpenCircuit>()
 
   constructor(
     private readonly buckets: Pick<Buckets<Counter, never>, 'dispatch' | 'owner'>,
     private readonly scheduler: SchedulerLike,
   ) {}
 
-  hasOwnerOf({ bucket }: Place): boolean {
+  isOpenFor({ bucket }: CounterAddress): boolean {
     return this.#owners.size > 0 && this.#owners.has(this.buckets.owner(bucket))
   }
 
-  add(owner: Owner, place: Place): void {
+  open(owner: Owner, address: CounterAddress): void {
     if (this.#owners.has(owner)) return
     this.#owners.add(owner)
-    this.#added.next({ owner, place })
+    this.#opened.next({ owner, address })
   }
 
   probe$(): Observable<unknown> {
-    return this.#added.pipe(
-      mergeMap((silence) => this.#untilAnswered$(silence).pipe(finalize(() => this.#owners.delete(silence.owner)))),
+    return this.#opened.pipe(
+      mergeMap((circuit) => this.#untilAnswered$(circuit).pipe(finalize(() => this.#owners.delete(circuit.owner)))),
     )
   }
 
   /** Also completes when the bucket has another owner. A probe carries no hits, so it does no harm if it arrives late. */
-  #untilAnswered$({ owner, place: { bucket, hash } }: Silence): Observable<unknown> {
+  #untilAnswered$({ owner, address: { bucket, hash } }: OpenCircuit): Observable<unknown> {
     const probe = { format: rateLimitFormat.version, hash, windowMs: 0, reports: [] }
     return defer(() =>
       this.buckets.owner(bucket) === owner ? this.buckets.dispatch(bucket, 'update', probe) : EMPTY,

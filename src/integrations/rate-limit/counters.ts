@@ -12,13 +12,13 @@ import {
   type Bucket,
   type Buckets,
   emptyBucket,
-  placeOf,
+  addressOf,
   rateLimitFormat,
-  type Update,
+  type CounterUpdate,
 } from './buckets.js'
 import { LocalCounter, reportsOf } from './local-counter.js'
-import type { Command, Counter, Reading, Rules } from './rules.js'
-import { isUnanswered, isUndelivered, SilentOwners } from './circuit-breaker.js'
+import type { CounterCommand, Counter, Reading, Algorithm } from './algorithm.js'
+import { isUnanswered, isUndelivered, CircuitBreaker } from './circuit-breaker.js'
 
 /** The options of both stores. */
 export interface RateLimitOptions {
@@ -29,7 +29,7 @@ export interface RateLimitOptions {
   readonly timeoutMs?: number | undefined
   /**
    * The share of the limit, from 0 to 1, by which a client may exceed it, so that ordinary requests wait for no other process. Each of
-   * N processes admits up to `floor(limit * tolerance / N)` hits of a key before the owner has confirmed them. Default `0`.
+   * N processes admits up to `floor(limit * tolerance / N)` hits of a key before the owner has acknowledged them. Default `0`.
    */
   readonly tolerance?: number | undefined
 }
@@ -38,27 +38,27 @@ export interface RateLimitOptions {
 export type Closable = Pick<Entities<unknown, never>, 'ready' | 'close' | typeof Symbol.asyncDispose>
 
 const maxLocalCounters = 10_000
-/** How long this node collects the hits that it has counted by itself, before it sends them to their owners. */
-const batchMs = 250
+/** How long the node collects locally counted hits before it sends them to their owners. */
+const flushIntervalMs = 250
 const diagnosticIntervalMs = 10_000
 
 /**
- * The counters of one store. The owner of a key counts a request, with two exceptions: this node counts it within its `Allowance`,
- * and while the owner is one of the `SilentOwners`. The node sends those hits to the owner later.
+ * The counters of one rate limit. Normally the node sends each hit to the owner of its key, and waits for the count. It counts
+ * locally within its `Allowance`, and while the owner's circuit is open. It flushes those hits to the owner in batches.
  */
-export class Counters<S extends Counter, C extends Command> {
+export class Counters<S extends Counter, C extends CounterCommand> {
   readonly #buckets: Buckets<S, C>
   readonly #node: Namespace
   readonly #allowance: Allowance
-  readonly #silentOwners: SilentOwners
+  readonly #circuitBreaker: CircuitBreaker
   readonly #timeoutMs: number
-  /** By the hashes of their keys, the least recently used first. */
+  /** An LRU cache by the hashes of the keys. The least recently used counter comes first. */
   readonly #locals = new Map<string, LocalCounter<S, C>>()
-  /** Until this time, a key without a local counter may have used its allowance already. */
-  #forgottenUntilMs = -Infinity
-  /** The local counters with hits for the next batch. */
-  readonly #due = new Set<LocalCounter<S, C>>()
-  readonly #becameDue = new Subject<void>()
+  /** Until this time, a key that is new to the cache may have been evicted after it had used its allowance. */
+  #evictedAllowanceEndsMs = -Infinity
+  /** The local counters with hits for the next flush. */
+  readonly #dirty = new Set<LocalCounter<S, C>>()
+  readonly #becameDirty = new Subject<void>()
   readonly #diagnostics = new RateLimiter({ intervalMs: diagnosticIntervalMs })
   readonly #subscriptions = new Subscription()
 
@@ -66,16 +66,16 @@ export class Counters<S extends Counter, C extends Command> {
     gossip: Gossip,
     private readonly name: string,
     options: RateLimitOptions,
-    private readonly rules: Rules<S, C>,
+    private readonly algorithm: Algorithm<S, C>,
   ) {
-    checkNode(rules.factory, gossip)
+    checkNode(algorithm.factory, gossip)
     checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
-    checkOptions(rules.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
+    checkOptions(algorithm.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
     // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
     this.#timeoutMs = options.timeoutMs ?? 1000
-    const update = (bucket: Bucket<S>, input: Update<C>, { nowMs }: CommandContext) =>
-      applyUpdate(rules, bucket, input, nowMs)
-    this.#buckets = createLossyEntities(gossip, `${rules.prefix}.${name}`, {
+    const update = (bucket: Bucket<S>, input: CounterUpdate<C>, { nowMs }: CommandContext) =>
+      applyUpdate(algorithm, bucket, input, nowMs)
+    this.#buckets = createLossyEntities(gossip, `${algorithm.prefix}.${name}`, {
       initial: emptyBucket,
       commands: { update },
       timeoutMs: this.#timeoutMs,
@@ -84,23 +84,23 @@ export class Counters<S extends Counter, C extends Command> {
     this.#node = gossip.namespace('rate-limit')
     const { scheduler } = this.#node
     this.#allowance = new Allowance(options.tolerance ?? 0)
-    this.#silentOwners = new SilentOwners(this.#buckets, scheduler)
+    this.#circuitBreaker = new CircuitBreaker(this.#buckets, scheduler)
 
-    const pace = { delayMs: batchMs, pauseMs: () => batchMs, hasWork: () => this.#due.size > 0 }
-    const lastBatch$ = defer(() => this.#sendLastBatch())
-    this.#subscriptions.add(this.#becameDue.pipe(paced(pace, scheduler)).subscribe(() => void this.#sendBatch()))
+    const pace = { delayMs: flushIntervalMs, pauseMs: () => flushIntervalMs, hasWork: () => this.#dirty.size > 0 }
+    const finalFlush$ = defer(() => this.#flushFinally())
+    this.#subscriptions.add(this.#becameDirty.pipe(paced(pace, scheduler)).subscribe(() => void this.#flush()))
     this.#subscriptions.add(
       gossip.peers$.subscribe((peers) => this.#allowance.setPeers(peers.values(), this.#clockMs())),
     )
-    this.#subscriptions.add(this.#silentOwners.probe$().subscribe())
-    this.#subscriptions.add(gossip.delayLeave(`the last hits of the rate limit ${show(name)}`, lastBatch$))
+    this.#subscriptions.add(this.#circuitBreaker.probe$().subscribe())
+    this.#subscriptions.add(gossip.delayLeave(`the last hits of the rate limit ${show(name)}`, finalFlush$))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#subscriptions.unsubscribe() }))
   }
 
   get closable(): Closable {
     const close = (): Promise<void> => {
       // The entities wait for their last commands before they close.
-      void this.#sendLastBatch()
+      void this.#flushFinally()
       this.#subscriptions.unsubscribe()
       return this.#buckets.close()
     }
@@ -116,97 +116,97 @@ export class Counters<S extends Counter, C extends Command> {
     const clockMs = this.#clockMs()
     const local = this.#localCounterOf(key, clockMs)
     local.windowMs = command.windowMs
-    if (this.#silentOwners.hasOwnerOf(local.place)) {
+    if (this.#circuitBreaker.isOpenFor(local.address)) {
       this.#reportLocal(this.#noAnswer)
-      return this.#countHere(local, command, clockMs)
+      return this.#countLocally(local, command, clockMs)
     }
     if (this.#isWithinAllowance(local, command, limit, clockMs)) {
       local.allowanceUsedUntilMs = clockMs + command.windowMs
-      return this.#countHere(local, command, clockMs)
+      return this.#countLocally(local, command, clockMs)
     }
     try {
       return await this.#update(local, command)
     } catch (error) {
-      if (isUndelivered(error)) return this.#countHere(local, command, this.#clockMs())
+      if (isUndelivered(error)) return this.#countLocally(local, command, this.#clockMs())
       return local.countUnreported(command, this.#clockMs())
     }
   }
 
   /**
-   * This keeps the bound. Once the owner has confirmed a hit beyond the limit, the estimate allows no further request. So each process
+   * Whether the node may admit a request without asking the owner. The estimate includes the owner's last count, so each process
    * admits at most one allowance beyond the limit.
    */
   #isWithinAllowance(local: LocalCounter<S, C>, command: C, limit: number, clockMs: number): boolean {
-    if (!local.hasAnswer && clockMs < this.#forgottenUntilMs) return false
+    if (!local.hasAnswer && clockMs < this.#evictedAllowanceEndsMs) return false
     const allowance = this.#allowance.hitsFor(limit, command.windowMs, clockMs)
-    if (allowance <= 0 || local.unconfirmedHits >= allowance) return false
-    return this.rules.isAllowed(local.preview(command, clockMs).counter, limit)
+    if (allowance <= 0 || local.unacknowledgedHits >= allowance) return false
+    return this.algorithm.isAllowed(local.preview(command, clockMs).counter, limit)
   }
 
-  #countHere(local: LocalCounter<S, C>, command: C, clockMs: number): Reading<S> {
+  #countLocally(local: LocalCounter<S, C>, command: C, clockMs: number): Reading<S> {
     const reading = local.count(command, clockMs)
-    this.#schedule(local)
+    this.#scheduleFlush(local)
     return reading
   }
 
-  #schedule(local: LocalCounter<S, C>): void {
-    if (!local.hasUnsent || this.#locals.get(local.place.hash) !== local) return
-    this.#due.add(local)
-    this.#becameDue.next()
+  #scheduleFlush(local: LocalCounter<S, C>): void {
+    if (!local.hasUnsent || this.#locals.get(local.address.hash) !== local) return
+    this.#dirty.add(local)
+    this.#becameDirty.next()
   }
 
-  async #sendBatch(): Promise<void> {
-    await Promise.all([...this.#due].map((local) => this.#sendHits(local)))
+  async #flush(): Promise<void> {
+    await Promise.all([...this.#dirty].map((local) => this.#sendHits(local)))
   }
 
-  #sendLastBatch(): Promise<void> {
+  #flushFinally(): Promise<void> {
     this.#allowance.withdraw()
-    return this.#sendBatch()
+    return this.#flush()
   }
 
   async #sendHits(local: LocalCounter<S, C>): Promise<void> {
-    if (this.#silentOwners.hasOwnerOf(local.place)) return
+    if (this.#circuitBreaker.isOpenFor(local.address)) return
     // No request waits for the result, and `#update` has reported the error.
     await this.#update(local).catch(() => undefined)
   }
 
   /** Sends the unsent hits of a counter to its owner, followed by the command. */
   async #update(local: LocalCounter<S, C>, command?: C): Promise<Reading<S>> {
-    const { place, windowMs } = local
-    const owner = this.#buckets.owner(place.bucket)
+    const { address, windowMs } = local
+    const owner = this.#buckets.owner(address.bucket)
     const batch = local.takeBatch()
     const reports = reportsOf(batch.groups, this.#clockMs())
-    const update = { format: rateLimitFormat.version, hash: place.hash, windowMs, reports, command }
-    this.#due.delete(local)
+    const update = { format: rateLimitFormat.version, hash: address.hash, windowMs, reports, command }
+    this.#dirty.delete(local)
     try {
-      const answer = await this.#buckets.dispatch(place.bucket, 'update', update)
-      local.confirm(batch, answer, this.#clockMs())
+      const answer = await this.#buckets.dispatch(address.bucket, 'update', update)
+      local.acknowledge(batch, answer, this.#clockMs())
       return answer
     } catch (error) {
       // Hits that may have arrived are not sent again, because a client should never be refused below its limit.
-      if (isUndelivered(error)) local.putBack(batch, this.#clockMs())
-      else local.abandon(batch)
-      this.#schedule(local)
-      if (isUnanswered(error)) this.#silentOwners.add(owner, place)
+      if (isUndelivered(error)) local.requeue(batch, this.#clockMs())
+      else local.discard(batch)
+      this.#scheduleFlush(local)
+      if (isUnanswered(error)) this.#circuitBreaker.open(owner, address)
       this.#reportLocal(this.#reasonFor(error))
       throw error
     }
   }
 
   #localCounterOf(key: string, clockMs: number): LocalCounter<S, C> {
-    const place = placeOf(key)
-    const local = this.#locals.get(place.hash) ?? new LocalCounter(this.rules, place, clockMs)
-    this.#locals.delete(place.hash)
-    this.#locals.set(place.hash, local)
-    if (this.#locals.size > maxLocalCounters) this.#forget(this.#locals.values().next().value as LocalCounter<S, C>)
+    const address = addressOf(key)
+    const local = this.#locals.get(address.hash) ?? new LocalCounter(this.algorithm, address, clockMs)
+    this.#locals.delete(address.hash)
+    this.#locals.set(address.hash, local)
+    if (this.#locals.size > maxLocalCounters) this.#evict(this.#locals.values().next().value as LocalCounter<S, C>)
     return local
   }
 
-  #forget(local: LocalCounter<S, C>): void {
-    this.#locals.delete(local.place.hash)
-    this.#forgottenUntilMs = Math.max(this.#forgottenUntilMs, local.allowanceUsedUntilMs)
-    const wasDue = this.#due.delete(local)
-    if (wasDue) void this.#sendHits(local)
+  #evict(local: LocalCounter<S, C>): void {
+    this.#locals.delete(local.address.hash)
+    this.#evictedAllowanceEndsMs = Math.max(this.#evictedAllowanceEndsMs, local.allowanceUsedUntilMs)
+    const wasDirty = this.#dirty.delete(local)
+    if (wasDirty) void this.#sendHits(local)
   }
 
   #clockMs(): number {

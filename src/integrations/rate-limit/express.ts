@@ -1,7 +1,7 @@
 import type { Gossip } from '../../index.js'
 import { type Closable, Counters, type RateLimitOptions } from './counters.js'
 import { type FixedWindow, fixedWindow } from './fixed-window.js'
-import type { Reading } from './rules.js'
+import type { Reading } from './algorithm.js'
 
 /** The requests of a client in its current window, and the end of that window. */
 interface ClientInfo {

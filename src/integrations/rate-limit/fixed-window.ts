@@ -1,4 +1,4 @@
-import { endlessMs, type Rules } from './rules.js'
+import { infiniteMs, type Algorithm } from './algorithm.js'
 
 /** A window that begins with its first hit. */
 export interface FixedWindow {
@@ -24,11 +24,11 @@ const withHits = (window: FixedWindow, hits: number, atMs: number, windowMs: num
   return { hits, sinceMs: Math.max(window.endsMs, atMs - windowMs), endsMs: atMs + windowMs }
 }
 
-/** The rules of the memory store of `express-rate-limit`. */
-export const fixedWindow: Rules<FixedWindow, FixedCommand> = {
+/** The algorithm of the memory store of `express-rate-limit`. */
+export const fixedWindow: Algorithm<FixedWindow, FixedCommand> = {
   factory: 'createRateLimitStore',
   prefix: 'rate-limit',
-  empty: { hits: 0, sinceMs: -endlessMs, endsMs: -endlessMs },
+  empty: { hits: 0, sinceMs: -infiniteMs, endsMs: -infiniteMs },
   step: (window, command, nowMs) => {
     if (command.kind === 'reset') return { hits: 0, sinceMs: nowMs, endsMs: nowMs }
     return withHits(window, command.hits, nowMs, command.windowMs)

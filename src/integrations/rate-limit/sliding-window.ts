@@ -1,10 +1,10 @@
-import { type Group, hitsOf, liveAt, withGroup } from './groups.js'
-import type { Rules } from './rules.js'
+import { type HitGroup, hitsOf, liveAt, withGroup } from './hit-groups.js'
+import type { Algorithm } from './algorithm.js'
 
-/** A window in which each hit counts for the same time. */
+/** A sliding window log: each hit counts for one window from its own time. */
 export interface SlidingWindow {
   /** The hits that count. With a block, that includes the refused request that has started it. */
-  readonly groups: readonly Group[]
+  readonly groups: readonly HitGroup[]
   /** The time in the header `X-RateLimit-Reset`. */
   readonly resetMs: number
   /** The end of the block that a refused request has started, or 0. */
@@ -33,8 +33,8 @@ const advanced = (window: SlidingWindow, hitEndsMs: number, nowMs: number): Slid
   }
 }
 
-/** The rules of the memory storage of `@nestjs/throttler`. */
-export const slidingWindow: Rules<SlidingWindow, SlidingCommand> = {
+/** The algorithm of the memory storage of `@nestjs/throttler`. */
+export const slidingWindow: Algorithm<SlidingWindow, SlidingCommand> = {
   factory: 'createThrottlerStorage',
   prefix: 'throttler',
   empty: { groups: [], resetMs: 0, blockEndsMs: 0, isRefused: false, endsMs: 0 },

@@ -1,7 +1,7 @@
 import type { Gossip } from '../../index.js'
 import { type Closable, Counters, type RateLimitOptions } from './counters.js'
-import { hitsOf } from './groups.js'
-import { endlessMs } from './rules.js'
+import { hitsOf } from './hit-groups.js'
+import { infiniteMs } from './algorithm.js'
 import { slidingWindow } from './sliding-window.js'
 
 /** A `ThrottlerStorage` of `@nestjs/throttler`. */
@@ -17,9 +17,9 @@ export interface GossipThrottlerStorage extends Closable {
 }
 
 /** JSON has no infinite numbers. A negative one has the same effect as 0. */
-const finite = (value: number): number => Math.min(Math.max(0, value), endlessMs)
+const finite = (value: number): number => Math.min(Math.max(0, value), infiniteMs)
 
-const secondsOf = (ms: number): number => (ms > endlessMs / 2 ? Infinity : Math.max(0, Math.ceil(ms / 1000)))
+const secondsOf = (ms: number): number => (ms > infiniteMs / 2 ? Infinity : Math.max(0, Math.ceil(ms / 1000)))
 
 /**
  * The `storage` for all throttlers of `ThrottlerModule`. The storages with the same name count together in all processes.

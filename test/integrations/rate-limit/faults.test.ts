@@ -32,7 +32,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(new Set(limited.reports)).toEqual(new Set(['rate-limit-local']))
   })
 
-  test('counts at once while an owner is silent, and reports these hits when it answers again', async () => {
+  test('counts locally while the circuit of an owner is open, and reports these hits when it closes', async () => {
     const limited = new LimitedCluster(kind, { ...ten, timeoutMs: 100 })
     await sendAll(limited, 'a', 1000)
     limited.cluster.pause('c')
@@ -77,7 +77,7 @@ describe.each(kinds)('the %s store', (kind) => {
     await limited.send('', '', 15_000)
     await sendAll(limited, 'a', 1500)
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBeLessThan(100)
-    // The node has no copy of the counters that b and c shared.
+    // The node has no replica of the counters that b and c shared.
     expect(lastHits(limited).sort()).toEqual([1, 2])
     expect(limited.reports).toEqual([])
   })

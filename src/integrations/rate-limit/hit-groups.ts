@@ -1,0 +1,28 @@
+/** A number of hits that expire at the same time. */
+export interface HitGroup {
+  readonly endsMs: number
+  readonly hits: number
+}
+
+/** Beyond this many groups, the hits within each hundredth of the window are merged. That bounds the list for any limit. */
+const exactGroups = 100
+
+export const hitsOf = (groups: readonly HitGroup[]): number => groups.reduce((sum, { hits }) => sum + hits, 0)
+
+export const liveAt = (groups: readonly HitGroup[], nowMs: number): readonly HitGroup[] =>
+  groups.filter(({ endsMs }) => endsMs > nowMs)
+
+/** Inserts a group into a list that is sorted by `endsMs`. A merge may make a hit expire later, but never earlier. */
+export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs: number): readonly HitGroup[] => {
+  const intervalOf = ({ endsMs }: HitGroup): number => Math.floor((endsMs * exactGroups) / windowMs)
+  const index = groups.findLastIndex(({ endsMs }) => endsMs <= added.endsMs)
+  if (groups.length >= exactGroups) {
+    for (const neighborIndex of [index, index + 1]) {
+      const neighbor = groups[neighborIndex]
+      if (neighbor === undefined || intervalOf(neighbor) !== intervalOf(added)) continue
+      const endsMs = Math.max(neighbor.endsMs, added.endsMs)
+      return groups.with(neighborIndex, { endsMs, hits: neighbor.hits + added.hits })
+    }
+  }
+  return groups.toSpliced(index + 1, 0, added)
+}
