@@ -22,7 +22,7 @@ import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
 import { spaceOf } from '../shared-map/context.js'
 import { entriesOf, valueAt } from '../shared-map/entries.js'
-import { announcementKey, isAnnouncement, mapFormat } from '../shared-map/format.js'
+import { replicaKey, isMapRegistration, mapFormat } from '../shared-map/format.js'
 import { readerService } from '../shared-map/readers.js'
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
@@ -95,13 +95,13 @@ export class Observer {
   /** The live holders whose format this release reads. The source comes first, because a tunnel may lead to no other. */
   holdersOf(mapName: string): Peer[] {
     return this.#announcementsOf(mapName)
-      .flatMap(({ holder, announcement }) => (isAnnouncement(announcement) ? holder : []))
+      .flatMap(({ holder, announcement }) => (isMapRegistration(announcement) ? holder : []))
       .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
   }
 
   /** Names both versions if a live holder has another format. The copies of the other holders then lack its writes. */
   explainOtherFormat(mapName: string): string | undefined {
-    const other = this.#announcementsOf(mapName).find(({ announcement }) => !isAnnouncement(announcement))
+    const other = this.#announcementsOf(mapName).find(({ announcement }) => !isMapRegistration(announcement))
     if (other === undefined) return undefined
     const subject = `the shared map "${mapName}" of ${other.holder.name}`
     return mapFormat.explain({
@@ -171,7 +171,7 @@ export class Observer {
   #announcementsOf(mapName: string): { readonly holder: Peer; readonly announcement: Json }[] {
     const space = spaceOf(this.gossip, mapName)
     return [...this.gossip.peers.values()].flatMap((holder) => {
-      const announcement = holder.status === 'alive' ? space.value(holder.name, announcementKey) : undefined
+      const announcement = holder.status === 'alive' ? space.value(holder.name, replicaKey) : undefined
       return announcement === undefined ? [] : { holder, announcement }
     })
   }

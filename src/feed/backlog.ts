@@ -67,8 +67,8 @@ export class Backlog {
     this.members = undefined
     const forgotten = [...sent.keys()].filter((name) => !members.has(name))
     for (const name of forgotten) sent.delete(name)
-    const changed = [...members.values()].filter((peer) => sent.get(peer.name) !== textOf(peer))
-    for (const peer of changed) sent.set(peer.name, textOf(peer))
+    const changed = [...members.values()].filter((peer) => sent.get(peer.name) !== fingerprintOf(peer))
+    for (const peer of changed) sent.set(peer.name, fingerprintOf(peer))
     return { members: changed.map(viewOf), forgotten }
   }
 }
@@ -76,7 +76,7 @@ export class Backlog {
 const idOf = ({ list, name }: FeedMap): string => `${list} ${name}`
 
 /** `since` is left out: it is computed from two clocks, and varies by a millisecond. */
-const textOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
+const fingerprintOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
 
 /** A new field of `Peer` does not compile until it is either sent to browsers, or left out here. */
 type SentField = Exclude<keyof Peer, 'generation'>
@@ -100,7 +100,7 @@ const viewOf = (peer: Peer): MemberView => {
 const pageBytes = 256 * 1024
 
 /** One message while it is filled. */
-class Page {
+class FeedPage {
   readonly #message: { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
   readonly #changes = new Map<FeedMap, { readonly set: [key: string, value: unknown][]; readonly deleted: string[] }>()
   #keyCount = 0
@@ -143,7 +143,7 @@ function* pagesOf(
   head: ClusterFeedMessage,
   maps: ChangedMap[],
 ): Generator<ClusterFeedMessage | 'end of turn', 'end of turn'> {
-  let page = new Page(head)
+  let page = new FeedPage(head)
   for (const map of maps) page.addMap(map, map.isWhole)
   let readCount = 0
   for (const map of maps) {
@@ -154,7 +154,7 @@ function* pagesOf(
       if (value === undefined && map.changedKeys === undefined) continue
       if (page.isFull) {
         yield { ...page.message, hasMore: true }
-        page = new Page({ kind: 'changes' })
+        page = new FeedPage({ kind: 'changes' })
       }
       page.addKey(map, key, value)
     }

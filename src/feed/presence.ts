@@ -6,7 +6,7 @@ import { type Backlog, type FeedMap, serializable } from './backlog.js'
 import { topicParameter } from './message.js'
 
 /** The part of a change of presence that a feed reads. */
-interface Change<M> {
+interface PresenceUpdate<M> {
   readonly kind: 'joined' | 'updated' | 'left'
   readonly id: string
   readonly meta: M
@@ -19,7 +19,7 @@ export interface PresenceFeedOptions<M> {
   readonly from: {
     list(topic: string): PresenceList<M>
     list$(topic: string): Observable<unknown>
-    changes$(topic: string, options: { readonly skipCurrent: boolean }): Observable<Change<M>>
+    changes$(topic: string, options: { readonly skipCurrent: boolean }): Observable<PresenceUpdate<M>>
   }
   /** The URL of the browser's request, such as `request.url`. Each query parameter `topic` asks for one topic; at most 100 count. */
   readonly url: string | undefined
@@ -71,7 +71,7 @@ export const followTopic$ = <M>(topic: string, options: PresenceFeedOptions<M>, 
     for (const { id } of from.list(topic)) yield id
   }
   /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
-  const isVisible = ({ kind, id, meta, previous }: Change<M>): boolean => {
+  const isVisible = ({ kind, id, meta, previous }: PresenceUpdate<M>): boolean => {
     const before = kind === 'updated' ? select(previous as M, id) : undefined
     return JSON.stringify(serializable(before)) !== JSON.stringify(serializable(select(meta, id)))
   }

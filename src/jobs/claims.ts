@@ -109,8 +109,8 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
       return record.node === gossip.name || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
     }),
   )
-  const isHolder = (): boolean => replica.holders.live.get(record.node)?.id === record.processId
-  return replica.holders.changed$.pipe(
+  const isHolder = (): boolean => replica.replicaSet.live.get(record.node)?.id === record.processId
+  return replica.replicaSet.changed$.pipe(
     switchMap(() => (job.hasRole && !isHolder() ? absence$ : of('running' as const))),
     debounceTime(0, space.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
@@ -146,7 +146,7 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
     const hasLockFailed = record?.state === 'released' && record.error !== undefined
     const line = gossip
       .owners(job.key, { role })
-      .filter((name) => name === gossip.name || replica.holders.live.has(name))
+      .filter((name) => name === gossip.name || replica.replicaSet.live.has(name))
     const isLast = clock.isOwnWrong || (isOwn && hasLockFailed) || !line.includes(gossip.name)
     const waitMs = Math.round(turnMs * Math.log2(1 + (isLast ? line.length : line.indexOf(gossip.name))))
     if (hasLockFailed) return retryDelayMs + waitMs

@@ -1,5 +1,5 @@
 import { formatDuration } from '../core/lib/clock.js'
-import type { Replica } from '../shared-map/replica.js'
+import type { MapReplica } from '../shared-map/replica.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
 export const clockToleranceMs = 5000
@@ -14,7 +14,7 @@ export class ClusterClock {
   /** The latest reading minus the monotonic clock. */
   #offsetMs: number | undefined
 
-  constructor(private readonly replica: Replica) {}
+  constructor(private readonly replica: MapReplica) {}
 
   /** In Unix ms. Each reading also updates `isOwnWrong`, and reports when the clock of this node has become wrong. */
   nowMs(): number {
@@ -44,7 +44,7 @@ export class ClusterClock {
   }
 
   #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {
-    const offsetsMs = [...this.replica.holders.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? [])
+    const offsetsMs = [...this.replica.replicaSet.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? [])
     const times = [wallMs, ...offsetsMs.map((offsetMs) => monotonicMs + offsetMs)].sort((a, b) => a - b)
     return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }
   }

@@ -4,7 +4,7 @@ import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerM
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
-import { Replica } from '../shared-map/replica.js'
+import { MapReplica } from '../shared-map/replica.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
 import { byProgress, hasEnded, jobsFormat, Records, recordsName } from './records.js'
@@ -30,7 +30,7 @@ export class JobError extends GossipError {
 export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
   checkOptions('createJobs', options, { file: aText })
-  const replica = new Replica(gossip, recordsName, { file: options.file, order: byProgress })
+  const replica = new MapReplica(gossip, recordsName, { file: options.file, order: byProgress })
   const { space } = replica
   const clock = new ClusterClock(replica)
   const records = new Records(replica, clock)

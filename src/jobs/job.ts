@@ -1,7 +1,7 @@
 import { type Observable, Subscription, timer } from 'rxjs'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import type { Replica } from '../shared-map/replica.js'
+import type { MapReplica } from '../shared-map/replica.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { Schedule } from './schedule.js'
 import type { Records, RunRecord } from './records.js'
@@ -13,7 +13,7 @@ export const retryDelayMs = 5000
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
   readonly space: Namespace
-  readonly replica: Replica
+  readonly replica: MapReplica
   readonly records: Records
   readonly clock: ClusterClock
   /** Each job waits for this before it looks at its record, because all of them may start or be due together. */

@@ -5,8 +5,8 @@ import { copyJson } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { Format, type Unreadable, versionOf } from '../lib/format.js'
 import { slices$ } from '../lib/slices.js'
-import type { Replica } from '../shared-map/replica.js'
-import { type Entry, maxDepth } from '../shared-map/entries.js'
+import type { MapReplica } from '../shared-map/replica.js'
+import { type MapEntry, maxDepth } from '../shared-map/entries.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
 
@@ -81,10 +81,10 @@ const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = 
   ({ processId }) => processId,
 ]
 
-const recordOf = (entry: Entry | undefined) => (runRecord.is(entry?.value) ? entry.value : undefined)
+const recordOf = (entry: MapEntry | undefined) => (runRecord.is(entry?.value) ? entry.value : undefined)
 
 /** The two properties that the records of all releases have. Each is 0 if it is missing. */
-const envelopeOf = (entry: Entry | undefined): { readonly epoch: number; readonly format: number } => {
+const envelopeOf = (entry: MapEntry | undefined): { readonly epoch: number; readonly format: number } => {
   const { epoch, format } = Object(entry?.value) as Record<string, unknown>
   return { epoch: typeof epoch === 'number' ? epoch : 0, format: typeof format === 'number' ? format : 0 }
 }
@@ -93,7 +93,7 @@ const envelopeOf = (entry: Entry | undefined): { readonly epoch: number; readonl
  * Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. Within an epoch, a record that
  * this node cannot read wins over those that it can write.
  */
-export const byProgress = (one: Entry, other: Entry): number => {
+export const byProgress = (one: MapEntry, other: MapEntry): number => {
   const first = envelopeOf(one)
   const second = envelopeOf(other)
   const byEnvelope = first.epoch - second.epoch || first.format - second.format
@@ -111,7 +111,7 @@ export class Records {
   readonly #changes = new KeyedSubject<void>()
 
   constructor(
-    private readonly replica: Replica,
+    private readonly replica: MapReplica,
     private readonly clock: ClusterClock,
   ) {
     replica.changes$.subscribe(({ entry, previous }) => {
@@ -120,14 +120,14 @@ export class Records {
     })
     const changed$ = replica.changes$.pipe(
       map(({ entry, previous }) => ({
-        now: this.#statusOf(replica.store.get(entry.key)),
+        now: this.#statusOf(replica.table.get(entry.key)),
         before: this.#statusOf(previous),
       })),
       filter(({ now, before }) => !isDeepStrictEqual(now, before)),
       map(({ now }) => now),
     )
     // A change may overtake the slice with its job. That slice then repeats the new status.
-    const current$ = defer(() => slices$(replica.store.entries(), replica.space.scheduler)).pipe(
+    const current$ = defer(() => slices$(replica.table.entries(), replica.space.scheduler)).pipe(
       concatMap((entries) => entries.map(this.#statusOf)),
     )
     this.statuses$ = merge(current$, changed$).pipe(filter(Boolean))
@@ -145,22 +145,22 @@ export class Records {
 
   /** The record, unless it has expired. */
   get(key: string): RunRecord | undefined {
-    return this.#unlessExpired(this.replica.store.get(key))
+    return this.#unlessExpired(this.replica.table.get(key))
   }
 
   /** Also a record that has expired. */
   last(key: string): RunRecord | undefined {
-    return recordOf(this.replica.store.get(key))
+    return recordOf(this.replica.table.get(key))
   }
 
   /** The epoch in which a job starts over. */
   nextEpoch(key: string): number {
-    return envelopeOf(this.replica.store.get(key)).epoch + 1
+    return envelopeOf(this.replica.table.get(key)).epoch + 1
   }
 
   /** Describes a record that this release cannot read, until it expires. Ask this before you take `undefined` from `get` for no record. */
   unreadable(key: string): Unreadable | undefined {
-    const entry = this.replica.store.get(key)
+    const entry = this.replica.table.get(key)
     if (entry?.value === undefined || recordOf(entry) !== undefined || this.#hasExpired(entry)) return undefined
     const name = nameOf(key)
     const consequence = 'this node keeps the record, and does not run the job'
@@ -181,7 +181,7 @@ export class Records {
   }
 
   /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
-  #checkSuccession(entry: Entry, previous: Entry | undefined): void {
+  #checkSuccession(entry: MapEntry, previous: MapEntry | undefined): void {
     const { key } = entry
     const next = recordOf(entry)
     const last = this.#unlessExpired(previous)
@@ -198,15 +198,15 @@ export class Records {
   }
 
   /** A record expires at a date, like the runs of a schedule, because all nodes with jobs follow the clock of the cluster. */
-  #hasExpired(entry: Entry | undefined): boolean {
+  #hasExpired(entry: MapEntry | undefined): boolean {
     return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs()
   }
 
-  #unlessExpired(entry: Entry | undefined): RunRecord | undefined {
+  #unlessExpired(entry: MapEntry | undefined): RunRecord | undefined {
     return this.#hasExpired(entry) ? undefined : recordOf(entry)
   }
 
-  readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined =>
+  readonly #statusOf = (entry: MapEntry | undefined): JobStatus | undefined =>
     entry && statusOf(entry.key, this.#unlessExpired(entry))
 }
 

@@ -11,7 +11,7 @@ export interface MessagesSettings {
   readonly service: string
   readonly topics: Topics
   readonly maxPayloadBytes: number
-  readonly maxUnconfirmedBytes: number
+  readonly maxUnackedBytes: number
   readonly asksSilentPeers: boolean
 }
 

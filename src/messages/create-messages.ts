@@ -9,7 +9,7 @@ import type { Handler } from './calls/answers.js'
 import { anyNode } from './calls/call.js'
 import type { Requests } from './calls/requests.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
-import { allPeers } from './delivery/outbox.js'
+import { allPeers } from './delivery/send-queues.js'
 import { MessageNode } from './node.js'
 import { isMessageSchema, type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
 import type { Messages } from './types.js'
@@ -29,7 +29,7 @@ export interface MessagesOptions {
    * The memory for messages that peers have not confirmed yet, at least 4 KiB. A broadcast counts once. A peer that has stopped confirming
    * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
    */
-  readonly maxUnconfirmedBytes?: number | undefined
+  readonly maxUnackedBytes?: number | undefined
   /**
    * Whether `ready` also waits for an exchange of gossip with each peer that seems to have sent no broadcast. Then this node misses no
    * peer's first one. The adapters set it. It costs a connection to each such peer.
@@ -70,27 +70,19 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
       isMessageSchema,
     ),
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
-    maxUnconfirmedBytes: wholeNumberIn(minBytes),
+    maxUnackedBytes: wholeNumberIn(minBytes),
     asksSilentPeers: aFlag,
   })
-  const {
-    namespace,
-    schema,
-    maxPayloadBytes = 8 * MiB,
-    maxUnconfirmedBytes = 64 * MiB,
-    asksSilentPeers = false,
-  } = options
+  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnackedBytes = 64 * MiB, asksSilentPeers = false } = options
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
   const topics = new Topics(schema)
-  return messagesOf(
-    new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnconfirmedBytes, asksSilentPeers }),
-  )
+  return messagesOf(new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnackedBytes, asksSilentPeers }))
 }
 
 /** The methods that the application calls. They check their arguments, and pass them to the parts of the node. */
 const messagesOf = (node: MessageNode): Messages => {
-  const { context, inbox, outbox } = node
+  const { context, inbox, sendQueues } = node
   const { requests, answers } = node.calls
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
@@ -106,11 +98,11 @@ const messagesOf = (node: MessageNode): Messages => {
     gaps$: context.losses.gaps$,
     ready: () => node.ready$.forEach(() => undefined),
     of$: (topic) => inbox.of$(own(topic)) as Observable<never>,
-    send: (peer, topic, value, options) => outbox.post(peer, own(topic), value, checked(options)),
-    sendPaced: async (peer, topic, value, options) => outbox.postPaced(peer, own(topic), value, checked(options)),
-    broadcast: (topic, value, options) => outbox.post(allPeers, own(topic), value, checked(options, 'includeSelf')),
+    send: (peer, topic, value, options) => sendQueues.post(peer, own(topic), value, checked(options)),
+    sendPaced: async (peer, topic, value, options) => sendQueues.postPaced(peer, own(topic), value, checked(options)),
+    broadcast: (topic, value, options) => sendQueues.post(allPeers, own(topic), value, checked(options, 'includeSelf')),
     broadcastPaced: async (topic, value, options) =>
-      outbox.postPaced(allPeers, own(topic), value, checked(options, 'includeSelf')),
+      sendQueues.postPaced(allPeers, own(topic), value, checked(options, 'includeSelf')),
     request: (peer, topic, value, options) => call$('request', peer, topic, value, checked(options, 'timeoutMs')),
     requestAny: (topic, value, options) => call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
     stream: (peer, topic, value, options) => call$('stream', peer, topic, value, checked(options)),

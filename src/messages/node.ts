@@ -20,12 +20,12 @@ import { exactScheduler, processScheduler } from '../lib/schedulers.js'
 import { messageOf } from '../lib/show.js'
 import { Calls } from './calls/calls.js'
 import type { MessagesContext, MessagesSettings, Phase } from './context.js'
-import { absenceGaps$ } from './delivery/absences.js'
+import { inferredGaps$ } from './delivery/inferred-gaps.js'
 import { Connector } from './delivery/connector.js'
 import { Directory } from './delivery/directory.js'
 import { Inbox } from './delivery/inbox.js'
 import { Losses } from './delivery/losses.js'
-import { Outbox } from './delivery/outbox.js'
+import { SendQueues } from './delivery/send-queues.js'
 import { introduce$ } from './introduction.js'
 
 /** How long `close` waits for the peers to confirm the last messages. */
@@ -45,7 +45,7 @@ const silentPeerMs = 5000
 export class MessageNode {
   readonly context: MessagesContext
   readonly #connector: Connector
-  readonly outbox: Outbox
+  readonly sendQueues: SendQueues
   readonly calls: Calls
   readonly inbox: Inbox
   /** All that ends at `close`. */
@@ -61,8 +61,8 @@ export class MessageNode {
   constructor(gossip: GossipInstance<AnyValues>, settings: MessagesSettings) {
     this.context = contextOf(gossip, settings)
     this.#connector = new Connector(this.context)
-    this.outbox = new Outbox(this.context, this.#connector)
-    this.calls = new Calls(this.context, this.outbox)
+    this.sendQueues = new SendQueues(this.context, this.#connector)
+    this.calls = new Calls(this.context, this.sendQueues)
     this.inbox = new Inbox(this.context, this.calls)
     this.#delayLeave()
     this.#followGossip()
@@ -75,8 +75,8 @@ export class MessageNode {
     this.#ready.error(reason)
     this.context.phase.next('closed')
     this.calls.answers.close()
-    this.inbox.confirmAll()
-    race(this.outbox.whenConfirmed$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#release())
+    this.inbox.ackAll()
+    race(this.sendQueues.whenAcked$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#dispose())
   }
 
   /** A node that leaves waits for its requests in both directions, for the confirmation of what it has sent, and for new senders. */
@@ -85,11 +85,11 @@ export class MessageNode {
     const { requests, answers, runningRequests } = this.calls
     // No peer can have routed a request to a node that has never had a handler.
     const announced$ = defer(() =>
-      answers.hasOffered ? requests.announceDrain$().pipe(takeUntil(timer(silentPeerMs, scheduler))) : EMPTY,
+      answers.hasHadHandler ? requests.announceDrain$().pipe(takeUntil(timer(silentPeerMs, scheduler))) : EMPTY,
     )
-    const confirmed$ = defer(() => this.outbox.whenConfirmed$())
+    const acked$ = defer(() => this.sendQueues.whenAcked$())
     this.#subscriptions.add(gossip.delayLeave('requests', concat(announced$, runningRequests.idle$)))
-    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
+    this.#subscriptions.add(gossip.delayLeave('unacknowledged messages', acked$, { isHandover: true }))
     this.#subscriptions.add(gossip.delayLeave('first broadcasts', this.#firstBroadcasts$(), { isHandover: true }))
   }
 
@@ -101,7 +101,7 @@ export class MessageNode {
       for (const peer of inbox.awaitedPeers) losses.missed({ peer, count: undefined })
     }
     const givenUp$ = timer(silentPeerMs, scheduler).pipe(tap(reportGaps))
-    return defer(() => (inbox.isReady ? race(inbox.greeted$(), givenUp$).pipe(take(1)) : EMPTY))
+    return defer(() => (inbox.isReady ? race(inbox.offsetsKnown$(), givenUp$).pipe(take(1)) : EMPTY))
   }
 
   #followGossip(): void {
@@ -114,7 +114,7 @@ export class MessageNode {
     )
     this.#subscriptions.add(
       gossip.status$.subscribe({
-        next: () => directory.publish(this.outbox.broadcasts),
+        next: () => directory.publish(this.sendQueues.broadcasts),
         complete: () => this.close(gossip.statusDetails.reason),
       }),
     )
@@ -140,9 +140,9 @@ export class MessageNode {
   #open(): void {
     if (this.#subscriptions.closed) return
     const { gossip, keys, scheduler, asksSilentPeers } = this.context
-    const asked$ = asksSilentPeers ? introduce$(gossip, keys, (peer) => this.inbox.expectsGreeting(peer)) : EMPTY
-    const greeted$ = race(concat(asked$, this.inbox.greeted$()), timer(silentPeerMs, scheduler))
-    this.#subscriptions.add(greeted$.pipe(take(1)).subscribe(() => this.#becomeReady()))
+    const asked$ = asksSilentPeers ? introduce$(gossip, keys, (peer) => this.inbox.expectsOffset(peer)) : EMPTY
+    const offsetsKnown$ = race(concat(asked$, this.inbox.offsetsKnown$()), timer(silentPeerMs, scheduler))
+    this.#subscriptions.add(offsetsKnown$.pipe(take(1)).subscribe(() => this.#becomeReady()))
     this.context.phase.next('open')
   }
 
@@ -151,16 +151,16 @@ export class MessageNode {
     this.inbox.isReady = true
     this.#ready.complete()
     // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
-    const gaps$ = absenceGaps$(this.context, this.inbox, (5 / 6) * goneGossipMs(gossip.config.settings))
+    const gaps$ = inferredGaps$(this.context, this.inbox, (5 / 6) * goneGossipMs(gossip.config.settings))
     this.#subscriptions.add(gaps$.subscribe((gap) => losses.missed(gap)))
   }
 
-  #release(): void {
-    this.outbox.close()
+  #dispose(): void {
+    this.sendQueues.close()
     this.inbox.close()
     // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
     this.#connector.close()
-    this.context.directory.close(this.outbox.broadcasts)
+    this.context.directory.close(this.sendQueues.broadcasts)
     this.context.losses.close()
     this.inbox.subscribers.complete()
     this.#closed.complete()

@@ -5,21 +5,21 @@ import { reasonOf, show } from '../lib/show.js'
 import { type Payload, payloadOf } from './delivery/frame.js'
 import type * as Plain from './types.js'
 
-type Entry = Schema[string]
+type Validator = Schema[string]
 
 /** The topic of a request or a stream. Any other type is that of a message. */
-interface Call<Q = unknown, R = unknown> {
+interface CallTypes<Q = unknown, R = unknown> {
   readonly request: Q
   readonly response: R
 }
 
 /** What the values about a topic must be: one entry as in the schema of a gossip node, or two for a request or a stream. */
-export type TopicSchema = Entry | Call<Entry, Entry>
+export type TopicSchema = Validator | CallTypes<Validator, Validator>
 
 /** What the values about each topic must be. */
 export type MessageSchema = { readonly [topic: string]: TopicSchema }
 
-const isTopicSchema = (entry: Partial<Call> | undefined): boolean =>
+const isTopicSchema = (entry: Partial<CallTypes> | undefined): boolean =>
   isCodec(entry) || (isCodec(entry?.request) && isCodec(entry?.response))
 
 export const isMessageSchema = (schema: unknown): boolean =>
@@ -27,15 +27,15 @@ export const isMessageSchema = (schema: unknown): boolean =>
 
 /** The types of the topics that a schema describes: as receivers get them, or with `'input'` as senders pass them. */
 export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {
-  readonly [K in keyof S]: S[K] extends Call<infer Q, infer R>
-    ? Call<TypeOf<Q, Side>, TypeOf<R, Side>>
+  readonly [K in keyof S]: S[K] extends CallTypes<infer Q, infer R>
+    ? CallTypes<TypeOf<Q, Side>, TypeOf<R, Side>>
     : TypeOf<S[K], Side>
 }
 
-type CallTopic<T> = { [K in keyof T]: T[K] extends Call ? K : never }[keyof T] & string
+type CallTopic<T> = { [K in keyof T]: T[K] extends CallTypes ? K : never }[keyof T] & string
 type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
-type RequestOf<C> = C extends Call<infer Q> ? Q : never
-type ResponseOf<C> = C extends Call<unknown, infer R> ? R : never
+type RequestOf<C> = C extends CallTypes<infer Q> ? Q : never
+type ResponseOf<C> = C extends CallTypes<unknown, infer R> ? R : never
 type Sent<W, K> = W[K & keyof W]
 type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
 type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
@@ -68,16 +68,16 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
 export const drainTopic = '\0drain'
 
 /** A message counts as a request here. */
-type Role = keyof Call
+type Direction = keyof CallTypes
 
 const anyCall = { request: anyValue, response: anyValue }
 
 /** The schema of one node's messages. Without a schema, any topic may have any JSON. */
 export class Topics {
-  readonly #codecs: ReadonlyMap<string, Call<ValueCodec, ValueCodec>> | undefined
+  readonly #codecs: ReadonlyMap<string, CallTypes<ValueCodec, ValueCodec>> | undefined
 
   constructor(schema: MessageSchema | undefined) {
-    const codecsOf = (entry: TopicSchema): Call<ValueCodec, ValueCodec> =>
+    const codecsOf = (entry: TopicSchema): CallTypes<ValueCodec, ValueCodec> =>
       'request' in entry
         ? { request: valueCodecOf(entry.request), response: valueCodecOf(entry.response) }
         : { request: valueCodecOf(entry), response: anyValue }
@@ -85,8 +85,8 @@ export class Topics {
   }
 
   /** What travels for a value of this node. Throws an `UnknownKeyError` or a `ValueError`. */
-  encode(topic: string, role: Role, value: unknown, headers?: Plain.MessageHeaders): Payload {
-    const codec = this.#codecsOf(topic)[role]
+  encode(topic: string, direction: Direction, value: unknown, headers?: Plain.MessageHeaders): Payload {
+    const codec = this.#codecsOf(topic)[direction]
     try {
       return payloadOf(codec.encode(value), headers)
     } catch (cause) {
@@ -95,8 +95,8 @@ export class Topics {
   }
 
   /** A value from a peer. Throws an error that says why it fails validation. */
-  decode(topic: string, role: Role, value: unknown): unknown {
-    return this.#codecsOf(topic)[role].decode(value as Json)
+  decode(topic: string, direction: Direction, value: unknown): unknown {
+    return this.#codecsOf(topic)[direction].decode(value as Json)
   }
 
   /** Throws an `UnknownKeyError` or a `ValueError` unless the topic may be used. */
@@ -104,7 +104,7 @@ export class Topics {
     this.#codecsOf(topic)
   }
 
-  #codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
+  #codecsOf(topic: string): CallTypes<ValueCodec, ValueCodec> {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
     if (this.#codecs === undefined || topic === drainTopic) return anyCall
     const codecs = this.#codecs.get(topic)

@@ -21,7 +21,7 @@ export interface LostMessage {
   /**
    * - `gone`: the peer has left or restarted, takes no messages, or has failed and was `unreachable` before.
    * - `full`: the queue for the peer has reached its limit.
-   * - `unreachable`: the peer has confirmed nothing for 45 s.
+   * - `unreachable`: the peer has acknowledged nothing for 45 s.
    * - `invalid`: a message from the peer fails validation by the schema of this node, or the peer's messages have another format.
    */
   readonly reason: 'gone' | 'full' | 'unreachable' | 'invalid'

@@ -5,9 +5,9 @@ import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import { LifecycleError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf } from './keys.js'
-import { Peers } from './peers.js'
-import { inSlices$, Session } from './session.js'
-import { Topics } from './topics.js'
+import { PeerSessions } from './peers.js'
+import { inSlices$, MemberSession } from './session.js'
+import { TopicIndex } from './topics.js'
 import type { Presence, PresenceOptions, Tracked } from './types.js'
 
 const maxGraceMs = 86_400_000
@@ -41,13 +41,13 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   const keys = gossip.namespace('presence')
   const { schema, graceMs = 0 } = options
   const codec = schema === undefined ? anyValue : valueCodecOf(schema)
-  const topics = new Topics(keys.scheduler)
+  const topics = new TopicIndex(keys.scheduler)
   const context = { keys, topics, codec }
   /** The keys of this node, with those in their grace. */
   const ownKeys = new Set<string>()
   const graceBegins = new Subject<string>()
   /** `undefined` before the start. */
-  let session: Session | undefined
+  let session: MemberSession | undefined
   let serial = 0
   let isClosed = false
   let closing: Promise<void> | undefined
@@ -88,7 +88,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   }
 
   /** After `close`, no timer runs, so the key expires. */
-  const release = (key: string): void => {
+  const expire = (key: string): void => {
     const json = keys.get(key)
     if (hasGrace() && json !== undefined) keys.set(key, json, { ttlMs: graceMs })
     else remove(key)
@@ -97,12 +97,12 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     isClosed = true
     topics.complete()
     following.unsubscribe()
-    closing ??= inSlices$(context, ownKeys, release).forEach(() => inUse.delete(gossip))
+    closing ??= inSlices$(context, ownKeys, expire).forEach(() => inUse.delete(gossip))
     return closing
   }
 
   const beginSession = (): void => {
-    session = new Session(context, gossip.name, { isCurrent: true })
+    session = new MemberSession(context, gossip.name, { isCurrent: true })
   }
   // Lists the entries from before the start, when the node may have had no name.
   const started$ = gossip.members$.pipe(
@@ -114,8 +114,8 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   const ready$ = gossip.status$.pipe(
     filter((status) => status !== 'idle' && status !== 'joining'),
     take(1),
-    mergeMap(() => new Peers(gossip, context, graceMs).followAll$()),
-    tap(() => topics.releaseLists()),
+    mergeMap(() => new PeerSessions(gossip, context, graceMs).followAll$()),
+    tap(() => topics.resumeLists()),
   )
   // A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward.
   const gone$ = graceBegins.pipe(delay(graceMs, keys.scheduler), tap(remove))
@@ -125,7 +125,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     void close()
   }
   const following = new Subscription()
-  topics.holdLists()
+  topics.pauseLists()
   following.add(merge(started$, ready$, gone$).pipe(takeUntil(stopped$)).subscribe({ complete: end, error: end }))
 
   return {
@@ -144,9 +144,9 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
 }
 
 /** Topics and ids often come from clients, so their type may be wrong. */
-const checked = (what: 'topic' | 'id', text: unknown): string => {
-  if (typeof text === 'string') return text
-  throw new ValueError(`a presence ${what} must be a string, not ${show(text)}`)
+const checked = (what: 'topic' | 'id', value: unknown): string => {
+  if (typeof value === 'string') return value
+  throw new ValueError(`a presence ${what} must be a string, not ${show(value)}`)
 }
 
 const limitReasons: Partial<Record<string, string>> = {

@@ -20,7 +20,7 @@ import {
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import { inSlices$, type PresenceContext, Session } from './session.js'
+import { inSlices$, type PresenceContext, MemberSession } from './session.js'
 
 /** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
 const maxLagMs = 20_000
@@ -33,9 +33,9 @@ const atOnce$ = of('now')
  * A new node cannot get the entries of a peer that went before it joined. So each node that still lists such entries publishes a flag,
  * and the new node waits for these flags to expire.
  */
-export class Peers {
+export class PeerSessions {
   /** The latest session of each peer, until the end of its grace. */
-  readonly #sessions = new Map<PeerName, Session>()
+  readonly #sessions = new Map<PeerName, MemberSession>()
   readonly #flags: Namespace
   readonly #grace$: Observable<unknown>
 
@@ -80,19 +80,19 @@ export class Peers {
   /** Begins a session that lasts until the peer's next membership event, and lists it after `start$`. Emits whenever the lists need not wait for it. */
   #follow$(peer: PeerName, start$: Observable<unknown>): Observable<unknown> {
     const { keys } = this.context
-    const session = new Session(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
+    const session = new MemberSession(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
     this.#sessions.set(peer, session)
-    const noteCurrency = (isCurrent: boolean): void => {
+    const setIsCurrent = (isCurrent: boolean): void => {
       session.isCurrent = isCurrent
     }
     const read$ = () => inSlices$(this.context, keys.scan(peer), ([key, json]) => session.write(key, json))
-    const listed$ = start$.pipe(
+    const indexed$ = start$.pipe(
       switchMap(() => keys.isCurrent$(peer)),
-      tap(noteCurrency),
+      tap(setIsCurrent),
       switchMap((isCurrent) => (isCurrent ? read$() : EMPTY)),
     )
     const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
-    const live$ = merge(listed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))
+    const live$ = merge(indexed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))
     return concat(
       live$,
       defer(() => this.#end$(session)),
@@ -110,7 +110,7 @@ export class Peers {
   }
 
   /** Begins the grace of a session, and emits when its entries have left. */
-  #end$(session: Session): Observable<unknown> {
+  #end$(session: MemberSession): Observable<unknown> {
     session.isCurrent = false
     if (this.graceMs > 0 && session.entries.size > 0) this.#raiseFlag()
     const forget = (): void => {

@@ -5,38 +5,38 @@ import type { Json, Namespace, PeerName } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import { presenceFormat, versionOfKey } from './keys.js'
-import type { Listed, Topics } from './topics.js'
+import type { IndexedEntry, TopicIndex } from './topics.js'
 
 /** What the parts of a presence share. */
 export interface PresenceContext {
   readonly keys: Namespace
-  readonly topics: Topics
+  readonly topics: TopicIndex
   readonly codec: ValueCodec
 }
 
 /** An entry that a session lists. */
-interface Held extends Listed {
+interface SessionEntry extends IndexedEntry {
   readonly json: Json
   /** The latest session that has found the entry. */
-  member: Session
+  member: MemberSession
 }
 
 /** Turns the keys of a live member into entries of the topics, from one of its membership events to the next. */
-export class Session {
+export class MemberSession {
   /** Whether new entries may join. Listed ones change and leave at any time. */
   isCurrent: boolean
   /** By key. All sessions of a peer share them, so that an entry in its grace stays listed if a later session finds it. */
-  readonly entries: Map<string, Held>
+  readonly entries: Map<string, SessionEntry>
   #hasReportedInvalidEntry = false
   #hasReportedVersion = false
 
   constructor(
     private readonly context: PresenceContext,
     readonly peer: PeerName,
-    { isCurrent, previous }: { readonly isCurrent: boolean; readonly previous?: Session | undefined },
+    { isCurrent, previous }: { readonly isCurrent: boolean; readonly previous?: MemberSession | undefined },
   ) {
     this.isCurrent = isCurrent
-    this.entries = previous?.entries ?? new Map<string, Held>()
+    this.entries = previous?.entries ?? new Map<string, SessionEntry>()
   }
 
   /** A key has a new value, or none. An invalid entry is hidden. The caller then lets the topics emit. */
@@ -106,8 +106,8 @@ export const inSlices$ = <T>(
     topics.emit()
   }
   return slices$(items, keys.scheduler).pipe(
-    tap({ subscribe: () => topics.holdLists(), next }),
+    tap({ subscribe: () => topics.pauseLists(), next }),
     takeLast(1),
-    finalize(() => topics.releaseLists()),
+    finalize(() => topics.resumeLists()),
   )
 }

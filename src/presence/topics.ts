@@ -11,47 +11,47 @@ import { parseKey } from './keys.js'
 import type { PresenceChange, PresenceEntry } from './types.js'
 
 /** An entry as a node keeps it. Each node has all entries of the cluster, so it stores nothing that follows from the key. */
-export interface Listed {
+export interface IndexedEntry {
   readonly key: string
   readonly meta: unknown
   readonly member: { readonly peer: PeerName }
 }
 
 /** The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace. */
-const refOf = ({ member, key }: Listed): string => `${member.peer}/${key}`
+const refOf = ({ member, key }: IndexedEntry): string => `${member.peer}/${key}`
 
-const entryOf = (listed: Listed): PresenceEntry<unknown> => {
-  const { topic, id } = parseKey(listed.key)
-  return { topic, id, ref: refOf(listed), peer: listed.member.peer, meta: listed.meta }
+const entryOf = (indexed: IndexedEntry): PresenceEntry<unknown> => {
+  const { topic, id } = parseKey(indexed.key)
+  return { topic, id, ref: refOf(indexed), peer: indexed.member.peer, meta: indexed.meta }
 }
 
-type Change = PresenceChange<unknown>
+type AnyPresenceChange = PresenceChange<unknown>
 
 /** The entries of one id, by ref. Most ids have one entry, which needs no map. */
-type OfId = Listed | SortedMap<Listed>
+type EntriesOfId = IndexedEntry | SortedMap<IndexedEntry>
 
-type Entries = SortedMap<OfId>
+type TopicEntries = SortedMap<EntriesOfId>
 
 /** Changes of one topic that happened together, and the entries after them. */
-interface Batch {
+interface TopicBatch {
   readonly topic: string
   readonly sequence: number
-  readonly entries: Entries
-  readonly changes: readonly Change[]
+  readonly entries: TopicEntries
+  readonly changes: readonly AnyPresenceChange[]
   /** Whether `list$` may show the entries. */
   readonly isComplete: boolean
 }
 
 /** The index of all entries by topic, and its streams. `put` and `remove` change the index at once, and `emit` tells subscribers. */
-export class Topics {
-  readonly #entries = new Map<string, Entries>()
+export class TopicIndex {
+  readonly #entries = new Map<string, TopicEntries>()
   /** The changes since the last `emit`, for the topics that have a subscriber. */
-  readonly #pending = new Map<string, Change[]>()
-  readonly #batches = new Subject<readonly Batch[]>()
-  readonly #subscribers = new KeyedSubject<Batch>()
+  readonly #pending = new Map<string, AnyPresenceChange[]>()
+  readonly #batches = new Subject<readonly TopicBatch[]>()
+  readonly #subscribers = new KeyedSubject<TopicBatch>()
   #sequence = 0
   /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
-  readonly #held = { topics: new Set<string>(), reasons: 0 }
+  readonly #paused = { topics: new Set<string>(), reasons: 0 }
 
   constructor(private readonly scheduler: SchedulerLike) {
     // eslint-disable-next-line rxjs-x/no-ignored-error -- the subject never errors
@@ -71,7 +71,7 @@ export class Topics {
     )
   }
 
-  changes$(topic: string, skipCurrent: boolean): Observable<Change> {
+  changes$(topic: string, skipCurrent: boolean): Observable<AnyPresenceChange> {
     return this.#batches$(topic).pipe(
       concatMap(({ entries, changes }, index) =>
         index > 0 || skipCurrent ? changes : slices$(joinsOf(entries), this.scheduler).pipe(mergeAll()),
@@ -80,7 +80,7 @@ export class Topics {
   }
 
   /** Adds an entry, or replaces the one with the same ref. Throws if its key is malformed. */
-  put(entry: Listed): void {
+  put(entry: IndexedEntry): void {
     const { topic, id } = parseKey(entry.key)
     const entries = this.#entriesOf(topic)
     const ofId = entries.get(id)
@@ -95,11 +95,11 @@ export class Topics {
   }
 
   /** The entry must be listed. */
-  remove(entry: Listed): void {
+  remove(entry: IndexedEntry): void {
     const { topic, id } = parseKey(entry.key)
     const entries = this.#entriesOf(topic)
     const ofId = entries.get(id)
-    const others = ofId instanceof SortedMap ? ofId.without(refOf(entry)) : SortedMap.empty<Listed>()
+    const others = ofId instanceof SortedMap ? ofId.without(refOf(entry)) : SortedMap.empty<IndexedEntry>()
     const isLast = others.size === 0
     const rest = isLast ? entries.without(id) : entries.with(id, others)
     if (rest.size === 0) this.#entries.delete(topic)
@@ -115,17 +115,17 @@ export class Topics {
     inEmptyContext(() => this.#batches.next(batches))
   }
 
-  /** Keeps `list$` from emitting until `releaseLists`, because the lists are incomplete or in the middle of a large change. */
-  holdLists(): void {
-    this.#held.reasons += 1
+  /** Keeps `list$` from emitting until `resumeLists`, because the lists are incomplete or in the middle of a large change. */
+  pauseLists(): void {
+    this.#paused.reasons += 1
   }
 
-  releaseLists(): void {
-    this.#held.reasons -= 1
-    if (this.#held.reasons > 0) return
+  resumeLists(): void {
+    this.#paused.reasons -= 1
+    if (this.#paused.reasons > 0) return
     // Each topic that has missed a batch gets one, even without changes.
-    for (const topic of this.#held.topics) this.#markChanged(topic)
-    this.#held.topics.clear()
+    for (const topic of this.#paused.topics) this.#markChanged(topic)
+    this.#paused.topics.clear()
     this.emit()
   }
 
@@ -134,7 +134,7 @@ export class Topics {
   }
 
   /** The current entries as a batch without changes, then all later batches. */
-  #batches$(topic: string): Observable<Batch> {
+  #batches$(topic: string): Observable<TopicBatch> {
     return defer(() => {
       const current = this.#batchOf(topic, [])
       // Earlier batches may still wait for their delivery. The current entries contain them already.
@@ -144,29 +144,29 @@ export class Topics {
   }
 
   /** Also notes a topic whose `list$` must skip this batch. */
-  #batchOf(topic: string, changes: readonly Change[]): Batch {
-    const isComplete = this.#held.reasons === 0
-    if (!isComplete) this.#held.topics.add(topic)
+  #batchOf(topic: string, changes: readonly AnyPresenceChange[]): TopicBatch {
+    const isComplete = this.#paused.reasons === 0
+    if (!isComplete) this.#paused.topics.add(topic)
     return { topic, sequence: this.#sequence, entries: this.#entriesOf(topic), changes, isComplete }
   }
 
-  #entriesOf(topic: string): Entries {
+  #entriesOf(topic: string): TopicEntries {
     return this.#entries.get(topic) ?? SortedMap.empty()
   }
 
   /** Includes the topic in the next `emit`, and returns its list of changes. A topic without a subscriber needs neither. */
-  #markChanged(topic: string): Change[] | undefined {
+  #markChanged(topic: string): AnyPresenceChange[] | undefined {
     if (this.#subscribers.isObserved(topic) && !this.#pending.has(topic)) this.#pending.set(topic, [])
     return this.#pending.get(topic)
   }
 }
 
-const byRef = (ofId: OfId): SortedMap<Listed> =>
-  ofId instanceof SortedMap ? ofId : SortedMap.empty<Listed>().with(refOf(ofId), ofId)
+const byRef = (ofId: EntriesOfId): SortedMap<IndexedEntry> =>
+  ofId instanceof SortedMap ? ofId : SortedMap.empty<IndexedEntry>().with(refOf(ofId), ofId)
 
-const entriesOf = (ofId: OfId): Iterable<Listed> => (ofId instanceof SortedMap ? ofId.values() : [ofId])
+const entriesOf = (ofId: EntriesOfId): Iterable<IndexedEntry> => (ofId instanceof SortedMap ? ofId.values() : [ofId])
 
-function* joinsOf(entries: Entries): Generator<Change> {
+function* joinsOf(entries: TopicEntries): Generator<AnyPresenceChange> {
   for (const ofId of entries.values()) {
     let isFirst = true
     for (const entry of entriesOf(ofId)) {
@@ -176,4 +176,4 @@ function* joinsOf(entries: Entries): Generator<Change> {
   }
 }
 
-const metasOf = (ofId: OfId): unknown[] => Array.from(entriesOf(ofId), ({ meta }) => meta)
+const metasOf = (ofId: EntriesOfId): unknown[] => Array.from(entriesOf(ofId), ({ meta }) => meta)

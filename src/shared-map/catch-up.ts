@@ -25,8 +25,8 @@ import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
 import type { Namespace, PeerName } from '../index.js'
 import type { MapContext } from './context.js'
-import type { Exchange } from './exchange.js'
-import type { Holder, Holders } from './holders.js'
+import type { MapRpc } from './rpc.js'
+import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 
 const tickMs = 1000
 /** A longer time between two ticks is a pause. Peers report a node as failed only after a longer one. */
@@ -49,8 +49,8 @@ export class CatchUp {
   /** @param loaded$ Completes when the store has the entries of the file. */
   constructor(
     private readonly context: MapContext,
-    private readonly holders: Holders,
-    private readonly exchange: Exchange,
+    private readonly replicaSet: MapReplicaSet,
+    private readonly rpc: MapRpc,
     loaded$: Observable<unknown>,
   ) {
     const { space, closed$ } = context
@@ -60,13 +60,13 @@ export class CatchUp {
       distinctUntilChanged(),
       takeUntil(closed$),
     )
-    const answering$ = written$(space, () => exchange.answerComparisons())
+    const answering$ = written$(space, () => rpc.answerComparisons())
     const running$ = defer(() => {
       this.#awakeAt = space.clock()
-      return merge(this.#catchUps$(), this.#repairs$())
+      return merge(this.#catchUps$(), this.#antiEntropy$())
     })
     const steps$ = concat(loaded$, space.membersKnown$, answering$, running$)
-    merge(this.#publishWhileAlone$(), steps$).pipe(takeUntil(closed$)).subscribe()
+    merge(this.#registerWhileAlone$(), steps$).pipe(takeUntil(closed$)).subscribe()
   }
 
   /** It looks for a pause first, and then starts to catch up: after a pause, a timer of the application may run before the next tick. */
@@ -84,20 +84,20 @@ export class CatchUp {
   }
 
   /** A sole seed admits nodes before its members have dialled it again. These nodes must wait for its answer. */
-  #publishWhileAlone$(): Observable<unknown> {
+  #registerWhileAlone$(): Observable<unknown> {
     const { gossip } = this.context
     return gossip.status$.pipe(
       filter((status) => (status === 'starting' || status === 'ready') && gossip.peers.size === 0),
-      exhaustMap(() => this.holders.publish$()),
+      exhaustMap(() => this.replicaSet.register$()),
     )
   }
 
   /** Catches up now, and after each recovery of a holder. A pause makes all answers worthless, so the node then begins again. */
   #catchUps$(): Observable<unknown> {
     const recoveries$ = this.context.space.membership$.pipe(
-      filter(({ kind, peer }) => kind === 'recovered' && this.holders.live.has(peer)),
+      filter(({ kind, peer }) => kind === 'recovered' && this.replicaSet.live.has(peer)),
     )
-    const whileAwake$ = (answered: Set<Holder>): Observable<unknown> =>
+    const whileAwake$ = (answered: Set<RemoteReplica>): Observable<unknown> =>
       recoveries$.pipe(
         startWith('now'),
         exhaustMap(() => this.#catchUp$(answered)),
@@ -112,18 +112,18 @@ export class CatchUp {
    * Compares with the holders that have not answered yet. If none of them has a full copy, the map is new, or its holders were replaced
    * during a pause. Then this node searches for others.
    */
-  #catchUp$(answered: Set<Holder>): Observable<unknown> {
-    const { holders, exchange } = this
-    const compareAll$ = holders.askAll$((holder) => exchange.compare$(holder, { introduces: true }), answered)
-    const search$ = concat(this.#meetAll$(new Set()), compareAll$)
+  #catchUp$(answered: Set<RemoteReplica>): Observable<unknown> {
+    const { replicaSet, rpc } = this
+    const compareAll$ = replicaSet.askAll$((replica) => rpc.compare$(replica, { registers: true }), answered)
+    const search$ = concat(this.#discoverReplicas$(new Set()), compareAll$)
     const begin = (): void => this.#hasCaughtUp.next(false)
     const end = (): void => {
-      exchange.hasFullCopy = true
+      rpc.hasFullCopy = true
       this.#hasCaughtUp.next(true)
     }
     return compareAll$.pipe(
       toArray(),
-      delayWhen(() => holders.publish$()),
+      delayWhen(() => replicaSet.register$()),
       mergeMap((results) => (results.some(({ hasFullCopy }) => hasFullCopy) ? EMPTY : search$)),
       tap({ subscribe: begin, complete: end }),
     )
@@ -133,27 +133,27 @@ export class CatchUp {
    * Gossips once with each live member that is no holder, and with those that this reveals. Such members name no newcomers. But of two
    * nodes that gossip with each of them, the later one learns of the earlier one.
    */
-  #meetAll$(met: Set<PeerName>): Observable<unknown> {
+  #discoverReplicas$(met: Set<PeerName>): Observable<unknown> {
     const { gossip, space } = this.context
-    const meet$ = (name: PeerName) => (this.holders.live.has(name) ? EMPTY : space.exchange$(name))
+    const meet$ = (name: PeerName) => (this.replicaSet.live.has(name) ? EMPTY : space.exchange$(name))
     return defer(() => {
       const alive = [...gossip.peers.values()].filter(({ status }) => status === 'alive')
       const unmet = alive.map(({ name }) => name).filter((name) => !met.has(name))
       if (unmet.length === 0) return EMPTY
       for (const name of unmet) met.add(name)
-      return concat(from(unmet).pipe(mergeMap(meet$, parallelExchanges)), this.#meetAll$(met))
+      return concat(from(unmet).pipe(mergeMap(meet$, parallelExchanges)), this.#discoverReplicas$(met))
     })
   }
 
   /** Compares with one partner at each tick. The next turn of that partner makes up for a comparison that fails. */
-  #repairs$(): Observable<unknown> {
+  #antiEntropy$(): Observable<unknown> {
     return interval(tickMs, this.context.space.scheduler).pipe(
       tap(() => this.#detectPause()),
       filter(() => this.#hasCaughtUp.value),
-      filterMap((tick) => this.holders.partner(tick)),
+      filterMap((tick) => this.replicaSet.partner(tick)),
       exhaustMapBy(
         (partner) => partner,
-        (partner) => this.exchange.compare$(partner).pipe(catchError(() => EMPTY)),
+        (partner) => this.rpc.compare$(partner).pipe(catchError(() => EMPTY)),
       ),
     )
   }

@@ -1,6 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Gossip, Namespace } from '../index.js'
-import type { Store } from './store.js'
+import type { EntryTable } from './entry-table.js'
 
 /** What all parts of one copy of a map share. */
 export interface MapContext {
@@ -11,7 +11,7 @@ export interface MapContext {
   readonly space: Namespace
   /** The id of this copy as a holder, and as the writer of entries. It is random. */
   readonly id: number
-  readonly store: Store
+  readonly table: EntryTable
   /** Emits when the copy closes, also to later subscribers. */
   readonly closed$: Observable<unknown>
 }

@@ -5,7 +5,7 @@ import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
 import { aFlag, aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
 import { delayReadyIfStarting } from '../lib/readiness.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
-import { Replica } from './replica.js'
+import { MapReplica } from './replica.js'
 import { replicated$ } from './replicated.js'
 import type { SharedMap, SharedMapOptions } from './types.js'
 import { Values } from './values.js'
@@ -53,7 +53,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   checkNode('createSharedMap', gossip)
   checkValue('the name of a shared map', name, aName)
   checkOptions('createSharedMap', options, optionRules)
-  const replica = new Replica(gossip, name, options)
+  const replica = new MapReplica(gossip, name, options)
   const codecs = new Codecs(name, options.schema)
   const values = new Values(replica, codecs)
   const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))

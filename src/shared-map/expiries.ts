@@ -2,46 +2,46 @@ import { EMPTY, type Observable, Subject, switchMap, timer } from 'rxjs'
 import { entriesPerTurn } from '../core/state/tuning.js'
 import type { Namespace } from '../index.js'
 import { SortedMap } from '../lib/sorted-map.js'
-import type { Entry } from './entries.js'
+import type { MapEntry } from './entries.js'
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxDelayMs = 10_000
 
 /** A text that sorts entries by their expiry. */
-const slotOf = ({ visibleUntil, key }: Entry): string => String(visibleUntil).padStart(16, '0') + key
+const sortKeyOf = ({ visibleUntil, key }: MapEntry): string => String(visibleUntil).padStart(16, '0') + key
 
 /** The entries whose expiry is still to be announced, with one timer for all of them. Each of them has a `visibleUntil`. */
 export class Expiries {
-  /** Emits when it is time to call `announce`. */
+  /** Emits when it is time to call `emitDue`. */
   readonly due$: Observable<unknown>
-  #entries = SortedMap.empty<Entry>()
+  #entries = SortedMap.empty<MapEntry>()
   readonly #restarts = new Subject<void>()
 
   constructor(private readonly space: Pick<Namespace, 'clock' | 'scheduler'>) {
     this.due$ = this.#restarts.pipe(switchMap(() => this.#timer$()))
   }
 
-  has(entry: Entry): boolean {
-    return this.#entries.has(slotOf(entry))
+  has(entry: MapEntry): boolean {
+    return this.#entries.has(sortKeyOf(entry))
   }
 
-  add(entry: Entry): void {
-    this.#entries = this.#entries.with(slotOf(entry), entry)
+  add(entry: MapEntry): void {
+    this.#entries = this.#entries.with(sortKeyOf(entry), entry)
     if (this.#first === entry) this.#restarts.next()
   }
 
   /** The timer stays. It then finds nothing to announce. */
-  delete(entry: Entry): void {
-    this.#entries = this.#entries.without(slotOf(entry))
+  delete(entry: MapEntry): void {
+    this.#entries = this.#entries.without(sortKeyOf(entry))
   }
 
   /** Whether the wall clock has passed the expiry of any entry, announced or not. */
-  hasExpired({ visibleUntil }: Entry): boolean {
+  hasExpired({ visibleUntil }: MapEntry): boolean {
     return visibleUntil !== undefined && visibleUntil <= this.space.clock().wallMs
   }
 
   /** Removes the expired entries one by one, as many as fit into one turn. `expired` may add and delete entries. */
-  announce(expired: (entry: Entry) => void): void {
+  emitDue(expired: (entry: MapEntry) => void): void {
     for (let count = 0; count < entriesPerTurn; count++) {
       const first = this.#first
       if (first === undefined || !this.hasExpired(first)) break
@@ -51,7 +51,7 @@ export class Expiries {
     this.#restarts.next()
   }
 
-  get #first(): Entry | undefined {
+  get #first(): MapEntry | undefined {
     const [first] = this.#entries.values()
     return first
   }

@@ -40,9 +40,9 @@ const completeLinesOf = (data: Buffer): Line[] => {
   return lines
 }
 
-const parse = (text: string): unknown => {
+const parse = (line: string): unknown => {
   try {
-    return JSON.parse(text)
+    return JSON.parse(line)
   } catch {
     return undefined
   }

@@ -7,7 +7,7 @@ import { ConfigError } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { messageOf } from '../lib/show.js'
 import type { MapContext } from './context.js'
-import { entriesOf, type Entry, fileTimeMs, sliceBytes, takeSlice, textOf } from './entries.js'
+import { entriesOf, type MapEntry, fileTimeMs, sliceBytes, takeSlice, stringifyEntries } from './entries.js'
 import { fileFormat } from './format.js'
 import { type Line, readLines } from './json-lines.js'
 
@@ -16,7 +16,7 @@ const saveDelayMs = 500
 /** Appends, and returns when the disk has the data. Node's permission model would refuse `fsync`. */
 const durably = { flag: 'as', mode: 0o600 }
 
-const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, forgottenMs: t.number })
+const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
  * Keeps a store in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
@@ -26,7 +26,7 @@ export class MapFile {
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
   /** The changes that no save has taken yet, by key. */
-  #unsaved = new Map<string, Entry>()
+  #unsaved = new Map<string, MapEntry>()
   /** Whether the store has all that the file can give. */
   #isLoaded: boolean
   /** The size of the complete lines that this node has read or written. */
@@ -43,9 +43,9 @@ export class MapFile {
     readonly path: string,
     private readonly context: MapContext,
   ) {
-    const { name, space, store, closed$ } = context
+    const { name, space, table, closed$ } = context
     this.#isLoaded = inspect(path, name) === 'missing'
-    store.changes$.subscribe(({ entry, isFromFile }) => {
+    table.changes$.subscribe(({ entry, isFromFile }) => {
       if (isFromFile) return
       this.#unsaved.set(entry.key, entry)
       this.#changes.next()
@@ -95,15 +95,15 @@ export class MapFile {
   }
 
   #restore({ json, bytes }: Line): void {
-    const { store } = this.context
+    const { table } = this.context
     const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
     if (this.#bytes === 0) {
       if (!headerCodec.is(json)) throw invalid()
-      store.forgottenMs = json.forgottenMs
+      table.purgedUntilMs = json.purgedUntilMs
     } else {
       const entries = entriesOf(json, fileTimeMs)
       if (entries === undefined) throw invalid()
-      for (const entry of entries) store.put(entry, { isFromFile: true })
+      for (const entry of entries) table.put(entry, { isFromFile: true })
     }
     this.#bytes += bytes
   }
@@ -150,22 +150,22 @@ export class MapFile {
 
   /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
   #canAppendTo(fileBytes: number): boolean {
-    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < 2 * this.context.store.bytes + sliceBytes
+    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < 2 * this.context.table.bytes + sliceBytes
   }
 
   /** Writes the whole store into a new file, and renames that. So a crash leaves either the old file or the new one. */
   async #replace(mode: number): Promise<void> {
-    const { name, store } = this.context
+    const { name, table } = this.context
     const temporary = `${this.path}.tmp`
     await mkdir(dirname(this.path), { recursive: true })
     await rm(temporary, { force: true })
     const header: t.TypeOf<typeof headerCodec> = {
       format: fileFormat.version,
       map: name,
-      forgottenMs: store.forgottenMs,
+      purgedUntilMs: table.purgedUntilMs,
     }
     await writeFile(temporary, `${JSON.stringify(header)}\n`, durably)
-    await writeFile(temporary, linesOf(store.entries()), durably)
+    await writeFile(temporary, linesOf(table.entries()), durably)
     await chmod(temporary, mode)
     if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
     this.#damagedPath = undefined
@@ -188,7 +188,7 @@ const inspect = (path: string, name: string): 'present' | 'missing' => {
   }
 }
 
-function* linesOf(entries: Iterator<Entry, unknown>): Generator<string> {
+function* linesOf(entries: Iterator<MapEntry, unknown>): Generator<string> {
   for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
-    yield `${textOf(slice, fileTimeMs)}\n`
+    yield `${stringifyEntries(slice, fileTimeMs)}\n`
 }

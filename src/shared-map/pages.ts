@@ -1,7 +1,7 @@
 // A pull fetches buckets in pages of one slice each. The responder keeps no state between two pages.
-import { type Entry, takeSlice } from './entries.js'
-import type { Requests } from './requests.js'
-import { bucketOf, type Store } from './store.js'
+import { type MapEntry, takeSlice } from './entries.js'
+import type { MapRequests } from './requests.js'
+import { bucketOf, type EntryTable } from './entry-table.js'
 
 /** What a pull still lacks: these buckets, the first of them from a key on. */
 export interface Remainder {
@@ -9,8 +9,8 @@ export interface Remainder {
   readonly from: string
 }
 
-export interface Page {
-  readonly entries: readonly Entry[]
+export interface EntryPage {
+  readonly entries: readonly MapEntry[]
   /** The first key that did not fit. The last page has none. */
   readonly next?: string
 }
@@ -21,16 +21,16 @@ export interface Page {
  * @param uncopied The buckets that the asker wants whatever their hashes are, because it lacks the dead entries that are in no hash.
  */
 export const pageRequestOf = (
-  store: Store,
+  table: EntryTable,
   { buckets, from }: Remainder,
   uncopied: ReadonlySet<number>,
 ): PageRequest => ({
-  wanted: buckets.map((bucket) => [bucket, uncopied.has(bucket) ? null : store.hash(bucket)]),
+  wanted: buckets.map((bucket) => [bucket, uncopied.has(bucket) ? null : table.hash(bucket)]),
   from,
 })
 
-export const pageFor = (store: Store, request: PageRequest): Page => {
-  const unsent = entriesFor(store, request)
+export const pageFor = (table: EntryTable, request: PageRequest): EntryPage => {
+  const unsent = entriesFor(table, request)
   const entries = takeSlice(unsent)
   const next = unsent.next().value
   return next === undefined ? { entries } : { entries, next: next.key }
@@ -46,13 +46,13 @@ export const remainderAt = (buckets: readonly number[], next: string): Remainder
 export const bucketsBefore = ({ buckets }: Remainder, next: string | undefined): readonly number[] =>
   next === undefined ? buckets : buckets.slice(0, buckets.indexOf(bucketOf(next)))
 
-type PageRequest = Requests['pull']['request']
+type PageRequest = MapRequests['pull']['request']
 
 /** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
-function* entriesFor(store: Store, { wanted, from }: PageRequest): Generator<Entry, undefined> {
+function* entriesFor(table: EntryTable, { wanted, from }: PageRequest): Generator<MapEntry, undefined> {
   for (const [index, [bucket, hash]] of wanted.entries()) {
-    if (hash === store.hash(bucket)) continue
-    const entries = store.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
+    if (hash === table.hash(bucket)) continue
+    const entries = table.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
     yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
   }
 }

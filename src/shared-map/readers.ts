@@ -3,7 +3,7 @@ import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import { type AnyValues, ConfigError } from '../index.js'
 import type { MapContext } from './context.js'
-import { takeSlice, textOf } from './entries.js'
+import { takeSlice, stringifyEntries } from './entries.js'
 
 export const readerService = (name: string): string => `map-reader:${name}`
 
@@ -13,7 +13,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  *
  * Throws a `ConfigError` if this node is an observer itself.
  */
-export const serveReaders$ = ({ gossip, name, space, store }: MapContext): Observable<never> => {
+export const serveReaders$ = ({ gossip, name, space, table }: MapContext): Observable<never> => {
   const node = gossip as unknown as GossipInstance<AnyValues>
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
@@ -22,9 +22,9 @@ export const serveReaders$ = ({ gossip, name, space, store }: MapContext): Obser
       service: readerService(name),
       maxFrameBytes: 1,
       accept: (channel) => {
-        const unsent = store.entries()
+        const unsent = table.entries()
         const sendSlice = (): void => {
-          channel.write(Buffer.from(textOf(takeSlice(unsent), space.clock().wallMs)))
+          channel.write(Buffer.from(stringifyEntries(takeSlice(unsent), space.clock().wallMs)))
         }
         return { received: sendSlice, drained: () => undefined, closed: () => undefined }
       },

@@ -20,13 +20,13 @@ import { type Gossip, type Json, LifecycleError, type Namespace, ValueError } fr
 import { show } from '../lib/show.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, spaceOf } from './context.js'
-import { bytesOf, type Entry, entryOf } from './entries.js'
-import { Exchange } from './exchange.js'
-import { type Holder, Holders } from './holders.js'
+import { bytesOf, type MapEntry, entryOf } from './entries.js'
+import { MapRpc } from './rpc.js'
+import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
 import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
 import { serveReaders$ } from './readers.js'
-import { type Order, Store, type StoreChange } from './store.js'
+import { type EntryOrder, EntryTable, type EntryChange } from './entry-table.js'
 import type { SharedMapOptions } from './types.js'
 
 /** A value of 1 MiB, and room for its key. */
@@ -35,32 +35,32 @@ const defaultMaxMapBytes = 2 ** 27
 /** How long `close` waits for the holders. */
 const closeTimeoutMs = 5000
 
-interface ReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes'> {
+interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes'> {
   /** Which of two entries of a key wins. By default it is the last write. */
-  readonly order?: Order
+  readonly order?: EntryOrder
 }
 
 /**
  * This node's copy of a shared map, as JSON. Every holder keeps all entries and none owns any, so nothing moves when a node ends.
  *
- * It connects the parts: `Store` has the entries, `Holders` knows the other copies, and `Exchange` talks to them. `OwnWrites` brings
+ * It connects the parts: `EntryTable` has the entries, `MapReplicaSet` knows the other copies, and `MapRpc` talks to them. `OwnWrites` brings
  * them the writes of this node, and `CatchUp` fetches what this node has missed. `Values` and the records of jobs build on it.
  */
-export class Replica implements MapContext {
+export class MapReplica implements MapContext {
   readonly space: Namespace
   readonly id: number
-  readonly store: Store
+  readonly table: EntryTable
   readonly file: MapFile | undefined
-  readonly holders: Holders
+  readonly replicaSet: MapReplicaSet
   readonly ownWrites: OwnWrites
   /** `isCurrent` for a new subscriber, and then each change. */
   readonly isCurrent$: Observable<boolean>
   /** The entries that this node takes, from any writer. */
-  readonly changes$: Observable<StoreChange>
+  readonly changes$: Observable<EntryChange>
   readonly #closed = new ReplaySubject<void>(1)
   /** Emits when the replica closes, which the end of the node also causes. It never completes, but all other streams do then. */
   readonly closed$ = this.#closed.asObservable()
-  readonly #exchange: Exchange
+  readonly #rpc: MapRpc
   readonly #catchUp: CatchUp
   /** The result of `close`. The replica stays open during the handover. */
   #closing: Promise<void> | undefined
@@ -70,23 +70,23 @@ export class Replica implements MapContext {
   constructor(
     readonly gossip: Gossip,
     readonly name: string,
-    private readonly options: ReplicaOptions,
+    private readonly options: MapReplicaOptions,
   ) {
     this.space = spaceOf(gossip, name)
-    this.store = new Store(this.space.clock().wallMs, options.order)
-    this.changes$ = this.store.changes$.pipe(takeUntil(this.closed$))
+    this.table = new EntryTable(this.space.clock().wallMs, options.order)
+    this.changes$ = this.table.changes$.pipe(takeUntil(this.closed$))
     const readers$ = serveReaders$(this)
     this.id = Math.floor(this.space.random() * 2 ** 30)
     this.file = options.file === undefined ? undefined : new MapFile(options.file, this)
-    this.holders = new Holders(this)
-    this.#exchange = new Exchange(this, this.holders)
-    this.ownWrites = new OwnWrites(this, this.holders, this.#exchange)
-    this.#catchUp = new CatchUp(this, this.holders, this.#exchange, this.file?.load$() ?? EMPTY)
+    this.replicaSet = new MapReplicaSet(this)
+    this.#rpc = new MapRpc(this, this.replicaSet)
+    this.ownWrites = new OwnWrites(this, this.replicaSet, this.#rpc)
+    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, this.file?.load$() ?? EMPTY)
     this.isCurrent$ = this.#catchUp.isCurrent$
 
     const untilCurrent$ = this.isCurrent$.pipe(takeWhile((isCurrent) => !isCurrent))
-    const upkeep$ = merge(this.store.ageing$(this.space), readers$)
-    concat(untilCurrent$, upkeep$).pipe(takeUntil(this.closed$)).subscribe()
+    const maintenance$ = merge(this.table.garbageCollection$(this.space), readers$)
+    concat(untilCurrent$, maintenance$).pipe(takeUntil(this.closed$)).subscribe()
     this.#endWithNode()
   }
 
@@ -104,21 +104,21 @@ export class Replica implements MapContext {
   write(key: string, value: Json, expiresAt: number, nowMs?: number): void {
     const aheadMs = nowMs === undefined ? 0 : this.space.clock().wallMs - nowMs
     const expiry = { expiresAt: Math.ceil(expiresAt), visibleUntil: Math.ceil(expiresAt + aheadMs) }
-    this.#commit(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry }))
+    this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry }))
   }
 
   delete(key: string): void {
-    this.#commit(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id }))
+    this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id }))
   }
 
   /** Emits when this node is current, and every live holder has its entry of the key. A better entry of a holder has replaced it by then. */
   confirm$(key: string): Observable<unknown> {
-    const ask$ = (holder: Holder): Observable<unknown> => {
-      const entry = this.store.get(key)
-      return this.#exchange.confirm$(holder, entry === undefined ? [] : [entry])
+    const ask$ = (replica: RemoteReplica): Observable<unknown> => {
+      const entry = this.table.get(key)
+      return this.#rpc.confirm$(replica, entry === undefined ? [] : [entry])
     }
     return this.isCurrent$.pipe(
-      switchMap((isCurrent) => (isCurrent ? this.holders.askAll$(ask$).pipe(toArray()) : EMPTY)),
+      switchMap((isCurrent) => (isCurrent ? this.replicaSet.askAll$(ask$).pipe(toArray()) : EMPTY)),
       filter(() => this.isCurrent()),
       take(1),
       takeUntil(this.closed$),
@@ -138,9 +138,9 @@ export class Replica implements MapContext {
     const limit$ = merge(this.closed$, timer(closeTimeoutMs, this.space.scheduler))
     this.#closing ??= new Promise((resolve) => {
       const complete = (): void => {
-        if (!this.#isClosed) this.holders.withdraw()
-        this.#end({ isOrderly: true })
-        resolve(this.#exchange.close())
+        if (!this.#isClosed) this.replicaSet.deregister()
+        this.#end({ isGraceful: true })
+        resolve(this.#rpc.close())
       }
       this.#handOver$().pipe(takeUntil(limit$)).subscribe({ complete })
     })
@@ -148,20 +148,20 @@ export class Replica implements MapContext {
   }
 
   #nextStamp(key: string): number {
-    return Math.max(Math.floor(this.space.clock().wallMs) * 1000, (this.store.get(key)?.stamp ?? 0) + 1)
+    return Math.max(Math.floor(this.space.clock().wallMs) * 1000, (this.table.get(key)?.stamp ?? 0) + 1)
   }
 
-  #commit(entry: Entry): void {
-    const replaced = this.store.get(entry.key)
+  #applyOwnWrite(entry: MapEntry): void {
+    const replaced = this.table.get(entry.key)
     this.#checkLimits(entry, replaced)
     if (this.#isClosed) return this.#reportLateWrite(entry.key)
-    if (replaced !== undefined && !this.store.wins(entry, replaced)) return
+    if (replaced !== undefined && !this.table.wins(entry, replaced)) return
     this.ownWrites.add(entry.key)
-    this.store.put(entry)
+    this.table.put(entry)
   }
 
   /** A full map still takes deletions, and values that are no larger than those that they replace. */
-  #checkLimits(entry: Entry, replaced: Entry | undefined): void {
+  #checkLimits(entry: MapEntry, replaced: MapEntry | undefined): void {
     const { maxMapBytes = defaultMaxMapBytes } = this.options
     const refuse = (limit: NonNullable<ValueError['limit']>, reason: string): never => {
       const message = `cannot set ${show(entry.key)} in the shared map "${this.name}" with ${limit.name} = ${limit.max}: ${reason}`
@@ -171,7 +171,7 @@ export class Replica implements MapContext {
     const growth = entry.value === undefined ? 0 : bytes - bytesOf(replaced)
     if (bytes > maxEntryBytes)
       refuse({ name: 'maxValueBytes', max: maxEntryBytes }, `with its key it has ${bytes} bytes`)
-    if (growth > 0 && this.store.bytes + growth > maxMapBytes)
+    if (growth > 0 && this.table.bytes + growth > maxMapBytes)
       refuse({ name: 'maxMapBytes', max: maxMapBytes }, 'the map is full; delete keys, or raise the option')
   }
 
@@ -190,7 +190,7 @@ export class Replica implements MapContext {
     let hasDrained = false
     this.gossip.status$.pipe(takeUntil(this.closed$)).subscribe((status) => {
       if (status === 'draining') hasDrained = true
-      if (status === 'stopped') this.#end({ isOrderly: hasDrained })
+      if (status === 'stopped') this.#end({ isGraceful: hasDrained })
     })
   }
 
@@ -198,22 +198,22 @@ export class Replica implements MapContext {
   #handOver$(): Observable<unknown> {
     return defer(() => {
       const { ownWrites, file } = this
-      const lastWrite = ownWrites.addWholeStore()
-      const confirmed$ = ownWrites.progress$.pipe(
+      const lastWrite = ownWrites.addWholeTable()
+      const acked$ = ownWrites.progress$.pipe(
         map(() => ownWrites.lacking(lastWrite)),
         takeWhile((lacking) => lacking.length > 0),
       )
       const saved$ = file?.isSaved === false ? file.trySave() : EMPTY
-      return merge(confirmed$, saved$)
+      return merge(acked$, saved$)
     })
   }
 
   /** Only an orderly end promises a handover, so only it reports writes that may be lost. */
-  #end({ isOrderly }: { readonly isOrderly: boolean }): void {
+  #end({ isGraceful }: { readonly isGraceful: boolean }): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (isOrderly && this.ownWrites.isUnconfirmed && this.file?.isSaved !== true) {
-      const message = `this node ends with writes to the shared map "${this.name}" that no peer has confirmed and no file holds, so they may be lost`
+    if (isGraceful && this.ownWrites.isUnacked && this.file?.isSaved !== true) {
+      const message = `this node ends with writes to the shared map "${this.name}" that no peer has acknowledged and no file holds, so they may be lost`
       this.space.report({ kind: 'map-unconfirmed', message })
     }
     this.#closed.next()

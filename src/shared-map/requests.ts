@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import type { TopicsOf } from '../messages/index.js'
 import { entriesCodecOf } from './entries.js'
-import { buckets } from './store.js'
+import { buckets } from './entry-table.js'
 
 const hashes = t.refinement(
   t.unknown,
@@ -21,9 +21,9 @@ const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
       /** Left out if the roots are equal. */
       hashes,
       /** After an introduction: the holders that the asker may not know from gossip. */
-      holders: t.array(t.type({ name: t.string, id: t.number })),
+      replicas: t.array(t.type({ name: t.string, id: t.number })),
       /** After an introduction, and only from a holder with a full copy. */
-      forgottenMs: t.number,
+      purgedUntilMs: t.number,
     }),
   },
   pull: {
@@ -47,5 +47,5 @@ const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
 /** @param wallMs The clock that turns the expiry of an entry into a duration, and back. */
 export const requestSchemaOf = (wallMs: () => number) => schemaWith(entriesCodecOf(wallMs))
 
-export type Requests = TopicsOf<ReturnType<typeof requestSchemaOf>>
+export type MapRequests = TopicsOf<ReturnType<typeof requestSchemaOf>>
 export type Responder = t.TypeOf<typeof responder>

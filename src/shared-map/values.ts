@@ -23,10 +23,10 @@ import { messageOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import { comparable, SortedMap } from '../lib/sorted-map.js'
 import type { Codecs } from './codecs.js'
-import type { Entry } from './entries.js'
+import type { MapEntry } from './entries.js'
 import { Expiries } from './expiries.js'
-import type { Replica } from './replica.js'
-import type { StoreChange } from './store.js'
+import type { MapReplica } from './replica.js'
+import type { EntryChange } from './entry-table.js'
 import type { SharedMapChange } from './types.js'
 
 /** A key with the value that the application sees. `undefined` means that it sees none. */
@@ -44,14 +44,14 @@ export class Values {
   readonly changes$: Observable<SharedMapChange>
   readonly entries$: Observable<ReadonlyMap<string, Json>>
   /** The values that differ from their JSON: the schema has transformed them, or they fail validation and are `undefined`. */
-  readonly #decoded = new WeakMap<Entry, Json | undefined>()
+  readonly #decoded = new WeakMap<MapEntry, Json | undefined>()
   readonly #expiries: Expiries
   readonly #changes = new Subject<SharedMapChange>()
   readonly #changesByKey = new KeyedSubject<Json | undefined>()
   readonly #ready$: Observable<unknown>
 
   constructor(
-    private readonly replica: Replica,
+    private readonly replica: MapReplica,
     private readonly codecs: Codecs,
   ) {
     this.#expiries = new Expiries(replica.space)
@@ -71,18 +71,18 @@ export class Values {
     this.#ready$.subscribe(() => {
       this.isReady = true
     })
-    this.#expiries.due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#announceExpiries())
+    this.#expiries.due$.pipe(takeUntil(replica.closed$)).subscribe(() => this.#emitExpiries())
   }
 
   get(key: string): Json | undefined {
     this.codecs.checkKey(key)
-    const entry = this.replica.store.get(key)
+    const entry = this.replica.table.get(key)
     return this.codecs.orDefault(key, entry === undefined ? undefined : this.#visibleValueOf(entry))
   }
 
   /** The keys that have a value, read on demand. */
   *visible(): Generator<KeyValue<Json>> {
-    for (const entry of this.replica.store.entries()) {
+    for (const entry of this.replica.table.entries()) {
       const value = this.#visibleValueOf(entry)
       if (value !== undefined) yield { key: entry.key, value }
     }
@@ -99,9 +99,9 @@ export class Values {
   }
 
   /** Decodes the new entry of a key, follows its expiry, and tells the subscribers if they now see something else. */
-  #apply({ entry, previous: replaced }: StoreChange): void {
+  #apply({ entry, previous: replaced }: EntryChange): void {
     const { key } = entry
-    const previous = replaced === undefined ? undefined : this.#announcedValueOf(replaced)
+    const previous = replaced === undefined ? undefined : this.#emittedValueOf(replaced)
     // An equal value keeps its identity, and the schema does not run again.
     const isEqual = previous !== undefined && haveEqualJson(entry, replaced)
     const value = isEqual ? previous : this.#decode(entry)
@@ -117,8 +117,8 @@ export class Values {
     }
   }
 
-  #announceExpiries(): void {
-    this.#expiries.announce((entry) =>
+  #emitExpiries(): void {
+    this.#expiries.emitDue((entry) =>
       this.#emit({ kind: 'expired', key: entry.key, value: undefined, previous: this.#valueOf(entry) }),
     )
   }
@@ -128,7 +128,7 @@ export class Values {
   }
 
   /** `undefined` for a deletion, and for a value that fails validation, which it reports. */
-  #decode({ key, value: json }: Entry): Json | undefined {
+  #decode({ key, value: json }: MapEntry): Json | undefined {
     if (json === undefined) return undefined
     try {
       return this.codecs.decode(key, json)
@@ -141,50 +141,50 @@ export class Values {
   }
 
   /** The decoded value, also if it has expired. */
-  #valueOf(entry: Entry): Json | undefined {
+  #valueOf(entry: MapEntry): Json | undefined {
     return this.#decoded.has(entry) ? this.#decoded.get(entry) : entry.value
   }
 
   /** The value for a read, which ends exactly at its expiry. */
-  #visibleValueOf(entry: Entry): Json | undefined {
+  #visibleValueOf(entry: MapEntry): Json | undefined {
     return this.#expiries.hasExpired(entry) ? undefined : this.#valueOf(entry)
   }
 
   /** The value for the subscribers, which ends a little later: when its expiry is announced. */
-  #announcedValueOf(entry: Entry): Json | undefined {
+  #emittedValueOf(entry: MapEntry): Json | undefined {
     return entry.visibleUntil === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
   }
 
   /** Builds the first map in slices, and applies the changes of that time to it, too. */
   #snapshots$(): Observable<SortedMap<Json>> {
-    const changed$ = this.changes$.pipe(map((change): Patch => ({ values: [change] })))
+    const changed$ = this.changes$.pipe(map((change): SnapshotUpdate => ({ values: [change] })))
     const current$ = slices$(this.visible(), this.replica.space.scheduler).pipe(
-      map((values): Patch => ({ values })),
-      endWith<Patch>({ values: [], endsFirstMap: true }),
+      map((values): SnapshotUpdate => ({ values })),
+      endWith<SnapshotUpdate>({ values: [], endsFirstMap: true }),
     )
     return merge(changed$, current$).pipe(
-      scan(patched, { all: SortedMap.empty<Json>(), isWhole: false }),
+      scan(applyUpdate, { all: SortedMap.empty<Json>(), isWhole: false }),
       filter(({ isWhole }) => isWhole),
       map(({ all }) => comparable(all)),
     )
   }
 }
 
-const haveEqualJson = (a: Entry, b: Entry | undefined): boolean =>
+const haveEqualJson = (a: MapEntry, b: MapEntry | undefined): boolean =>
   a.value !== undefined && b?.value !== undefined && jsonEqual(a.value, b.value)
 
-interface Snapshot {
+interface MapSnapshot {
   readonly all: SortedMap<Json>
   /** `false` while slices of the first map are missing. */
   readonly isWhole: boolean
 }
 
-interface Patch {
+interface SnapshotUpdate {
   readonly values: readonly KeyValue[]
   readonly endsFirstMap?: boolean
 }
 
-const patched = (snapshot: Snapshot, { values, endsFirstMap = false }: Patch): Snapshot => {
+const applyUpdate = (snapshot: MapSnapshot, { values, endsFirstMap = false }: SnapshotUpdate): MapSnapshot => {
   let { all } = snapshot
   for (const { key, value } of values) all = value === undefined ? all.without(key) : all.with(key, value)
   return { all, isWhole: snapshot.isWhole || endsFirstMap }

@@ -8,7 +8,7 @@ import * as t from 'io-ts'
 import { feedVersion } from '../../src/feed/message.js'
 import { applyMessage, emptyState, versionError } from '../../src/integrations/angular/feed-state.js'
 import { graphqlFormat } from '../../src/integrations/graphql/pub-sub.js'
-import { linkOf, nestjsFormat, queueTopic, writePacket } from '../../src/integrations/nestjs/microservices/link.js'
+import { brokerOf, nestjsFormat, queueTopic, writePacket } from '../../src/integrations/nestjs/microservices/broker.js'
 import { checksumOf, everything, keyOf, nextFormat, SharedTags } from '../../src/integrations/next/shared-tags.js'
 import { Format } from '../../src/lib/format.js'
 import { goldenExamples } from './golden.js'
@@ -35,14 +35,14 @@ describe('the NestJS transport', () => {
 
   test('writes and reads the examples', () => {
     const route = { pattern: 'user.*', takesCalls: true, queue: 'mail' }
-    const link = linkOf(a, {})
-    link.publish(route)
-    expect(link.keys.get('user.*')).toEqual(golden['route'])
+    const broker = brokerOf(a, {})
+    broker.publish(route)
+    expect(broker.keys.get('user.*')).toEqual(golden['route'])
     b.namespace('nestjs-routes').set('order', golden['route']!)
     cluster.advanceBy(1000)
-    expect(link.matching('order')).toEqual([{ ...route, pattern: 'order' }])
+    expect(broker.matching('order')).toEqual([{ ...route, pattern: 'order' }])
     expect(writePacket('user.created', { id: 1 })).toBe(golden['packet'])
-    expect(link.readPacket(b.name, golden['packet'] as string)).toMatchObject({
+    expect(broker.readPacket(b.name, golden['packet'] as string)).toMatchObject({
       pattern: 'user.created',
       data: { id: 1 },
     })
@@ -50,11 +50,11 @@ describe('the NestJS transport', () => {
   })
 
   test('keeps a route of another version, and refuses such a packet', () => {
-    const link = linkOf(a, {})
+    const broker = brokerOf(a, {})
     b.namespace('nestjs-routes').set('order', { format: 2 })
     cluster.advanceBy(1000)
-    expect(link.matching('order')).toEqual([{ pattern: 'order', takesCalls: true }])
-    expect(() => link.readPacket(b.name, '{"format":2}')).toThrow(/version 2 .* only version 1/)
+    expect(broker.matching('order')).toEqual([{ pattern: 'order', takesCalls: true }])
+    expect(() => broker.readPacket(b.name, '{"format":2}')).toThrow(/version 2 .* only version 1/)
     expect(unknown).toEqual([bothVersions, bothVersions])
   })
 })
@@ -109,9 +109,9 @@ describe('the tags of Next.js', () => {
     const { tags, map, calls } = await start()
     await cluster.settle(tags.publish(['price'], { expire: 60 }))
     const at = expect.any(Number) as number
-    const written = ['revalidation', 'horizon-1'].map((title) => ({ ...(golden[title] as object), at }))
+    const written = ['revalidation', 'watermark-1'].map((title) => ({ ...(golden[title] as object), at }))
     expect([...map.entries().values()]).toEqual(expect.arrayContaining(written))
-    for (const key of ['revalidation', 'horizon-1']) map.set(key, golden[key])
+    for (const key of ['revalidation', 'watermark-1']) map.set(key, golden[key])
     await cluster.advanceByAsync(100)
     expect(calls).toEqual(expect.arrayContaining([[['price'], { expire: 60 }], [[everything]]]))
     expect({ key: keyOf('writer', 'price'), checksum: checksumOf(new Map([['key', 1]])) }).toEqual(golden['hashes'])

@@ -11,8 +11,8 @@ import { presenceFormat } from '../../src/presence/keys.js'
 import { entriesOf } from '../../src/shared-map/entries.js'
 import { fileFormat, mapFormat } from '../../src/shared-map/format.js'
 import { createSharedMap } from '../../src/shared-map/index.js'
-import { Replica } from '../../src/shared-map/replica.js'
-import { bucketOf, Store } from '../../src/shared-map/store.js'
+import { MapReplica } from '../../src/shared-map/replica.js'
+import { bucketOf, EntryTable } from '../../src/shared-map/entry-table.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
 import { goldenExamples } from './golden.js'
 
@@ -35,19 +35,19 @@ describe('the format of shared maps', () => {
   const golden = goldenExamples(mapFormat)
 
   it('has the golden buckets and hashes', () => {
-    const store = new Store(0)
+    const store = new EntryTable(0)
     const entries = entriesOf(golden['entries'], 0) ?? []
     for (const entry of entries) store.put(entry)
     expect({ buckets: entries.map(({ key }) => bucketOf(key)), root: store.root }).toEqual(golden['hashes'])
   })
 
-  it('announces a holder, and answers the golden requests', async () => {
+  it('registers a replica, and answers the golden requests', async () => {
     const gossip = start('a')
     const map = createSharedMap(gossip, 'flags')
     const peer = createMessages(start('b'), { namespace: 'map:flags' })
     await cluster.settle(map.ready())
-    expect(gossip.namespace('shared-map:flags').get('holder')).toEqual({
-      ...(golden['announcement'] as object),
+    expect(gossip.namespace('shared-map:flags').get('replica')).toEqual({
+      ...(golden['registration'] as object),
       id: anyNumber,
     })
     await cluster.settle(peer.request('a:7000', 'push', golden['entries']))
@@ -58,9 +58,9 @@ describe('the format of shared maps', () => {
     }
   })
 
-  it('makes a map and jobs wait for a holder of a later version', () => {
+  it('makes a map and jobs wait for a replica of a later version', () => {
     const later = start('later')
-    for (const name of ['flags', recordsName]) later.namespace(`shared-map:${name}`).set('holder', { format: 2 })
+    for (const name of ['flags', recordsName]) later.namespace(`shared-map:${name}`).set('replica', { format: 2 })
     const gossip = start('a')
     const map = createSharedMap(gossip, 'flags')
     const work = jest.fn()
@@ -84,11 +84,11 @@ describe('the format of the file of a map', () => {
 
   it('is read and written as in the golden example', async () => {
     writeFileSync(file, text)
-    const replica = new Replica(start('a'), 'flags', { file })
+    const replica = new MapReplica(start('a'), 'flags', { file })
     cluster.advanceBy(100)
     rmSync(file)
-    const entry = replica.store.get('beta')!
-    replica.store.put({ ...entry, stamp: entry.stamp + 1 })
+    const entry = replica.table.get('beta')!
+    replica.table.put({ ...entry, stamp: entry.stamp + 1 })
     await replica.file?.save()
     expect(readFileSync(file, 'utf8')).toBe(text.replace(String(entry.stamp), String(entry.stamp + 1)))
   })
@@ -105,8 +105,8 @@ describe('the format of the file of a map', () => {
 describe('the format of jobs', () => {
   const golden = goldenExamples(jobsFormat)
   const completed = golden['once:import'] as Record<string, Json>
-  const withRecord = (key: string, record: Json, ttlMs = Infinity): Replica => {
-    const replica = new Replica(start('other'), recordsName, { order: byProgress })
+  const withRecord = (key: string, record: Json, ttlMs = Infinity): MapReplica => {
+    const replica = new MapReplica(start('other'), recordsName, { order: byProgress })
     replica.write(key, record, replica.space.clock().wallMs + ttlMs)
     return replica
   }
@@ -117,7 +117,7 @@ describe('the format of jobs', () => {
     const work = jest.fn()
     await cluster.settle(Promise.all([jobs.once('known', work), jobs.once('import', work)]))
     cluster.advanceBy(100)
-    expect([work.mock.calls.length, other.store.get('once:import')?.value]).toEqual([
+    expect([work.mock.calls.length, other.table.get('once:import')?.value]).toEqual([
       1,
       { ...completed, processId: anyNumber },
     ])
@@ -137,7 +137,7 @@ describe('the format of jobs', () => {
     other.write('once:import', { ...completed, round: 9 }, Infinity)
     cluster.advanceBy(3000)
     expect([work.mock.calls, reports]).toMatchObject([[], [{ key: 'import', message }]])
-    expect(other.store.get('once:import')?.value).toMatchObject(change)
+    expect(other.table.get('once:import')?.value).toMatchObject(change)
   })
 
   it('runs a schedule only after its unreadable record has expired', () => {

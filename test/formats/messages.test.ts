@@ -1,7 +1,12 @@
 import type { Diagnostic } from 'grapevine-rx'
 import type { Envelope } from '../../src/messages/delivery/envelope.js'
 import { encode, envelopesIn, frameOf } from '../../src/messages/delivery/frame.js'
-import { listingKey, messagesFormat, readListing, topicKey } from '../../src/messages/delivery/listing.js'
+import {
+  endpointKey,
+  messagesFormat,
+  readEndpointRegistration,
+  topicKey,
+} from '../../src/messages/delivery/registration.js'
 import { attach, outcomeOf, startThree } from '../messages/simulated.js'
 import { goldenExamples } from './golden.js'
 
@@ -9,7 +14,7 @@ const golden = goldenExamples(messagesFormat)
 
 const envelopes: { readonly [Kind in Envelope['kind']]: Envelope & { kind: Kind } } = {
   hello: { kind: 'hello', from: 'e1', to: 'e2', queueId: 1, host: '10.0.0.1', port: 7000 },
-  confirm: { kind: 'confirm', number: 4 },
+  ack: { kind: 'ack', number: 4 },
   skip: { kind: 'skip', number: 9, messagesBefore: 5, broadcastsBefore: 2 },
   message: { kind: 'message', topic: 'chat', body: { value: 'é' } },
   broadcast: { kind: 'broadcast', topic: 'chat', body: {} },
@@ -41,21 +46,21 @@ describe('the golden examples of messages', () => {
     const parts = [Buffer.from('ab'), Buffer.from('c')]
     const end = { kind: 'complete', id: 3 } as const
     const frame = frameOf([
-      encode({ kind: 'next', id: 3, body: { value: ['m', 'm'] } }, { marker: 'm', parts }),
+      encode({ kind: 'next', id: 3, body: { value: ['m', 'm'] } }, { placeholder: 'm', parts }),
       encode(end),
     ])
     expect(String(frame)).toBe(golden['binary parts'])
     expect(envelopesIn(frame)).toEqual([{ kind: 'next', id: 3, body: { value: parts } }, end])
   })
 
-  test('a node writes and reads the listing', () => {
+  test('a node writes and reads the registration', () => {
     const { cluster } = startThree()
     cluster.start('d')
     attach(cluster, 'd')
     const written = cluster.gossip('d').namespace('messages').get('endpoint') as object
-    expect({ ...written, endpointId: 'e1' }).toEqual(golden['a listing'])
-    expect(readListing(golden['a listing'])).toEqual(golden['a listing'])
-    expect([listingKey, topicKey('price')]).toEqual(golden['the keys of a node that answers a topic'])
+    expect({ ...written, endpointId: 'e1' }).toEqual(golden['a registration'])
+    expect(readEndpointRegistration(golden['a registration'])).toEqual(golden['a registration'])
+    expect([endpointKey, topicKey('price')]).toEqual(golden['the keys of a node that answers a topic'])
   })
 })
 
@@ -65,15 +70,15 @@ describe.each([
     { format: 2, endpointId: 'later', isClosed: false },
     /version 2 of the format "messages".* version 1/,
   ],
-  ['a listing that does not match its version', { format: 1, endpoint: 7 }, /does not match version 1/],
-])('a peer with %s', (_, listing, explanation) => {
+  ['a registration that does not match its version', { format: 1, endpoint: 7 }, /does not match version 1/],
+])('a peer with %s', (_, registration, explanation) => {
   const startPeer = () => {
     const three = startThree()
     const { cluster } = three
     const reports: Diagnostic[] = []
     cluster.gossip('a').diagnostics$.subscribe((one) => reports.push(one))
     const peer = cluster.start('d')
-    peer.namespace('messages').set('endpoint', listing)
+    peer.namespace('messages').set('endpoint', registration)
     peer.namespace('messages').set('answers/price', true)
     return { ...three, peer: peer.name, reports }
   }

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createGossip } from 'grapevine-rx'
 import { createJobs, JobError, type JobLock, type OnceOptions } from 'grapevine-rx/jobs'
 import { concat, throwError } from 'rxjs'
-import { Replica } from '../../src/shared-map/replica.js'
+import { MapReplica } from '../../src/shared-map/replica.js'
 import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const everySecond = '* * * * * *'
@@ -187,7 +187,7 @@ describe('the nodes that run a job', () => {
     const fleet = scheduling(every10s, 0)
     const { node } = fleet.untilNextCall()
     fleet.cluster.advanceBy(1000)
-    jest.spyOn(Replica.prototype, 'write').mockImplementationOnce(() => {
+    jest.spyOn(MapReplica.prototype, 'write').mockImplementationOnce(() => {
       throw new Error('the map is full') // which takes 128 MiB
     })
     expect(fleet.untilNextCall().node).not.toBe(node)

@@ -219,7 +219,7 @@ describe('queue limits', () => {
   })
 
   test('a burst that overflows one namespace causes no loss and no gap in another', () => {
-    const options = { maxUnconfirmedBytes: 4096 }
+    const options = { maxUnackedBytes: 4096 }
     const { cluster, a, b } = startThree(options)
     const [sender, receiver] = ['a', 'b'].map((host) => attach(cluster, host, { ...options, namespace: 'library' }))
     cluster.advanceBy(1000)
@@ -230,7 +230,7 @@ describe('queue limits', () => {
   })
 
   test('a paused peer misses what exceeds an eighth of the limit and sees the gap in place; other peers miss nothing', () => {
-    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
     cluster.pause('b')
     a.send(b.name, 'unconfirmed')
     cluster.advanceBy(2000)
@@ -248,8 +248,8 @@ describe('queue limits', () => {
     expect(a.diagnostics.map(({ count }) => count)).toEqual([1, 15])
   })
 
-  test('a peer that has used up maxUnconfirmedBytes does not block a healthy peer', async () => {
-    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 4096 })
+  test('a peer that has used up maxUnackedBytes does not block a healthy peer', async () => {
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 4096 })
     cluster.pause('b')
     for (let i = 0; i < 5; i++) a.send(b.name, 'x', kilobyte)
     a.send(c.name, 'x', 1)
@@ -257,15 +257,15 @@ describe('queue limits', () => {
     expect([a.lost, c.received]).toMatchObject([[{ peer: b.name, reason: 'full' }], [1]])
   })
 
-  test('a broadcast counts once towards maxUnconfirmedBytes', async () => {
-    const { cluster, a } = startThree({ maxUnconfirmedBytes: 4096 })
+  test('a broadcast counts once towards maxUnackedBytes', async () => {
+    const { cluster, a } = startThree({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 3; i++) a.broadcast('x', kilobyte)
     cluster.advanceBy(100)
     expect(a.lost).toEqual([])
   })
 
   test('broadcastPaced waits for a paused peer and loses nothing', async () => {
-    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
+    const { cluster, a, b, c } = startThree({ maxUnackedBytes: 8 * 4096 })
     cluster.pause('b')
     const sendAll = async (): Promise<void> => {
       for (const i of numbers(100)) await a.broadcastPaced('x', i)
@@ -280,7 +280,7 @@ describe('queue limits', () => {
   })
 
   test('sendPaced resolves while the queue holds less than a sixteenth of the limit', async () => {
-    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 16 * 4096 })
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 16 * 4096 })
     cluster.pause('b')
     const resolved: number[] = []
     for (const i of numbers(6)) void a.sendPaced(b.name, 'x', kilobyte).then(() => resolved.push(i))
@@ -292,7 +292,7 @@ describe('queue limits', () => {
   })
 
   test('concurrent calls of sendPaced lose nothing, even beyond the limit', async () => {
-    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
     const sending = numbers(100).map((i) => a.sendPaced(b.name, 'x', i))
     cluster.advanceBy(100)
     await Promise.all(sending)
@@ -300,7 +300,7 @@ describe('queue limits', () => {
   })
 
   test('sendPaced stops waiting when its node closes, and the message appears on lost$', async () => {
-    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
+    const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
     cluster.pause('b')
     const waits = [a.sendPaced(b.name, 'x', kilobyte.repeat(5)), a.close()]
     cluster.advanceBy(500)

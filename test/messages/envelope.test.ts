@@ -8,7 +8,7 @@ test('a frame carries any text and binary values unchanged', () => {
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
     fc.constantFrom(null, '\0', '\ud800', 'é'.repeat(10_000)),
   )
-  const values = fc.array(fc.oneof(leaf, fc.record({ json: leaf, places: fc.tuple(leaf, leaf) })))
+  const values = fc.array(fc.oneof(leaf, fc.record({ fields: leaf, places: fc.tuple(leaf, leaf) })))
   fc.assert(
     fc.property(values, (sent) => {
       const payloads = sent.map((value) => payloadOf(value))
@@ -23,10 +23,10 @@ test('a frame carries any text and binary values unchanged', () => {
 test('a frame has the documented bytes', () => {
   const frame = frameOf([
     encode({ kind: 'request', id: 7, topic: 'price', body: { headers: { tenant: 'x' } }, timeoutMs: 500 }),
-    encode({ kind: 'next', id: 3, body: { value: 'm' } }, { marker: 'm', parts: [Buffer.from('ab')] }),
+    encode({ kind: 'next', id: 3, body: { value: 'm' } }, { placeholder: 'm', parts: [Buffer.from('ab')] }),
   ])
   expect(String(frame)).toBe(
-    '[["request",7,"price",{"headers":{"tenant":"x"}},500],{"json":["next",3,{"value":"m"}],"marker":"m","sizes":[2]}]\0ab',
+    '[["request",7,"price",{"headers":{"tenant":"x"}},500],{"fields":["next",3,{"value":"m"}],"placeholder":"m","sizes":[2]}]\0ab',
   )
 })
 
@@ -44,8 +44,8 @@ test.each([
   ['no list', '{}'],
   ['a wrong field', '[["message",1,{}]]'],
   ['a header that is no string', '[["message","x",{"headers":{"a":1}}]]'],
-  ['a missing binary part', '[{"json":["message","x",{"value":"m"}],"marker":"m","sizes":[5]}]'],
-  ['a binary part without a size', '[{"json":["message","x",{"value":"m"}],"marker":"m","sizes":[]}]'],
+  ['a missing binary part', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[5]}]'],
+  ['a binary part without a size', '[{"fields":["message","x",{"value":"m"}],"placeholder":"m","sizes":[]}]'],
 ])('a frame with %s is refused', (_, text) => {
   expect(() => envelopesIn(Buffer.from(`${text}\0`))).toThrow()
 })

@@ -1,7 +1,7 @@
 // Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
 import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
-import { listingKey } from '../../src/messages/delivery/listing.js'
+import { endpointKey } from '../../src/messages/delivery/registration.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
@@ -48,7 +48,7 @@ describe('a receiver that leaves before a new sender has reached it', () => {
   }
 
   const isBroadcaster = (cluster: SimulatedCluster, host: string, peer: string): boolean =>
-    JSON.stringify(cluster.gossip(host).namespace('messages').value(peer, listingKey)).includes('"broadcasts":null')
+    JSON.stringify(cluster.gossip(host).namespace('messages').value(peer, endpointKey)).includes('"broadcasts":null')
 
   test.each(['drop', 'reject'] as const)('waits for the broadcast if its port is set to %s connections', (how) => {
     const { received, leaveMs } = leaveAfterBroadcast((network) => network.blockInbound('b', how))

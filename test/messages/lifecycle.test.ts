@@ -327,7 +327,7 @@ describe('unusual input', () => {
     expect(() => a.broadcast(7 as never, 1)).toThrow(ValueError)
     cluster.start('d')
     for (const options of [
-      { maxUnconfirmedBytes: NaN },
+      { maxUnackedBytes: NaN },
       { maxPayloadBytes: 0 },
       { maxPayloadBytes: 2 ** 30 },
       { namespace: 'a/b' },

@@ -39,13 +39,13 @@ test('a receiver skips and confirms unknown kinds, and ignores unknown fields', 
     [['message', 'x', { value: 1 }, 'new'], ['gift'], ['message', 'x', { value: 2 }]],
   )
   expect(a.received).toEqual([1, 2])
-  expect(replies).toEqual(['["confirm",0]', '["confirm",3]'])
+  expect(replies).toEqual(['["ack",0]', '["ack",3]'])
 })
 
 test('a second connection of a sender ends the first, and resumes after its messages', async () => {
   const { hello, connect } = startRawPeer()
   const first = connect([hello], [['message', 'x', { value: 1 }]])
-  expect([connect([hello]), first.at(-1)]).toEqual([['["confirm",1]'], 'closed'])
+  expect([connect([hello]), first.at(-1)]).toEqual([['["ack",1]'], 'closed'])
 })
 
 test('a receiver refuses a hello for another endpoint, or from an earlier queue', async () => {
@@ -64,13 +64,13 @@ test('a receiver closes a connection without a hello after 10 s', async () => {
   expect(replies).toEqual(['closed'])
 })
 
-test.each([[['message', 7]], [['skip', 0, 0, 0]], [['confirm', 1]]])(
+test.each([[['message', 7]], [['skip', 0, 0, 0]], [['ack', 1]]])(
   'the invalid envelope %j closes its connection, is reported, and loses nothing else',
   async (invalid) => {
     const { cluster, a, hello, connect } = startRawPeer()
     const diagnostics = outcomeOf(cluster.gossip('a').diagnostics$)
     expect(connect([hello], [['message', 'x', { value: 1 }]], [invalid]).at(-1)).toBe('closed')
-    expect(connect([hello], [['message', 'x', { value: 2 }]])[0]).toBe('["confirm",1]')
+    expect(connect([hello], [['message', 'x', { value: 2 }]])[0]).toBe('["ack",1]')
     expect([a.received, diagnostics]).toMatchObject([[1, 2], [{ kind: 'refused-message' }]])
   },
 )

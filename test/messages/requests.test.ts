@@ -116,7 +116,7 @@ test.each([
 })
 
 test('a caller gets OVERLOADED at once if its request or its response finds a full queue', async () => {
-  const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 4096 })
+  const { cluster, a, b, c } = startThree({ maxUnackedBytes: 4096 })
   const long = 'x'.repeat(5000)
   for (const member of [b, c]) member.answer('x', () => long)
   const outcomes = [

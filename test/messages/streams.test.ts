@@ -106,7 +106,7 @@ describe('a remote Observable', () => {
 })
 
 test('an endless synchronous Observable ends with OVERLOADED after the values that fit the queue', () => {
-  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
+  const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
   b.answerStream('count', () => range(0, Infinity))
   const outcome = outcomeOf(a.stream(b.name, 'count'))
   cluster.advanceBy(100)
@@ -114,7 +114,7 @@ test('an endless synchronous Observable ends with OVERLOADED after the values th
 })
 
 test('an async iterable waits for a paused receiver, omits nothing, and ends at unsubscription', async () => {
-  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
+  const { cluster, a, b } = startThree({ maxUnackedBytes: 8 * 4096 })
   const source = { produced: 0, hasEnded: false }
   b.answerStream('count', async function* () {
     try {
@@ -203,7 +203,7 @@ test('a stream whose subscriber has already ended does not start', () => {
 })
 
 test('streamAny ends like requestAny if all nodes refuse the call', () => {
-  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
+  const { cluster, a, b } = startThree({ maxUnackedBytes: 4096 })
   b.answerStream('stream', () => NEVER)
   b.answer('request', () => NEVER)
   cluster.advanceBy(3000)

@@ -13,8 +13,8 @@ export const breakingChanges: readonly BreakingChange[] = [
   {
     change: 'other messages and maps under the same version',
     edits: [
-      { file: 'messages/delivery/listing.ts', before: "listingKey = 'endpoint'", after: "listingKey = 'listing'" },
-      { file: 'shared-map/format.ts', before: "announcementKey = 'holder'", after: "announcementKey = 'replica'" },
+      { file: 'messages/delivery/registration.ts', before: "endpointKey = 'endpoint'", after: "endpointKey = 'other'" },
+      { file: 'shared-map/format.ts', before: "replicaKey = 'replica'", after: "replicaKey = 'other'" },
     ],
     stage: 'upgrade of a',
     feature: 'shared map',

@@ -2,28 +2,28 @@ import { EMPTY } from 'rxjs'
 import { createJobs } from '../../src/jobs/index.js'
 import { createMessages } from '../../src/messages/index.js'
 import { spaceOf } from '../../src/shared-map/context.js'
-import { Exchange } from '../../src/shared-map/exchange.js'
-import { announcementKey, announcementOf } from '../../src/shared-map/format.js'
-import { Store } from '../../src/shared-map/store.js'
+import { MapRpc } from '../../src/shared-map/rpc.js'
+import { replicaKey, mapRegistrationOf } from '../../src/shared-map/format.js'
+import { EntryTable } from '../../src/shared-map/entry-table.js'
 import { SimulatedCluster, simulationEpochMs } from '../../src/testing/index.js'
 import { contentOf, MapCluster } from './support.js'
 
 afterEach(() => jest.restoreAllMocks())
 
-test('a new holder does not name a holder of which it has only heard', async () => {
+test('a new replica does not name a replica of which it has only heard', async () => {
   const cluster = new MapCluster()
   const seed = cluster.start('seed')
   const messages = createMessages(seed, { namespace: 'map:flags' })
-  spaceOf(seed, 'flags').set(announcementKey, announcementOf(1))
-  messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, holders: [{ name: 'gone:7000', id: 2 }] }))
+  spaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, replicas: [{ name: 'gone:7000', id: 2 }] }))
   const map = cluster.open('new')
   await cluster.advanceByAsync(2000)
   const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
   expect(map.isReady).toBe(false) // it waits for the holder that has gone
-  expect(response).toMatchObject({ holders: [{ name: 'seed:7000', id: 1 }] })
+  expect(response).toMatchObject({ replicas: [{ name: 'seed:7000', id: 1 }] })
 })
 
-test('new holders become ready although one of them has heard of a holder that has gone [slow]', async () => {
+test('new replicas become ready although one of them has heard of a replica that has gone [slow]', async () => {
   const cluster = new MapCluster({ seed: 2, link: { latencyMs: 2 } })
   const open = (name: string) => cluster.open(name, {}, { seeds: ['seed'] })
   const ghost = createMessages(cluster.start('seed'), { namespace: 'map:flags' })
@@ -47,7 +47,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
   test('a writer sends its entries once, and gets their confirmation', async () => {
     const cluster = new MapCluster()
     const [a] = cluster.joinAll('a', 'b')
-    const push$ = jest.spyOn(Exchange.prototype, 'push$')
+    const push$ = jest.spyOn(MapRpc.prototype, 'push$')
     cluster.network.setLinks({ bytesPerSecond: 10_000 })
     a.set('large', 'x'.repeat(150_000))
     expect(await cluster.settle(a.replicated({ timeoutMs: 40_000 }))).toBe(1)
@@ -59,7 +59,7 @@ describe('on a link that needs longer than the usual timeout of a request', () =
     const jobs = createJobs(cluster.start('a'))
     createJobs(cluster.start('b'))
     cluster.advanceBy(3000)
-    const confirm$ = jest.spyOn(Exchange.prototype, 'confirm$')
+    const confirm$ = jest.spyOn(MapRpc.prototype, 'confirm$')
     const work = jest.fn(() => EMPTY)
     const count = 200
     cluster.network.setLinks({ bytesPerSecond: 5000 })
@@ -75,7 +75,7 @@ test('a full copy goes on where a pause has ended it [slow]', () => {
   const size = 4000
   for (let i = 0; i < size; i++) old.set(`key-${i}`, 'x'.repeat(2000))
   cluster.network.setLinks({ bytesPerSecond: 4e6 })
-  const put = jest.spyOn(Store.prototype, 'put')
+  const put = jest.spyOn(EntryTable.prototype, 'put')
   const copy = cluster.open('new')
   cluster.until(() => put.mock.calls.length > 0.7 * size)
   cluster.pause('new')

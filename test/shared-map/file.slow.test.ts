@@ -123,7 +123,7 @@ describe('a shared map with a file', () => {
     expect(cluster.diagnostics).toEqual([])
   })
 
-  it.each(['', '{"format":1,"map":"flags","forgottenMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
+  it.each(['', '{"format":1,"map":"flags","purgedUntilMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
     'reports and keeps the damaged file %j, and gets the entries from a peer',
     async (text) => {
       cluster.join('a').set('x', 1)

@@ -3,7 +3,7 @@ import { contentOf, MapCluster } from './support.js'
 /** Each node connects to all others at its start, so 300 nodes take six minutes of CPU and about 6 GB in one process. */
 const count = Number(process.env['NODES'] ?? 30)
 
-test(`${count} holders start together, keep few connections at rest, and spread a write that one of them got`, async () => {
+test(`${count} replicas start together, keep few connections at rest, and spread a write that one of them got`, async () => {
   const cluster = new MapCluster()
   const names = Array.from({ length: count }, (_, i) => `pod-${i}`)
   const maps = names.map((name) => cluster.open(name, {}, { seeds: ['pod-0'] }))

@@ -3,7 +3,7 @@ import { interval, Subject } from 'rxjs'
 import { z } from 'zod'
 import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
-import { bucketOf } from '../../src/shared-map/store.js'
+import { bucketOf } from '../../src/shared-map/entry-table.js'
 import { countPerTurn } from '../support/turns.js'
 import { contentOf, MapCluster } from './support.js'
 
@@ -365,7 +365,7 @@ describe('the entries of a shared map', () => {
     expect([b, cluster.join('c')].map((map) => map.entries().size)).toEqual([9, 9])
   })
 
-  it('reach a holder by a comparison after a burst that is longer than the log of the writer [slow]', async () => {
+  it('reach a replica by a comparison after a burst that is longer than the log of the writer [slow]', async () => {
     const [a, b] = cluster.joinAll('a', 'b')
     for (let i = 0; i <= 20_000; i++) a.set(`key-${i % 100}-${i < 100}`, i)
     await cluster.settle(a.replicated())
@@ -394,7 +394,7 @@ describe('ready()', () => {
     expect([cluster.join('d', {}, options).get('x'), cluster.map('a').isReady]).toEqual([1, true])
   })
 
-  it('takes a few round trips among 12 holders whose writes keep the hashes apart [slow]', () => {
+  it('takes a few round trips among 12 replicas whose writes keep the hashes apart [slow]', () => {
     cluster = new MapCluster({ link: { latencyMs: 50 } })
     const maps = Array.from({ length: 12 }, (_, i) => cluster.open(`pod-${i}`))
     interval(20, cluster.scheduler).subscribe((i) => maps[i % 12]!.set(`key-${i}`, i))
@@ -403,7 +403,7 @@ describe('ready()', () => {
     expect(cluster.runUntil(() => late.isReady, 1800)).toBeDefined()
   })
 
-  it('waits for a silent holder, which may be the only one with a confirmed write', async () => {
+  it('waits for a silent replica, which may be the only one with a confirmed write', async () => {
     const [a] = cluster.joinAll('a', 'b', 'c')
     cluster.network.partition(['c'], ['a', 'b'])
     a.set('x', 1)
@@ -429,7 +429,7 @@ describe('ready()', () => {
     expect(await cluster.settle(b.ready().then(() => b.get('x')))).toBe(1)
   })
 
-  it.each([1, 2])('lets two first holders meet beside members without the map (seed %i)', (seed) => {
+  it.each([1, 2])('lets two first replicas meet beside members without the map (seed %i)', (seed) => {
     // Without rumors and with rare rounds, only their own requests can introduce them.
     const tuning = { rumorFanout: 0, roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
     cluster = new MapCluster({ seed, link: { latencyMs: 40 }, options: { tuning } })
@@ -485,8 +485,8 @@ describe('replicated()', () => {
     a.set('x', 1)
     cluster.scheduler.schedule(() => cluster.network.heal(), 1000)
     await cluster.settle(a.replicated(options))
-    const holders = ['b', 'c'].filter((name) => cluster.map(name).get('x') === 1)
-    expect(holders.filter((name) => !crashing.includes(name))).toHaveLength(1)
+    const replicas = ['b', 'c'].filter((name) => cluster.map(name).get('x') === 1)
+    expect(replicas.filter((name) => !crashing.includes(name))).toHaveLength(1)
     for (const name of crashing) cluster.crash(name)
     cluster.until(() => c.get('x') === 1)
     expect(cluster.join('later').get('x')).toBe(1)

@@ -3,7 +3,7 @@ import type { Report } from '../../api/diagnostic.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import type { Format } from '../../lib/format.js'
 import { show } from '../../lib/show.js'
-import { listingKey, messagesFormat, readListing } from '../../messages/delivery/listing.js'
+import { endpointKey, messagesFormat, readEndpointRegistration } from '../../messages/delivery/registration.js'
 import { type Announcement, entitiesFormat } from './registration.js'
 import { messagesNamespace } from './type-messages.js'
 
@@ -24,7 +24,7 @@ export class IncompatiblePeers {
 
   /** Emits when `diagnose` may have another result for the same announcement. */
   get changed$(): Observable<unknown> {
-    return this.#listings.values$(listingKey)
+    return this.#listings.values$(endpointKey)
   }
 
   /** Says why a member is an incompatible peer. `undefined` if it is none. */
@@ -32,7 +32,7 @@ export class IncompatiblePeers {
     if (announcement.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, announcement.version)
     if (announcement.kind !== 'registration') return undefined
     // Its voters could not answer, so a failover would go on without them after its quorum timeout.
-    const listing = readListing(this.#listings.value(peer, listingKey))
+    const listing = readEndpointRegistration(this.#listings.value(peer, endpointKey))
     if (listing?.isUnreadable) return this.#otherFormat(peer, messagesFormat, listing.format)
     return announcement.registration.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
   }

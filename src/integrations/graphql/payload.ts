@@ -25,6 +25,6 @@ export const decodePayload = (json: string | undefined, reviver: Reviver | undef
 
 const unmark = (value: unknown): unknown => {
   if (typeof value !== 'string' || !value.startsWith(mark)) return value
-  const text = value.slice(mark.length)
-  return text.startsWith(mark) ? text : new Date(text)
+  const unprefixed = value.slice(mark.length)
+  return unprefixed.startsWith(mark) ? unprefixed : new Date(unprefixed)
 }

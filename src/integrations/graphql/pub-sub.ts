@@ -43,7 +43,7 @@ const closedError = (): GraphQLError =>
 /** Each event names it. */
 export const graphqlFormat = new Format('graphql', 1)
 
-interface Event {
+interface PubSubEvent {
   readonly format: number
   readonly trigger: string
   /** See `encodePayload`. */
@@ -56,7 +56,7 @@ type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterable
 export class GossipPubSub<E extends object = Record<string, unknown>> extends PubSubEngine implements AsyncDisposable {
   readonly #options: PubSubOptions
   readonly #keys: Namespace
-  readonly #messages: TypedMessages<{ event: Event }>
+  readonly #messages: TypedMessages<{ event: PubSubEvent }>
   readonly #payloads = new KeyedSubject<unknown>()
   /** Emits when the iterators must end because of missed events, and completes at the close. */
   readonly #losses = new Subject<void>()
@@ -73,7 +73,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     })
     this.#options = options
     this.#keys = gossip.namespace('graphql')
-    this.#messages = createMessages<{ event: Event }>(gossip, { namespace: 'graphql', asksSilentPeers: true })
+    this.#messages = createMessages<{ event: PubSubEvent }>(gossip, { namespace: 'graphql', asksSilentPeers: true })
     this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
     this.#messages.gaps$.subscribe({
       next: ({ count }) => this.#miss(count === undefined ? 'possible-loss' : 'loss'),
@@ -87,7 +87,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
    */
   publish<K extends keyof E & string>(trigger: K, payload: E[K]): Promise<void> {
     return new Promise((resolve) => {
-      const event: Event = { format: graphqlFormat.version, trigger, json: encodePayload(payload) }
+      const event: PubSubEvent = { format: graphqlFormat.version, trigger, json: encodePayload(payload) }
       this.#messages.broadcast('event', event, { includeSelf: true })
       resolve()
     })
@@ -127,7 +127,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   readonly close = (): Promise<void> => this.#messages.close()
   readonly [Symbol.asyncDispose] = this.close
 
-  #receive(peer: PeerName, event: Event): void {
+  #receive(peer: PeerName, event: PubSubEvent): void {
     const version = versionOf(event)
     if (version !== graphqlFormat.version) {
       const unreadable = { subject: `a GraphQL event of ${peer}`, version, consequence: 'it counts as missed', peer }

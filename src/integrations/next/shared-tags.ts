@@ -39,13 +39,13 @@ const revalidationCodec = t.intersection([
 type Revalidation = t.TypeOf<typeof revalidationCodec>
 
 /** The map may lack the revalidations up to this time. The checksum covers those that were removed last. */
-const horizonCodec = t.type({ at: t.number, checksum: t.number })
-type Horizon = t.TypeOf<typeof horizonCodec>
+const watermarkCodec = t.type({ at: t.number, checksum: t.number })
+type Watermark = t.TypeOf<typeof watermarkCodec>
 
-const entryCodec = t.union([revalidationCodec, horizonCodec])
-type Entry = Revalidation | Horizon
+const entryCodec = t.union([revalidationCodec, watermarkCodec])
+type TagEntry = Revalidation | Watermark
 
-const isReadable = (json: unknown): json is Entry => versionOf(json) === nextFormat.version && entryCodec.is(json)
+const isReadable = (json: unknown): json is TagEntry => versionOf(json) === nextFormat.version && entryCodec.is(json)
 
 /** What this instance asks of its cache handlers. */
 interface TagUpdate {
@@ -53,8 +53,8 @@ interface TagUpdate {
   readonly durations?: Durations
 }
 
-/** Each version of the format has a horizon of its own, so none replaces that of another. */
-const horizonKey = `horizon-${nextFormat.version}`
+/** Each version of the format has a watermark of its own, so none replaces that of another. */
+const watermarkKey = `watermark-${nextFormat.version}`
 /** No instance computes this checksum, so all of them expire everything. */
 const noChecksum = -1
 
@@ -69,9 +69,9 @@ export class SharedTags {
   readonly #space: Namespace
   readonly #writerId = randomId()
   readonly #received = new Subject<TagUpdate>()
-  /** The time of each key that this instance has applied, since the horizon. Deletions in the map do not change it. */
+  /** The time of each key that this instance has applied, since the watermark. Deletions in the map do not change it. */
   readonly #applied = new Map<string, number>()
-  #horizon: Horizon | undefined
+  #watermark: Watermark | undefined
   #lastWriteAt = 0
   /** Whether a peer has failed, left or restarted since this instance started. */
   #hasLostPeer = false
@@ -86,9 +86,9 @@ export class SharedTags {
     this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
-      // A concurrent write has replaced a later horizon, or has deleted a later revalidation.
+      // A concurrent write has replaced a later watermark, or has deleted a later revalidation.
       if (!isReadable(previous) || (value !== undefined && !isReadable(value))) return
-      const keptAt = value?.at ?? this.#horizon?.at ?? 0
+      const keptAt = value?.at ?? this.#watermark?.at ?? 0
       if (previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
     })
     gossip.membership$.subscribe(({ kind }) => {
@@ -130,7 +130,7 @@ export class SharedTags {
         this.#applied.set(key, content.at)
         this.#map.set(key, { format: nextFormat.version, tag, ...content })
       }
-      if (this.#applied.size > this.maxTags) this.#forgetUpTo(this.#medianTime())
+      if (this.#applied.size > this.maxTags) this.#compactUpTo(this.#medianTime())
     } catch (cause) {
       this.warn('a revalidation does not fit into the shared map, so all instances expire their caches', cause)
       this.#expireEverywhere()
@@ -144,12 +144,12 @@ export class SharedTags {
   #readMap(): void {
     for (const [key, value] of this.#map.entries()) this.#receive(key, value)
     // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
-    if (this.#horizon === undefined) this.#expireEverywhere()
-    else if (this.#hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#takeTime()))
+    if (this.#watermark === undefined) this.#expireEverywhere()
+    else if (this.#hasLostPeer) this.#orWarn(() => this.#compactUpTo(this.#takeTime()))
   }
 
   #revalidatedSince(sinceMs: number): string[] {
-    if (!this.#map.isReady || (this.#horizon?.at ?? Infinity) >= sinceMs) return [everything]
+    if (!this.#map.isReady || (this.#watermark?.at ?? Infinity) >= sinceMs) return [everything]
     const values = [...this.#map.entries().values()]
     if (!values.every(isReadable)) return [everything]
     return [...new Set(values.flatMap((value) => ('tag' in value && value.at >= sinceMs ? value.tag : [])))]
@@ -157,7 +157,7 @@ export class SharedTags {
 
   #receive(key: string, value: unknown): void {
     if (!isReadable(value)) return this.#receiveUnreadable(value)
-    if (!('tag' in value)) return this.#receiveHorizon(value)
+    if (!('tag' in value)) return this.#receiveWatermark(value)
     const { tag, at, durations } = value
     if (this.#applied.get(key) === at) return
     this.#applied.set(key, at)
@@ -173,22 +173,22 @@ export class SharedTags {
   }
 
   /** An instance that has applied all removed revalidations keeps its cache. */
-  #receiveHorizon(horizon: Horizon): void {
-    if (horizon.at <= (this.#horizon?.at ?? 0)) return
-    this.#horizon = horizon
-    const removed = this.#appliedUpTo(horizon.at)
+  #receiveWatermark(watermark: Watermark): void {
+    if (watermark.at <= (this.#watermark?.at ?? 0)) return
+    this.#watermark = watermark
+    const removed = this.#appliedUpTo(watermark.at)
     for (const key of removed.keys()) this.#applied.delete(key)
-    if (checksumOf(removed) !== horizon.checksum) this.#received.next({ tags: [everything] })
+    if (checksumOf(removed) !== watermark.checksum) this.#received.next({ tags: [everything] })
   }
 
   #expireEverywhere(): void {
-    this.#orWarn(() => this.#forgetUpTo(this.#takeTime(), noChecksum))
+    this.#orWarn(() => this.#compactUpTo(this.#takeTime(), noChecksum))
   }
 
-  #forgetUpTo(at: number, checksum = checksumOf(this.#appliedUpTo(at))): void {
-    this.#map.set(horizonKey, { format: nextFormat.version, at, checksum })
+  #compactUpTo(at: number, checksum = checksumOf(this.#appliedUpTo(at))): void {
+    this.#map.set(watermarkKey, { format: nextFormat.version, at, checksum })
     for (const [key, value] of this.#map.entries()) {
-      if (key !== horizonKey && isReadable(value) && value.at <= at) this.#map.delete(key)
+      if (key !== watermarkKey && isReadable(value) && value.at <= at) this.#map.delete(key)
     }
   }
 
@@ -198,12 +198,12 @@ export class SharedTags {
 
   #medianTime(): number {
     const times = [...this.#applied.values()].sort((a, b) => a - b)
-    return Math.max(times[times.length >> 1] ?? 0, (this.#horizon?.at ?? 0) + 1)
+    return Math.max(times[times.length >> 1] ?? 0, (this.#watermark?.at ?? 0) + 1)
   }
 
-  /** The time for a write: later than the horizon and than the last write, also if the clock is behind. */
+  /** The time for a write: later than the watermark and than the last write, also if the clock is behind. */
   #takeTime(): number {
-    const after = Math.max(this.#lastWriteAt, this.#horizon?.at ?? 0)
+    const after = Math.max(this.#lastWriteAt, this.#watermark?.at ?? 0)
     this.#lastWriteAt = Math.max(Math.floor(this.#space.clock().wallMs), after + 1)
     return this.#lastWriteAt
   }

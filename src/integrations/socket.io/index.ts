@@ -13,7 +13,7 @@ import type { IoNamespace, IoServer } from './socket-io.js'
 import { Servers } from './servers.js'
 
 /** Which servers act as one, and which packets a server gets. Connection state recovery is an option of Socket.IO itself. */
-export interface AdapterOptions extends Pick<MessagesOptions, 'maxPayloadBytes' | 'maxUnconfirmedBytes'> {
+export interface AdapterOptions extends Pick<MessagesOptions, 'maxPayloadBytes' | 'maxUnackedBytes'> {
   /**
    * Servers with the same name act as one. Each Socket.IO server of a node needs its own: 1 to 64 letters, digits, `_`, `.` or `-`.
    *
@@ -53,7 +53,7 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
     name: textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/),
     routeByRoom: aFlag,
     maxPayloadBytes: anything,
-    maxUnconfirmedBytes: anything,
+    maxUnackedBytes: anything,
   })
   const { name = 'main', routeByRoom = false, ...limits } = options
   const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}`, asksSilentPeers: true })

@@ -5,16 +5,16 @@ import { inEmptyContext } from '../../lib/async-context.js'
 import type { RunningCount } from '../../lib/running-count.js'
 import { messageOf, reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
-import type { CallKind, Failure, Opening } from '../delivery/envelope.js'
+import type { CallKind, ErrorReply, CallStart } from '../delivery/envelope.js'
 import { payloadOf } from '../delivery/frame.js'
 import { causes } from '../delivery/losses.js'
-import type { Outbox } from '../delivery/outbox.js'
+import type { SendQueues } from '../delivery/send-queues.js'
 import { drainTopic } from '../topics.js'
 import type { Caller } from '../types.js'
 import { CallsByPeer } from './calls-by-peer.js'
 import { Deadlines } from './deadlines.js'
 import { type RemoteError, remoteErrorOf, type RequestError } from './request-error.js'
-import { Run } from './run.js'
+import { HandlerRun } from './run.js'
 
 export type Handler = (value: unknown, caller: Caller) => unknown
 
@@ -28,18 +28,18 @@ export class Answers {
   readonly #added = new Subject<void>()
   readonly #registrations = new Subscription()
   /** A handler that answers at once never gets here. */
-  readonly #runs = new CallsByPeer<Run>()
+  readonly #runs = new CallsByPeer<HandlerRun>()
   /** The caller cancels at its timeout, but it may be unable to reach this node. */
-  readonly #timeouts: Deadlines<Run>
+  readonly #timeouts: Deadlines<HandlerRun>
 
   /** The id of the last call that has arrived from each peer. */
   readonly lastIds = new Map<PeerName, number>()
   /** Whether the application has ever added a handler. Peers may call one that it has removed. */
-  hasOffered = false
+  hasHadHandler = false
 
   constructor(
     private readonly context: MessagesContext,
-    private readonly outbox: Outbox,
+    private readonly sendQueues: SendQueues,
     private readonly runningRequests: RunningCount,
   ) {
     this.#timeouts = new Deadlines(context.scheduler, (run) => this.#abort(run))
@@ -58,21 +58,21 @@ export class Answers {
     if (this.#handlers.has(topic))
       throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
     const registration = new Subscription(() => this.#handlers.delete(topic))
-    registration.add(this.context.directory.offer(topic))
-    this.hasOffered = true
+    registration.add(this.context.directory.registerTopic(topic))
+    this.hasHadHandler = true
     this.#handlers.set(topic, { kind, handler })
     this.#registrations.add(registration)
     this.#added.next()
     return registration
   }
 
-  start(peer: PeerName, opening: Opening): void {
-    const run = new Run(peer, opening)
+  start(peer: PeerName, callStart: CallStart): void {
+    const run = new HandlerRun(peer, callStart)
     this.lastIds.set(peer, run.id)
-    this.outbox.open(peer)?.keepOpen() // the outbox also reports the caller's end
+    this.sendQueues.open(peer)?.keepOpen() // the outbox also reports the caller's end
     if (run.kind === 'request') this.runningRequests.started()
-    if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, opening.body.value))
-    else this.#awaitHandler(run, opening.body.value)
+    if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, callStart.body.value))
+    else this.#awaitHandler(run, callStart.body.value)
     if (this.#registrations.closed) this.#fail(run, 'UNAVAILABLE', closedDetail) // by the handler itself
     if (run.isOver) return
     this.#runs.add(peer, run)
@@ -82,8 +82,8 @@ export class Answers {
   /** Tells the caller of a stream whether the stream still runs. */
   check(peer: PeerName, id: number): void {
     const detail = 'the peer has ended the stream'
-    if (this.#runs.get(peer, id) !== undefined) this.outbox.send(peer, { kind: 'running', id })
-    else this.outbox.send(peer, { kind: 'error', id, code: 'UNAVAILABLE', detail, hasRun: true, body: {} })
+    if (this.#runs.get(peer, id) !== undefined) this.sendQueues.send(peer, { kind: 'running', id })
+    else this.sendQueues.send(peer, { kind: 'error', id, code: 'UNAVAILABLE', detail, hasRun: true, body: {} })
   }
 
   cancel(peer: PeerName, id: number): void {
@@ -94,9 +94,9 @@ export class Answers {
   /** Aborts the handlers that run for a peer. The peer is not told. */
   cancelAll(peer: PeerName): void {
     const runs = this.#runs.of(peer)
-    for (const run of runs) this.#silence(run) // the end of one handler may make another one emit
+    for (const run of runs) this.#markOver(run) // the end of one handler may make another one emit
     for (const run of runs) this.#abort(run)
-    this.#runs.release(peer)
+    this.#runs.dispose(peer)
   }
 
   close(): void {
@@ -105,20 +105,20 @@ export class Answers {
   }
 
   /** While `delayReady` holds the node, the application may still add the handler. */
-  #canStart({ topic }: Run): boolean {
+  #canStart({ topic }: HandlerRun): boolean {
     return this.#handlers.has(topic) || this.context.gossip.statusDetails.waitsFor === undefined
   }
 
-  #awaitHandler(run: Run, json: unknown): void {
+  #awaitHandler(run: HandlerRun, json: unknown): void {
     const start$ = merge(this.#added, this.context.gossip.statusDetails$).pipe(
       filter(() => this.#canStart(run)),
       take(1),
     )
     const waiting = start$.subscribe(() => inEmptyContext(() => this.#callHandler(run, json)))
-    run.release = () => waiting.unsubscribe()
+    run.dispose = () => waiting.unsubscribe()
   }
 
-  #callHandler(run: Run, json: unknown): void {
+  #callHandler(run: HandlerRun, json: unknown): void {
     const registered = this.#handlers.get(run.topic)
     if (this.#registrations.closed) return this.#fail(run, 'UNAVAILABLE', closedDetail)
     if (registered?.kind !== run.kind) {
@@ -137,7 +137,7 @@ export class Answers {
   }
 
   /** Sends the result of a handler, whatever its form. */
-  #follow(run: Run, result: unknown): void {
+  #follow(run: HandlerRun, result: unknown): void {
     if (isThenable(result)) this.#await(run, result).catch((cause: unknown) => this.#threw(run, cause))
     else if (isObservable(result)) this.#subscribe(run, result)
     else if (run.kind === 'request') this.#emit(run, result)
@@ -146,15 +146,15 @@ export class Answers {
     else throw new TypeError('the handler of a stream must return an Observable or an async iterable')
   }
 
-  async #await(run: Run, result: PromiseLike<unknown>): Promise<void> {
+  async #await(run: HandlerRun, result: PromiseLike<unknown>): Promise<void> {
     this.#follow(run, await result)
   }
 
-  #subscribe(run: Run, values$: Observable<unknown>): void {
+  #subscribe(run: HandlerRun, values$: Observable<unknown>): void {
     if (run.isOver) return
     // The wrapper provides the subscriber before the first value, so that a synchronous source can be stopped, too.
     new Observable((subscriber) => {
-      run.release = () => subscriber.unsubscribe()
+      run.dispose = () => subscriber.unsubscribe()
       return values$.subscribe(subscriber)
     }).subscribe({
       next: (value) => this.#emit(run, value),
@@ -163,45 +163,45 @@ export class Answers {
     })
   }
 
-  async #iterate(run: Run, iterator: AsyncIterator<unknown>): Promise<void> {
-    const hasRoom = (): boolean => !this.outbox.isBusy(run.peer)
-    run.release = () => iterator.return?.()
+  async #iterate(run: HandlerRun, iterator: AsyncIterator<unknown>): Promise<void> {
+    const hasRoom = (): boolean => !this.sendQueues.isBusy(run.peer)
+    run.dispose = () => iterator.return?.()
     // The call may be over already. The iterator still takes one step, because a generator cleans up only after it has started.
     do {
       const step = await iterator.next()
       if (step.done === true) this.#complete(run)
       else this.#sendValue(run, step.value)
-      if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom), { defaultValue: undefined })
+      if (!hasRoom()) await firstValueFrom(this.sendQueues.when$(hasRoom), { defaultValue: undefined })
     } while (!run.isOver)
     this.#end(run)
   }
 
   /** Sends a value of a source that cannot wait for room in the queue. */
-  #emit(run: Run, value: unknown): void {
-    if (this.outbox.isFull(run.peer)) this.#fail(run, 'OVERLOADED', `on that peer, ${causes.full.detail}`)
+  #emit(run: HandlerRun, value: unknown): void {
+    if (this.sendQueues.isFull(run.peer)) this.#fail(run, 'OVERLOADED', `on that peer, ${causes.full.detail}`)
     else this.#sendValue(run, value)
   }
 
-  #sendValue(run: Run, value: unknown): void {
+  #sendValue(run: HandlerRun, value: unknown): void {
     if (run.isOver) return
     try {
       const { body, binaries } = this.context.topics.encode(run.topic, 'response', value)
       // The end of a stream often follows its value.
-      this.outbox.send(run.peer, { kind: 'next', id: run.id, body }, binaries, run.kind === 'stream')
+      this.sendQueues.send(run.peer, { kind: 'next', id: run.id, body }, binaries, run.kind === 'stream')
       if (run.kind === 'request') this.#end(run)
     } catch (cause) {
       this.#fail(run, 'HANDLER_FAILED', `its response is invalid: ${reasonOf(cause)}`)
     }
   }
 
-  #complete(run: Run): void {
+  #complete(run: HandlerRun): void {
     if (run.isOver) return
     if (run.kind === 'request') return this.#threw(run, new Error("the handler's Observable completed without a value"))
-    this.outbox.send(run.peer, { kind: 'complete', id: run.id })
+    this.sendQueues.send(run.peer, { kind: 'complete', id: run.id })
     this.#end(run)
   }
 
-  #threw(run: Run, thrown: unknown): void {
+  #threw(run: HandlerRun, thrown: unknown): void {
     let cause: RemoteError = { name: 'Error', message: messageOf(thrown) }
     try {
       cause = remoteErrorOf(thrown)
@@ -215,38 +215,38 @@ export class Answers {
   }
 
   /** Throws if the cause cannot travel. */
-  #fail(run: Run, code: RequestError['code'], detail: string, cause?: RemoteError): void {
+  #fail(run: HandlerRun, code: RequestError['code'], detail: string, cause?: RemoteError): void {
     if (run.isOver) return
     const { body, binaries } = payloadOf(cause)
     const { id, hasStarted: hasRun } = run
-    const failure: Failure = { kind: 'error', id, code, detail: detail.slice(0, maxErrorLength), hasRun, body }
-    this.outbox.send(run.peer, failure, binaries)
+    const failure: ErrorReply = { kind: 'error', id, code, detail: detail.slice(0, maxErrorLength), hasRun, body }
+    this.sendQueues.send(run.peer, failure, binaries)
     this.#abort(run)
   }
 
-  #abort(run: Run): void {
+  #abort(run: HandlerRun): void {
     this.#end(run)
     run.abort()
   }
 
-  #silence(run: Run): void {
+  #markOver(run: HandlerRun): void {
     if (run.isOver) return
     run.isOver = true
     if (run.kind === 'request') this.runningRequests.ended()
   }
 
-  #end(run: Run): void {
-    const { release } = run
-    this.#silence(run)
-    run.release = undefined
+  #end(run: HandlerRun): void {
+    const { dispose } = run
+    this.#markOver(run)
+    run.dispose = undefined
     if (run.timeoutMs !== undefined) this.#timeouts.cancel(run, run.timeoutMs)
     this.#runs.delete(run.peer, run)
-    if (release !== undefined) void this.#cleanUp(run, release)
+    if (dispose !== undefined) void this.#cleanUp(run, dispose)
   }
 
-  async #cleanUp({ peer, topic }: Run, release: () => unknown): Promise<void> {
+  async #cleanUp({ peer, topic }: HandlerRun, dispose: () => unknown): Promise<void> {
     try {
-      await inEmptyContext(release)
+      await inEmptyContext(dispose)
     } catch (cause) {
       const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
       this.context.keys.report({ kind: 'handler-failed', peer, message })

@@ -4,7 +4,7 @@ import { captureContext } from '../../lib/async-context.js'
 import { show } from '../../lib/show.js'
 import type { CallKind } from '../delivery/envelope.js'
 import type { Payload } from '../delivery/frame.js'
-import type { Entry } from '../delivery/queue.js'
+import type { QueueEntry } from '../delivery/queue.js'
 import type { Balancer } from './balancer.js'
 import { type RemoteError, RequestError } from './request-error.js'
 
@@ -12,7 +12,7 @@ import { type RemoteError, RequestError } from './request-error.js'
 export const anyNode = Symbol('any node')
 
 /** What the application has asked for. All subscriptions to a request or a stream share it. */
-export interface Question {
+export interface CallSpec {
   readonly kind: CallKind
   readonly target: PeerName | undefined | typeof anyNode
   readonly topic: string
@@ -22,7 +22,7 @@ export interface Question {
 }
 
 /** How far a call to `anyNode` has come. It tries one peer after the other for as long as no handler has run. */
-export interface Search {
+export interface Routing {
   readonly balancer: Balancer
   readonly tried: Set<PeerName>
   waitedMs: number
@@ -38,7 +38,7 @@ export class Call {
   peer: PeerName | undefined
   id = 0
   /** The place of the opening in the queue for the peer. */
-  entry: Entry | undefined
+  entry: QueueEntry | undefined
   hasValues = false
   /** How long the peer has said nothing about a stream. */
   quietMs = 0
@@ -47,11 +47,11 @@ export class Call {
 
   /** @param search Only for `anyNode`. */
   constructor(
-    readonly question: Question,
+    readonly spec: CallSpec,
     private readonly subscriber: Observer<unknown>,
-    readonly search: Search | undefined,
+    readonly routing: Routing | undefined,
   ) {
-    this.peer = question.target === anyNode ? undefined : question.target
+    this.peer = spec.target === anyNode ? undefined : spec.target
   }
 
   /** While this is `false`, the peer has certainly not seen the current attempt. */
@@ -75,7 +75,7 @@ export class Call {
   }
 
   timeOut(): void {
-    const { timeoutMs } = this.question
+    const { timeoutMs } = this.spec
     this.error(
       this.peer === undefined
         ? this.errorOf('NO_HANDLER', `no node that answers it was available for ${timeoutMs} ms`)
@@ -90,7 +90,7 @@ export class Call {
     cause?: RemoteError,
   ): RequestError {
     const { peer } = this
-    const { kind, topic } = this.question
+    const { kind, topic } = this.spec
     const message = `the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`
     return new RequestError(message, { code, peer, topic, isRetrySafe }, cause)
   }

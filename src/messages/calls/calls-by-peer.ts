@@ -34,7 +34,7 @@ export class CallsByPeer<T extends { readonly id: number }> {
   }
 
   /** Frees the memory for a peer without calls. `delete` keeps it, because the next call usually follows. */
-  release(peer: PeerName): void {
+  dispose(peer: PeerName): void {
     if (this.countOf(peer) === 0) this.#byPeer.delete(peer)
   }
 }

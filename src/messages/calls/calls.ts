@@ -3,8 +3,8 @@ import { RunningCount } from '../../lib/running-count.js'
 import type { MessagesContext } from '../context.js'
 import type { CallEnvelope } from '../delivery/envelope.js'
 import type { CallReceiver } from '../delivery/inbox.js'
-import type { Outbox } from '../delivery/outbox.js'
-import type { DeliveryEvent } from '../delivery/outgoing.js'
+import type { SendQueues } from '../delivery/send-queues.js'
+import type { DeliveryEvent } from '../delivery/peer-sender.js'
 import { Answers } from './answers.js'
 import { Requests } from './requests.js'
 
@@ -17,11 +17,11 @@ export class Calls implements CallReceiver {
 
   constructor(
     context: MessagesContext,
-    private readonly outbox: Outbox,
+    private readonly sendQueues: SendQueues,
   ) {
-    this.requests = new Requests(context, outbox, this.runningRequests)
-    this.answers = new Answers(context, outbox, this.runningRequests)
-    outbox.events$.subscribe((event) => this.#follow(event))
+    this.requests = new Requests(context, sendQueues, this.runningRequests)
+    this.answers = new Answers(context, sendQueues, this.runningRequests)
+    sendQueues.events$.subscribe((event) => this.#follow(event))
   }
 
   receive(peer: PeerName, envelope: CallEnvelope): void {
@@ -42,7 +42,7 @@ export class Calls implements CallReceiver {
 
   /** Ends the calls in both directions, and tells the peer to do the same. */
   interrupt(peer: PeerName, detail: string): void {
-    this.outbox.send(peer, { kind: 'reset', lastId: this.answers.lastIds.get(peer) ?? 0 })
+    this.sendQueues.send(peer, { kind: 'reset', lastId: this.answers.lastIds.get(peer) ?? 0 })
     this.#endAll(peer, detail)
   }
 

@@ -1,7 +1,7 @@
 import type { SchedulerLike, Subscription } from 'rxjs'
 
 /** The items with one delay. They are due in the order in which they were added, so the timer waits only for the first. */
-interface Lane<T> {
+interface TimerQueue<T> {
   readonly dueMsByItem: Map<T, number>
   timer: Subscription | undefined
 }
@@ -11,7 +11,7 @@ const precisionMs = 0.5
 
 /** Timeouts that are nearly always cancelled. Those with the same delay share a timer, because a timer for each call is expensive. */
 export class Deadlines<T> {
-  readonly #lanesByDelay = new Map<number, Lane<T>>()
+  readonly #queuesByDelay = new Map<number, TimerQueue<T>>()
 
   constructor(
     private readonly scheduler: SchedulerLike,
@@ -19,30 +19,30 @@ export class Deadlines<T> {
   ) {}
 
   add(item: T, delayMs: number): void {
-    const lane = this.#lanesByDelay.get(delayMs) ?? this.#openLane(delayMs)
-    lane.dueMsByItem.set(item, this.scheduler.now() + delayMs)
+    const queue = this.#queuesByDelay.get(delayMs) ?? this.#openQueue(delayMs)
+    queue.dueMsByItem.set(item, this.scheduler.now() + delayMs)
   }
 
   /** Takes the arguments of `add`. Does nothing if the item has expired, or was never added. */
   cancel(item: T, delayMs: number): void {
-    const lane = this.#lanesByDelay.get(delayMs)
-    if (lane === undefined) return
-    lane.dueMsByItem.delete(item)
-    if (lane.dueMsByItem.size > 0) return
-    lane.timer?.unsubscribe()
-    this.#lanesByDelay.delete(delayMs)
+    const queue = this.#queuesByDelay.get(delayMs)
+    if (queue === undefined) return
+    queue.dueMsByItem.delete(item)
+    if (queue.dueMsByItem.size > 0) return
+    queue.timer?.unsubscribe()
+    this.#queuesByDelay.delete(delayMs)
   }
 
-  #openLane(delayMs: number): Lane<T> {
-    const lane: Lane<T> = { dueMsByItem: new Map(), timer: undefined }
-    lane.timer = this.scheduler.schedule(() => this.#expireDue(lane, delayMs), delayMs)
-    this.#lanesByDelay.set(delayMs, lane)
-    return lane
+  #openQueue(delayMs: number): TimerQueue<T> {
+    const queue: TimerQueue<T> = { dueMsByItem: new Map(), timer: undefined }
+    queue.timer = this.scheduler.schedule(() => this.#expireDue(queue, delayMs), delayMs)
+    this.#queuesByDelay.set(delayMs, queue)
+    return queue
   }
 
   /** An item that `expire` adds waits for the next timer, also without a delay. Otherwise a caller that retries would never stop. */
-  #expireDue(lane: Lane<T>, delayMs: number): void {
-    const { dueMsByItem } = lane
+  #expireDue(queue: TimerQueue<T>, delayMs: number): void {
+    const { dueMsByItem } = queue
     const untilMs = this.scheduler.now() + precisionMs
     const due: T[] = []
     for (const [item, dueMs] of dueMsByItem) {
@@ -56,6 +56,6 @@ export class Deadlines<T> {
     }
     const [nextDueMs] = dueMsByItem.values()
     if (nextDueMs === undefined) return
-    lane.timer = this.scheduler.schedule(() => this.#expireDue(lane, delayMs), nextDueMs - this.scheduler.now())
+    queue.timer = this.scheduler.schedule(() => this.#expireDue(queue, delayMs), nextDueMs - this.scheduler.now())
   }
 }

@@ -5,13 +5,13 @@ import { maxTimerMs } from '../../lib/arguments.js'
 import type { RunningCount } from '../../lib/running-count.js'
 import { reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
-import type { CallKind, Failure, Opening, Reply } from '../delivery/envelope.js'
+import type { CallKind, ErrorReply, CallStart, Reply } from '../delivery/envelope.js'
 import { causes } from '../delivery/losses.js'
-import type { Outbox } from '../delivery/outbox.js'
+import type { SendQueues } from '../delivery/send-queues.js'
 import { drainTopic } from '../topics.js'
 import type { RequestOptions } from '../types.js'
 import { Balancer } from './balancer.js'
-import { anyNode, Call, type Question, type Search } from './call.js'
+import { anyNode, Call, type CallSpec, type Routing } from './call.js'
 import { CallsByPeer } from './calls-by-peer.js'
 import { Deadlines } from './deadlines.js'
 import type { RemoteError, RequestError } from './request-error.js'
@@ -20,7 +20,7 @@ type Code = RequestError['code']
 
 const defaultTimeoutMs = 10_000
 /** How often `requestAny` looks again while no node is available. */
-const searchIntervalMs = 100
+const routingIntervalMs = 100
 /** The caller of a stream asks this often whether its source still runs, and gives up after the longer time without a reply. */
 const checkIntervalMs = 5000
 const maxQuietMs = 35_000
@@ -39,25 +39,25 @@ export class Requests {
   readonly #timeouts: Deadlines<Call>
   readonly #checks: Deadlines<Call>
   /** All calls that wait for a node share a timer, because they pile up when the peers are overloaded. */
-  readonly #searchTicks$: Observable<unknown>
+  readonly #routingTicks$: Observable<unknown>
   readonly #isCounted: boolean
   #lastId = 0
 
   constructor(
     private readonly context: MessagesContext,
-    private readonly outbox: Outbox,
+    private readonly sendQueues: SendQueues,
     private readonly runningRequests: RunningCount,
   ) {
     this.#timeouts = new Deadlines(context.scheduler, (call) => call.timeOut())
     this.#checks = new Deadlines(context.scheduler, (call) => this.#check(call))
-    this.#searchTicks$ = interval(searchIntervalMs, context.scheduler).pipe(share())
+    this.#routingTicks$ = interval(routingIntervalMs, context.scheduler).pipe(share())
     this.#isCounted = countedServices.includes(context.service)
   }
 
   /** Only the caller knows the type of the replies. */
   call$<R>(
     kind: CallKind,
-    target: Question['target'],
+    target: CallSpec['target'],
     topic: string,
     value: unknown,
     { timeoutMs = defaultTimeoutMs, headers }: RequestOptions,
@@ -65,8 +65,8 @@ export class Requests {
     if (!(timeoutMs >= 0 && timeoutMs <= maxTimerMs))
       throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimerMs}, not ${show(timeoutMs)}`)
     const payload = this.context.topics.encode(topic, 'request', value, headers)
-    const question: Question = { kind, target, topic, payload, timeoutMs }
-    return new Observable((subscriber) => this.#start(question, subscriber))
+    const spec: CallSpec = { kind, target, topic, payload, timeoutMs }
+    return new Observable((subscriber) => this.#start(spec, subscriber))
   }
 
   /** Asks the live peers about `drainTopic`, and the peers that they name. Completes when all have replied. */
@@ -88,16 +88,16 @@ export class Requests {
     call.quietMs = 0
     if (reply.kind === 'running') return
     if (reply.kind === 'error') return this.#fail(call, remoteFailureOf(call, reply))
-    const { kind, topic } = call.question
+    const { kind, topic } = call.spec
     const isLast = reply.kind === 'complete' || kind === 'request'
     if (isLast) this.#forget(call)
     call.hasValues = true
-    call.search?.balancer.succeeded(peer)
+    call.routing?.balancer.succeeded(peer)
     try {
       if (reply.kind === 'next') call.next(this.context.topics.decode(topic, 'response', reply.body.value))
       if (isLast) call.complete()
     } catch (cause) {
-      call.search?.balancer.failed(peer)
+      call.routing?.balancer.failed(peer)
       call.error(call.errorOf('INCOMPATIBLE', `the response fails validation: ${reasonOf(cause)}`))
     }
   }
@@ -105,26 +105,27 @@ export class Requests {
   /** Ends the calls to a peer up to an id. The peer is not told. */
   failAll(peer: PeerName, detail: string, lastId = Infinity): void {
     // A peer with another format is not gone. The node may learn its format only after the call has begun.
-    const isOfOtherFormat = this.context.directory.formatFault(peer) !== undefined
+    const isOfOtherFormat = this.context.directory.incompatibility(peer) !== undefined
     for (const call of this.#open.of(peer))
       if (call.id <= lastId)
         this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INCOMPATIBLE' : 'UNAVAILABLE', detail)
-    this.#open.release(peer)
+    this.#open.dispose(peer)
   }
 
   /** Moves the calls of `requestAny` that still wait for a connection to this peer to other nodes. */
   reroute(peer: PeerName): void {
     for (const call of this.#open.of(peer))
-      if (call.search !== undefined && !call.wasWritten) this.#refuse(call, 'UNAVAILABLE', 'the peer cannot be reached')
+      if (call.routing !== undefined && !call.wasWritten)
+        this.#refuse(call, 'UNAVAILABLE', 'the peer cannot be reached')
   }
 
-  #start(question: Question, subscriber: Subscriber<unknown>): void {
+  #start(spec: CallSpec, subscriber: Subscriber<unknown>): void {
     if (subscriber.closed) return // `forkJoin` subscribes to its later sources even if an earlier one has ended it
     const { phase } = this.context
-    const call = new Call(question, subscriber, question.target === anyNode ? this.#searchFor(question) : undefined)
+    const call = new Call(spec, subscriber, spec.target === anyNode ? this.#routingFor(spec) : undefined)
     subscriber.add(() => this.#end(call))
-    if (question.kind === 'request') {
-      this.#timeouts.add(call, question.timeoutMs)
+    if (spec.kind === 'request') {
+      this.#timeouts.add(call, spec.timeoutMs)
       this.runningRequests.started()
     }
     if (phase.value !== 'waiting') this.#ask(call)
@@ -133,7 +134,7 @@ export class Requests {
 
   /** The subscription is over, for whatever reason. */
   #end(call: Call): void {
-    const { kind, topic, timeoutMs } = call.question
+    const { kind, topic, timeoutMs } = call.spec
     this.#cancel(call)
     if (this.#isCounted && topic !== drainTopic && call.result !== undefined)
       this.context.gossip.trafficCounter.requests[call.result] += 1
@@ -148,48 +149,48 @@ export class Requests {
     call.waiting?.unsubscribe()
     call.entry = undefined
     if (this.context.phase.value === 'closed') return this.#refuse(call, 'UNAVAILABLE', causes.closed.detail)
-    if (call.search !== undefined) return this.#askAny(call, call.search)
+    if (call.routing !== undefined) return this.#askAny(call, call.routing)
     if (call.peer === undefined)
       return this.#refuse(call, 'UNAVAILABLE', 'the peer is undefined; has this node joined?')
     this.#send(call, call.peer)
   }
 
   /** Sends the call to the next peer. If none is available, the search begins again later. */
-  #askAny(call: Call, search: Search): void {
+  #askAny(call: Call, routing: Routing): void {
     const { directory } = this.context
-    const { kind, topic, timeoutMs } = call.question
+    const { kind, topic, timeoutMs } = call.spec
     const openCallsOf = (peer: PeerName): number =>
-      search.tried.has(peer) || this.outbox.isReconnecting(peer) ? Infinity : this.#open.countOf(peer)
-    call.peer = search.balancer.choose(directory.answerers(topic), openCallsOf)
+      routing.tried.has(peer) || this.sendQueues.isReconnecting(peer) ? Infinity : this.#open.countOf(peer)
+    call.peer = routing.balancer.choose(directory.answerers(topic), openCallsOf)
     if (call.peer !== undefined) {
-      search.tried.add(call.peer)
+      routing.tried.add(call.peer)
       return this.#send(call, call.peer)
     }
-    if (kind === 'stream' && search.waitedMs >= timeoutMs) return call.timeOut()
-    search.tried.clear()
-    search.waitedMs += searchIntervalMs
-    call.waiting = this.#searchTicks$.subscribe(() => this.#ask(call))
+    if (kind === 'stream' && routing.waitedMs >= timeoutMs) return call.timeOut()
+    routing.tried.clear()
+    routing.waitedMs += routingIntervalMs
+    call.waiting = this.#routingTicks$.subscribe(() => this.#ask(call))
   }
 
   #send(call: Call, peer: PeerName): void {
     if (this.context.directory.isDown(peer))
       return this.#refuse(call, 'UNAVAILABLE', 'the peer has left, failed or closed its messages')
-    const formatFault = this.context.directory.formatFault(peer)
-    if (formatFault !== undefined) return this.#refuse(call, 'INCOMPATIBLE', formatFault)
-    if (this.outbox.isFull(peer)) return this.#refuse(call, 'OVERLOADED', causes.full.detail)
+    const incompatibility = this.context.directory.incompatibility(peer)
+    if (incompatibility !== undefined) return this.#refuse(call, 'INCOMPATIBLE', incompatibility)
+    if (this.sendQueues.isFull(peer)) return this.#refuse(call, 'OVERLOADED', causes.full.detail)
     this.#lastId += 1
     call.id = this.#lastId
     try {
-      call.entry = this.outbox.send(peer, openingOf(call), call.question.payload.binaries)
+      call.entry = this.sendQueues.send(peer, callStartOf(call), call.spec.payload.binaries)
     } catch (tooLarge) {
       return this.#refuse(call, 'INVALID_INPUT', reasonOf(tooLarge))
     }
     this.#open.add(peer, call)
     call.quietMs = 0
-    if (call.question.kind === 'stream') this.#checks.add(call, checkIntervalMs)
+    if (call.spec.kind === 'stream') this.#checks.add(call, checkIntervalMs)
   }
 
-  #searchFor({ topic }: Question): Search {
+  #routingFor({ topic }: CallSpec): Routing {
     const balancer = this.#balancers.get(topic) ?? new Balancer()
     if (!this.#balancers.has(topic)) this.#balancers.set(topic, balancer)
     return { balancer, tried: new Set(), waitedMs: 0 }
@@ -204,7 +205,7 @@ export class Requests {
     this.#checks.add(call, checkIntervalMs)
     // An earlier check may still be in the queue.
     const isRepeated = call.quietMs > checkIntervalMs
-    if (isRepeated && call.peer !== undefined && this.outbox.isReconnecting(call.peer)) return
+    if (isRepeated && call.peer !== undefined && this.sendQueues.isReconnecting(call.peer)) return
     this.#tell(call, 'check')
   }
 
@@ -215,12 +216,12 @@ export class Requests {
   /** The error comes in a later turn, so that its subscriber cannot call again while the queues change, or block the event loop. */
   #fail(call: Call, error: RequestError): void {
     const { scheduler, phase } = this.context
-    const { peer, search } = call
+    const { peer, routing } = call
     this.#forget(call)
     call.waiting = scheduler.schedule(() => {
-      if (peer !== undefined) search?.balancer.failed(peer)
+      if (peer !== undefined) routing?.balancer.failed(peer)
       const canMove =
-        search !== undefined && error.isRetrySafe && error.code !== 'INVALID_INPUT' && error.code !== 'INCOMPATIBLE'
+        routing !== undefined && error.isRetrySafe && error.code !== 'INVALID_INPUT' && error.code !== 'INCOMPATIBLE'
       if (canMove && phase.value !== 'closed') this.#ask(call)
       else call.error(error)
     })
@@ -234,20 +235,20 @@ export class Requests {
   }
 
   #tell({ peer, id }: Call, kind: 'cancel' | 'check'): void {
-    if (peer !== undefined) this.outbox.send(peer, { kind, id })
+    if (peer !== undefined) this.sendQueues.send(peer, { kind, id })
   }
 
   /** Also takes the call out of its queue, so that it is never sent after its caller has given up. */
   #forget(call: Call): void {
-    const { question, peer, entry, waiting } = call
+    const { spec, peer, entry, waiting } = call
     waiting?.unsubscribe()
     entry?.queue.drop(entry)
-    if (question.kind === 'stream') this.#checks.cancel(call, checkIntervalMs)
+    if (spec.kind === 'stream') this.#checks.cancel(call, checkIntervalMs)
     if (peer !== undefined) this.#open.delete(peer, call)
   }
 }
 
-const openingOf = ({ id, question: { kind, topic, payload, timeoutMs } }: Call): Opening => ({
+const callStartOf = ({ id, spec: { kind, topic, payload, timeoutMs } }: Call): CallStart => ({
   kind,
   id,
   topic,
@@ -256,7 +257,7 @@ const openingOf = ({ id, question: { kind, topic, payload, timeoutMs } }: Call):
 })
 
 /** A code of a later release counts as a failure of the handler. */
-const remoteFailureOf = (call: Call, { code, detail, hasRun, body }: Failure): RequestError => {
+const remoteFailureOf = (call: Call, { code, detail, hasRun, body }: ErrorReply): RequestError => {
   const knownCode = remoteCodes.find((known) => known === code) ?? 'HANDLER_FAILED'
   return call.errorOf(knownCode, detail, !hasRun, body.value as RemoteError | undefined)
 }

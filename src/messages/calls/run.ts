@@ -1,11 +1,11 @@
 import type { PeerName } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
-import type { CallKind, Opening } from '../delivery/envelope.js'
+import type { CallKind, CallStart } from '../delivery/envelope.js'
 import type { Caller, MessageHeaders } from '../types.js'
 
 /** One call, at the node that answers it. The handler gets it as its `Caller`. */
-export class Run implements Caller {
+export class HandlerRun implements Caller {
   readonly id: number
   readonly kind: CallKind
   readonly topic: string
@@ -17,12 +17,12 @@ export class Run implements Caller {
   /** Whether the caller gets nothing more. */
   isOver = false
   /** Unsubscribes from the handler's Observable, or ends its iterator. */
-  release: (() => unknown) | undefined
+  dispose: (() => unknown) | undefined
   #controller: AbortController | undefined
 
   constructor(
     readonly peer: PeerName,
-    { id, kind, topic, body, timeoutMs }: Opening,
+    { id, kind, topic, body, timeoutMs }: CallStart,
   ) {
     this.id = id
     this.kind = kind

@@ -7,7 +7,14 @@ import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer
 import type { Unreadable } from '../../lib/format.js'
 import { randomId } from '../../lib/random.js'
 import { messageOf, show } from '../../lib/show.js'
-import { isSameListing, type Listing, listingKey, messagesFormat, readListing, topicKey } from './listing.js'
+import {
+  isSameRegistration,
+  type EndpointRegistration,
+  endpointKey,
+  messagesFormat,
+  readEndpointRegistration,
+  topicKey,
+} from './registration.js'
 
 /** The messages of one process, as its peers know them. */
 export interface Endpoint {
@@ -21,46 +28,46 @@ export interface Endpoint {
 }
 
 /** What gossip says about a peer. */
-export interface Sighting extends Pick<Peer, 'status' | 'generation' | 'address'> {
-  readonly listing: Listing | undefined
+export interface PeerView extends Pick<Peer, 'status' | 'generation' | 'address'> {
+  readonly registration: EndpointRegistration | undefined
 }
 
 /** `before` is `undefined` for a new peer, and `now` for one that gossip has forgotten. */
-export interface SightingChange {
+export interface PeerViewChange {
   readonly peer: PeerName
-  readonly before: Sighting | undefined
-  readonly now: Sighting | undefined
+  readonly before: PeerView | undefined
+  readonly now: PeerView | undefined
 }
 
 /** Bounds what a node remembers of endpoints that may be gone. */
 export const maxRememberedEndpoints = 1000
 
 /** An endpoint is gone when neither gossip nor a connection has shown it for this long. */
-const unlistedTimeoutMs = 10_000
+const unregisteredTimeoutMs = 10_000
 
-export const hasSaidGoodbye = (peer: Sighting | undefined): boolean =>
-  peer?.status === 'left' || peer?.listing?.isClosed === true
+export const hasDeregistered = (peer: PeerView | undefined): boolean =>
+  peer?.status === 'left' || peer?.registration?.isClosed === true
 
 /** Which peers take messages, and which topics they answer. Gossip spreads both. A peer that connects also introduces itself. */
 export class Directory {
   readonly endpointId: string = randomId()
-  readonly sightings = new Map<PeerName, Sighting>()
-  readonly #listed = new Map<PeerName, Endpoint>()
+  readonly views = new Map<PeerName, PeerView>()
+  readonly #registered = new Map<PeerName, Endpoint>()
   /** Endpoints that have connected before gossip lists them. */
-  readonly #introduced = new Map<PeerName, Endpoint>()
+  readonly #connectedOnly = new Map<PeerName, Endpoint>()
   /** Endpoints that gossip has shown to be closed or replaced. Their last connections must not bring them back. */
   readonly #ended = new BoundedMap<string, true>(maxRememberedEndpoints)
   readonly #answerersByTopic = new BoundedMap<string, readonly PeerName[]>(1000)
   readonly #live = new BehaviorSubject<ReadonlySet<PeerName>>(new Set())
   readonly #changes = new Subject<PeerName>()
-  readonly #sighted = new Subject<SightingChange>()
+  readonly #viewChanges = new Subject<PeerViewChange>()
   readonly #subscriptions = new Subscription()
   #publishedBroadcasts: number | null = 0
 
   readonly peers$ = this.#live.asObservable()
   /** Emits a name when `find` may give another result for it. */
   readonly changes$ = this.#changes.asObservable()
-  readonly sighted$ = this.#sighted.asObservable()
+  readonly viewChanges$ = this.#viewChanges.asObservable()
 
   constructor(
     private readonly gossip: GossipInstance<AnyValues>,
@@ -68,18 +75,18 @@ export class Directory {
     private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {
-    if (readListing(keys.get(listingKey))?.isClosed === false) {
+    if (readEndpointRegistration(keys.get(endpointKey))?.isClosed === false) {
       const what = service === 'messages' ? service : show(service.replace('messages:', ''))
       throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
     }
-    this.#writeListing(0, false)
+    this.#writeRegistration(0, false)
   }
 
   start(): void {
     const { gossip, keys } = this
     this.#subscriptions.add(
       keys.updates$.subscribe(({ peer, key }) => {
-        if (key === listingKey) this.#update([peer])
+        if (key === endpointKey) this.#update([peer])
         this.#answerersByTopic.clear()
       }),
     )
@@ -93,12 +100,12 @@ export class Directory {
   }
 
   /** Reads the core, because `gossip.peers` hides a peer that had failed or left when this node first heard of it. */
-  sight(peer: PeerName): Sighting | undefined {
+  viewOf(peer: PeerName): PeerView | undefined {
     const replica = this.gossip.node?.peers.get(peer)
     if (replica === undefined) return undefined
     const { status, generation, address, entries } = replica
-    const listing = readListing(entries.live(prefixOf(this.service) + listingKey, 0)?.value)
-    return { status, generation, address, listing }
+    const registration = readEndpointRegistration(entries.live(prefixOf(this.service) + endpointKey, 0)?.value)
+    return { status, generation, address, registration }
   }
 
   /** How long ago a peer has left, or 0. The time that the news has travelled is not included. */
@@ -112,13 +119,13 @@ export class Directory {
     const number = broadcasts === 0 || this.gossip.status === 'draining' ? broadcasts : null
     if (number === this.#publishedBroadcasts) return
     this.#publishedBroadcasts = number
-    this.#updateListing(number, false)
+    this.#updateRegistration(number, false)
   }
 
   /** The receivers of a broadcast. They include failed peers. */
   get receivers(): Iterable<PeerName> {
-    const listed = this.#listed.keys()
-    return this.#introduced.size === 0 ? listed : new Set([...listed, ...this.#introduced.keys()])
+    const registered = this.#registered.keys()
+    return this.#connectedOnly.size === 0 ? registered : new Set([...registered, ...this.#connectedOnly.keys()])
   }
 
   get livePeers(): ReadonlySet<PeerName> {
@@ -128,18 +135,18 @@ export class Directory {
   find(peer: PeerName): Endpoint | undefined {
     const { gossip, endpointId } = this
     if (peer === gossip.name) return { endpointId, address: gossip.address, isAlive: true }
-    return this.#introduced.get(peer) ?? this.#listed.get(peer)
+    return this.#connectedOnly.get(peer) ?? this.#registered.get(peer)
   }
 
   /** Whether the peer has left, failed or closed its messages. An unknown peer is not down: it may just have joined. */
   isDown(peer: PeerName): boolean {
     const endpoint = this.find(peer)
-    const sighting = this.sightings.get(peer)
-    return endpoint === undefined ? hasSaidGoodbye(sighting) || sighting?.status === 'failed' : !endpoint.isAlive
+    const view = this.views.get(peer)
+    return endpoint === undefined ? hasDeregistered(view) || view?.status === 'failed' : !endpoint.isAlive
   }
 
   /** Why this node exchanges no messages with a peer that has them; `undefined` if their formats agree. */
-  formatFault(peer: PeerName): string | undefined {
+  incompatibility(peer: PeerName): string | undefined {
     const unreadable = this.find(peer)?.unreadable
     return unreadable === undefined ? undefined : messagesFormat.explain(unreadable)
   }
@@ -152,7 +159,7 @@ export class Directory {
     const { peers } = gossip
     const key = topicKey(topic)
     const names = [...this.livePeers].filter(
-      (peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady && this.formatFault(peer) === undefined,
+      (peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady && this.incompatibility(peer) === undefined,
     )
     if ((gossip.status === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
     this.#answerersByTopic.set(topic, names)
@@ -160,7 +167,7 @@ export class Directory {
   }
 
   /** Publishes that this node answers a topic. Returns a function that withdraws it. */
-  offer(topic: string): () => void {
+  registerTopic(topic: string): () => void {
     this.keys.set(topicKey(topic), true)
     this.#answerersByTopic.delete(topic)
     return () => {
@@ -171,52 +178,52 @@ export class Directory {
 
   connected(peer: PeerName, endpoint: Endpoint): void {
     if (peer === this.gossip.name || this.#ended.has(endpoint.endpointId)) return
-    if (endpoint.endpointId === this.#listed.get(peer)?.endpointId) this.#introduced.delete(peer)
-    else this.#introduced.set(peer, { ...endpoint })
+    if (endpoint.endpointId === this.#registered.get(peer)?.endpointId) this.#connectedOnly.delete(peer)
+    else this.#connectedOnly.set(peer, { ...endpoint })
     this.#changes.next(peer)
     this.#updateLive()
   }
 
   disconnected(peer: PeerName, { endpointId }: Endpoint): void {
-    if (this.#introduced.get(peer)?.endpointId === endpointId) this.#removeLater(this.#introduced, peer)
+    if (this.#connectedOnly.get(peer)?.endpointId === endpointId) this.#removeLater(this.#connectedOnly, peer)
   }
 
   close(broadcasts: number): void {
-    this.#updateListing(broadcasts, true)
+    this.#updateRegistration(broadcasts, true)
     this.#subscriptions.unsubscribe()
     this.#live.next(new Set())
     this.#live.complete()
   }
 
   /** A full node may refuse a listing that has grown. That must not stop a drain or `close`. */
-  #updateListing(broadcasts: number | null, isClosed: boolean): void {
+  #updateRegistration(broadcasts: number | null, isClosed: boolean): void {
     try {
-      this.#writeListing(broadcasts, isClosed)
+      this.#writeRegistration(broadcasts, isClosed)
     } catch (cause) {
       this.keys.report({ kind: 'sink', message: `peers may not notice lost broadcasts: ${messageOf(cause)}` })
     }
   }
 
-  #writeListing(broadcasts: number | null, isClosed: boolean): void {
-    const listing = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
-    if (this.gossip.status !== 'stopped') this.keys.set(listingKey, listing)
+  #writeRegistration(broadcasts: number | null, isClosed: boolean): void {
+    const registration = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
+    if (this.gossip.status !== 'stopped') this.keys.set(endpointKey, registration)
   }
 
   #updateAll(): void {
     const known = [...(this.gossip.node?.peers.all() ?? [])].map(({ name }) => name)
-    this.#update(new Set([...this.sightings.keys(), ...known]))
+    this.#update(new Set([...this.views.keys(), ...known]))
   }
 
   #update(names: Iterable<PeerName>): void {
     for (const peer of names) {
-      const before = this.sightings.get(peer)
-      const now = this.sight(peer)
-      if (isSameSighting(before, now)) continue
-      if (now === undefined) this.sightings.delete(peer)
-      else this.sightings.set(peer, now)
-      this.#list(peer, now)
+      const before = this.views.get(peer)
+      const now = this.viewOf(peer)
+      if (isSameView(before, now)) continue
+      if (now === undefined) this.views.delete(peer)
+      else this.views.set(peer, now)
+      this.#updateEndpoint(peer, now)
       this.#changes.next(peer)
-      this.#sighted.next({ peer, before, now })
+      this.#viewChanges.next({ peer, before, now })
     }
     this.#updateLive()
   }
@@ -227,36 +234,36 @@ export class Directory {
     if (live.length !== livePeers.size || live.some((peer) => !livePeers.has(peer))) this.#live.next(new Set(live))
   }
 
-  #list(peer: PeerName, sighting: Sighting | undefined): void {
-    const before = this.#listed.get(peer)
-    const endpointId = sighting?.listing?.endpointId
-    if (sighting === undefined) this.#listed.delete(peer)
-    else if (hasSaidGoodbye(sighting)) {
+  #updateEndpoint(peer: PeerName, view: PeerView | undefined): void {
+    const before = this.#registered.get(peer)
+    const endpointId = view?.registration?.endpointId
+    if (view === undefined) this.#registered.delete(peer)
+    else if (hasDeregistered(view)) {
       for (const id of [before?.endpointId, endpointId]) if (id !== undefined) this.#ended.set(id, true)
-      if (this.#introduced.get(peer)?.endpointId === endpointId) this.#introduced.delete(peer)
-      this.#listed.delete(peer)
+      if (this.#connectedOnly.get(peer)?.endpointId === endpointId) this.#connectedOnly.delete(peer)
+      this.#registered.delete(peer)
     } else if (endpointId !== undefined) {
-      if (endpointId !== before?.endpointId) this.#introduced.delete(peer)
+      if (endpointId !== before?.endpointId) this.#connectedOnly.delete(peer)
       if (before !== undefined && endpointId !== before.endpointId) this.#ended.set(before.endpointId, true)
-      const unreadable = this.#unreadableOf(peer, sighting)
-      this.#listed.set(peer, {
+      const unreadable = this.#unreadableOf(peer, view)
+      this.#registered.set(peer, {
         endpointId,
-        address: sighting.address,
-        isAlive: sighting.status === 'alive',
+        address: view.address,
+        isAlive: view.status === 'alive',
         unreadable,
       })
       if (unreadable !== undefined) this.keys.report(messagesFormat.diagnose(unreadable))
     } else if (before !== undefined) {
       // A new generation begins without values. Only its endpoint id will show whether the process is a new one.
-      this.#listed.set(peer, { ...before, isAlive: false })
-      this.#removeLater(this.#listed, peer)
+      this.#registered.set(peer, { ...before, isAlive: false })
+      this.#removeLater(this.#registered, peer)
     }
   }
 
-  #unreadableOf(peer: PeerName, { listing }: Sighting): Unreadable | undefined {
-    if (listing?.isUnreadable !== true) return undefined
+  #unreadableOf(peer: PeerName, { registration }: PeerView): Unreadable | undefined {
+    if (registration?.isUnreadable !== true) return undefined
     const subject = `the endpoint ${show(this.service)} of ${peer}`
-    return { subject, version: listing.format, consequence: 'the two nodes exchange no messages', peer }
+    return { subject, version: registration.format, consequence: 'the two nodes exchange no messages', peer }
   }
 
   /** Removes the current endpoint of a peer, unless another one takes its place in time. */
@@ -268,12 +275,12 @@ export class Directory {
       this.#changes.next(peer)
       this.#updateLive()
     }
-    this.#subscriptions.add(this.scheduler.schedule(remove, unlistedTimeoutMs))
+    this.#subscriptions.add(this.scheduler.schedule(remove, unregisteredTimeoutMs))
   }
 }
 
-const isSameSighting = (a: Sighting | undefined, b: Sighting | undefined): boolean => {
+const isSameView = (a: PeerView | undefined, b: PeerView | undefined): boolean => {
   if (a === undefined || b === undefined) return a === b
   const isSameState = a.status === b.status && a.generation === b.generation
-  return isSameState && isSameListing(a.listing, b.listing) && isSameAddress(a.address, b.address)
+  return isSameState && isSameRegistration(a.registration, b.registration) && isSameAddress(a.address, b.address)
 }

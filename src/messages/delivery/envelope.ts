@@ -11,7 +11,7 @@ export interface Body {
   readonly headers?: MessageHeaders | undefined
 }
 
-export interface Message {
+export interface MessageEnvelope {
   readonly kind: 'message' | 'broadcast'
   readonly topic: string
   readonly body: Body
@@ -21,7 +21,7 @@ export interface Message {
 export type CallKind = 'request' | 'stream'
 
 /** Starts a call. The ids of a caller ascend. */
-export interface Opening {
+export interface CallStart {
   readonly kind: CallKind
   readonly id: number
   readonly topic: string
@@ -31,7 +31,7 @@ export interface Opening {
 }
 
 /** Ends a call with an error. The body holds its cause. */
-export interface Failure {
+export interface ErrorReply {
   readonly kind: 'error'
   readonly id: number
   readonly code: string
@@ -44,10 +44,10 @@ export interface Failure {
 export type Reply =
   | { readonly kind: 'next'; readonly id: number; readonly body: Body }
   | { readonly kind: 'complete' | 'running'; readonly id: number }
-  | Failure
+  | ErrorReply
 
 export type CallEnvelope =
-  | Opening
+  | CallStart
   | Reply
   /** The caller of a stream sends `check`, and expects `running`. */
   | { readonly kind: 'cancel' | 'check'; readonly id: number }
@@ -74,13 +74,13 @@ export interface Hello {
 }
 
 /** The receiver expects this number next. The first confirmation of a connection answers the hello. */
-export interface Confirmation {
-  readonly kind: 'confirm'
+export interface Ack {
+  readonly kind: 'ack'
   readonly number: number
 }
 
 /** Messages and the envelopes of calls wait in a queue. Both sides count them, so their numbers need not travel. */
-export type Envelope = Message | CallEnvelope | Skip | Hello | Confirmation
+export type Envelope = MessageEnvelope | CallEnvelope | Skip | Hello | Ack
 
 /** An envelope of a later release has the kind `unknown`. */
 export type ReceivedEnvelope = Envelope | { readonly kind: 'unknown' }
@@ -88,7 +88,7 @@ export type ReceivedEnvelope = Envelope | { readonly kind: 'unknown' }
 /** Every node accepts envelopes of this size, so nodes with different limits work together. */
 export const maxEnvelopeBytes = 32 * 1024 * 1024
 
-export const isMessage = (envelope: Envelope): envelope is Message =>
+export const isMessage = (envelope: Envelope): envelope is MessageEnvelope =>
   envelope.kind === 'message' || envelope.kind === 'broadcast'
 
 /** The form of an envelope on the wire. */
@@ -116,7 +116,7 @@ export const toFields = (envelope: Envelope): readonly unknown[] => {
       return [envelope.kind, envelope.number, envelope.messagesBefore, envelope.broadcastsBefore]
     case 'hello':
       return [envelope.kind, envelope.from, envelope.to, envelope.queueId, envelope.host, envelope.port]
-    case 'confirm':
+    case 'ack':
       return [envelope.kind, envelope.number]
   }
 }
@@ -129,11 +129,11 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
   switch (kind) {
     case 'message':
     case 'broadcast':
-      return { kind, topic: read.text(), body: read.body() }
+      return { kind, topic: read.string(), body: read.body() }
     case 'request':
-      return { kind, id: read.count(), topic: read.text(), body: read.body(), timeoutMs: read.count() }
+      return { kind, id: read.count(), topic: read.string(), body: read.body(), timeoutMs: read.count() }
     case 'stream':
-      return { kind, id: read.count(), topic: read.text(), body: read.body(), timeoutMs: undefined }
+      return { kind, id: read.count(), topic: read.string(), body: read.body(), timeoutMs: undefined }
     case 'next':
       return { kind, id: read.count(), body: read.body() }
     case 'complete':
@@ -142,14 +142,21 @@ export const fromFields = (fields: unknown): ReceivedEnvelope => {
     case 'check':
       return { kind, id: read.count() }
     case 'error':
-      return { kind, id: read.count(), code: read.text(), detail: read.text(), hasRun: read.flag(), body: read.body() }
+      return {
+        kind,
+        id: read.count(),
+        code: read.string(),
+        detail: read.string(),
+        hasRun: read.boolean(),
+        body: read.body(),
+      }
     case 'reset':
       return { kind, lastId: read.count() }
     case 'skip':
       return { kind, number: read.count(), messagesBefore: read.count(), broadcastsBefore: read.count() }
     case 'hello':
-      return { kind, from: read.id(), to: read.id(), queueId: read.count(), host: read.text(), port: read.count() }
-    case 'confirm':
+      return { kind, from: read.id(), to: read.id(), queueId: read.count(), host: read.string(), port: read.count() }
+    case 'ack':
       return { kind, number: read.count() }
     default:
       return { kind: 'unknown' }
@@ -162,12 +169,12 @@ class FieldReader {
 
   constructor(private readonly fields: readonly unknown[]) {}
 
-  text(): string {
-    return this.#next(isText)
+  string(): string {
+    return this.#next(isString)
   }
 
-  flag(): boolean {
-    return this.#next(isFlag)
+  boolean(): boolean {
+    return this.#next(isBoolean)
   }
 
   count(): number {
@@ -190,16 +197,16 @@ class FieldReader {
   }
 }
 
-const isText = (field: unknown): field is string => typeof field === 'string'
+const isString = (field: unknown): field is string => typeof field === 'string'
 
-const isFlag = (field: unknown): field is boolean => typeof field === 'boolean'
+const isBoolean = (field: unknown): field is boolean => typeof field === 'boolean'
 
 export const isCount = (field: unknown): field is number => Number.isSafeInteger(field) && (field as number) >= 0
 
-export const isEndpointId = (field: unknown): field is string => isText(field) && field.length <= 64
+export const isEndpointId = (field: unknown): field is string => isString(field) && field.length <= 64
 
 export const isHeaders = (headers: unknown): boolean =>
-  Object.prototype.toString.call(headers) === '[object Object]' && Object.values(headers as object).every(isText)
+  Object.prototype.toString.call(headers) === '[object Object]' && Object.values(headers as object).every(isString)
 
 const isBody = (field: unknown): field is Body =>
   typeof field === 'object' && field !== null && (!('headers' in field) || isHeaders(field.headers))

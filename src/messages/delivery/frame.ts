@@ -20,7 +20,7 @@ import {
 /** The binary parts of a value, in the order in which its JSON has the marker in their place. */
 export interface Binaries {
   /** Random, so that no string of the value equals it. */
-  readonly marker: string
+  readonly placeholder: string
   readonly parts: Buffer[]
 }
 
@@ -32,7 +32,7 @@ export interface Payload {
 
 /** An envelope as JSON, and the binary parts that JSON cannot carry. */
 export interface Encoded {
-  readonly text: string
+  readonly json: string
   readonly parts: readonly Buffer[] | undefined
   /** The size of both together. */
   readonly bytes: number
@@ -40,8 +40,8 @@ export interface Encoded {
 
 /** The form in a frame of an envelope that has binary parts. */
 interface WithBinaries {
-  readonly json: unknown
-  readonly marker: string
+  readonly fields: unknown
+  readonly placeholder: string
   readonly sizes: readonly unknown[]
 }
 
@@ -60,58 +60,58 @@ export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload 
   const detach = (instance: object): string | undefined => {
     const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance
     if (!ArrayBuffer.isView(view)) return undefined
-    binaries ??= { marker: crypto.randomUUID(), parts: [] }
+    binaries ??= { placeholder: crypto.randomUUID(), parts: [] }
     binaries.parts.push(Buffer.from(new Uint8Array(view.buffer, view.byteOffset, view.byteLength)))
-    return binaries.marker
+    return binaries.placeholder
   }
   const value = original === undefined ? undefined : copyJson(original, maxDepth, detach)
   return { body: headers === undefined ? { value } : { value, headers: { ...headers } }, binaries }
 }
 
 export const encode = (envelope: Envelope, binaries?: Binaries): Encoded => {
-  const json = toFields(envelope)
+  const fields = toFields(envelope)
   if (binaries === undefined) {
-    const text = JSON.stringify(json)
-    return { text, parts: undefined, bytes: Buffer.byteLength(text) }
+    const json = JSON.stringify(fields)
+    return { json, parts: undefined, bytes: Buffer.byteLength(json) }
   }
-  const { marker, parts } = binaries
+  const { placeholder, parts } = binaries
   const sizes = parts.map(({ length }) => length)
-  const text = JSON.stringify({ json, marker, sizes } satisfies WithBinaries)
-  return { text, parts, bytes: sizes.reduce((sum, size) => sum + size, Buffer.byteLength(text)) }
+  const json = JSON.stringify({ fields, placeholder, sizes } satisfies WithBinaries)
+  return { json, parts, bytes: sizes.reduce((sum, size) => sum + size, Buffer.byteLength(json)) }
 }
 
 export const frameOf = (envelopes: readonly Encoded[]): Buffer => {
-  const text = `[${envelopes.map(({ text }) => text).join()}]\0`
+  const json = `[${envelopes.map(({ json }) => json).join()}]\0`
   // ASCII has the same bytes in Latin-1, which Node copies instead of encoding it.
-  if (envelopes.every(isAsciiText)) return Buffer.from(text, 'latin1')
-  return Buffer.concat([Buffer.from(text), ...envelopes.flatMap(({ parts }) => parts ?? [])])
+  if (envelopes.every(isAscii)) return Buffer.from(json, 'latin1')
+  return Buffer.concat([Buffer.from(json), ...envelopes.flatMap(({ parts }) => parts ?? [])])
 }
 
-const isAsciiText = ({ text, parts, bytes }: Encoded): boolean => parts === undefined && text.length === bytes
+const isAscii = ({ json, parts, bytes }: Encoded): boolean => parts === undefined && json.length === bytes
 
 /** Throws if the frame is invalid. */
 export const envelopesIn = (frame: Buffer): ReceivedEnvelope[] => {
-  const textBytes = frame.indexOf(0)
-  const items: unknown = JSON.parse(frame.toString('utf8', 0, textBytes))
+  const jsonBytes = frame.indexOf(0)
+  const items: unknown = JSON.parse(frame.toString('utf8', 0, jsonBytes))
   if (!Array.isArray(items)) throw new Error('a frame must be a list of envelopes')
-  let offset = textBytes + 1
+  let offset = jsonBytes + 1
   const takePart = (bytes: unknown): Buffer => {
     if (!isCount(bytes) || offset + bytes > frame.length) throw new Error('a binary part is missing')
     offset += bytes
     return frame.subarray(offset - bytes, offset)
   }
-  const withParts = ({ json, marker, sizes }: WithBinaries): unknown => {
+  const withParts = ({ fields, placeholder, sizes }: WithBinaries): unknown => {
     const remainingSizes = sizes.values()
-    return attach(json, marker, () => takePart(remainingSizes.next().value))
+    return attach(fields, placeholder, () => takePart(remainingSizes.next().value))
   }
   return items.map((item) => fromFields(Array.isArray(item) ? item : withParts(item as WithBinaries)))
 }
 
 /** Replaces each marker in parsed JSON with the next binary part. */
-const attach = (json: unknown, marker: unknown, nextPart: () => Buffer): unknown => {
-  if (json === marker) return nextPart()
+const attach = (json: unknown, placeholder: unknown, nextPart: () => Buffer): unknown => {
+  if (json === placeholder) return nextPart()
   if (typeof json !== 'object' || json === null) return json
   const parts = json as Record<string, unknown>
-  for (const key of Object.keys(parts)) parts[key] = attach(parts[key], marker, nextPart)
+  for (const key of Object.keys(parts)) parts[key] = attach(parts[key], placeholder, nextPart)
   return parts
 }

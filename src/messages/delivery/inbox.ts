@@ -9,7 +9,7 @@ import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import type { MessagesContext } from '../context.js'
 import type { ReceivedMessage } from '../types.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
-import type { CallEnvelope, Message, ReceivedEnvelope, Skip } from './envelope.js'
+import type { CallEnvelope, MessageEnvelope, ReceivedEnvelope, Skip } from './envelope.js'
 import { encode, envelopesIn, frameOf, fullFrameBytes } from './frame.js'
 
 /** Takes what the inbox learns about requests and streams. */
@@ -20,7 +20,7 @@ export interface CallReceiver {
 }
 
 /** How far this node has read the queue of a sender. It outlives the connections. */
-interface Progress {
+interface ReceiveProgress {
   queueId: number
   nextNumber: number
   messages: number
@@ -31,17 +31,17 @@ interface Progress {
 interface SendingEndpoint {
   readonly key: string
   readonly endpoint: Endpoint
-  readonly progress: Progress
+  readonly progress: ReceiveProgress
 }
 
-interface Connection {
+interface IncomingConnection {
   readonly channel: Channel
   /** `undefined` before the hello. */
   sender: SendingEndpoint | undefined
   readonly helloTimeout: Subscription
-  unconfirmedBytes: number
+  unackedBytes: number
   /** When this node has last written a confirmation. */
-  confirmedMs: number
+  ackedMs: number
 }
 
 /** The name is a part of a sender's key, because only the name is authenticated. */
@@ -49,11 +49,11 @@ const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([pe
 
 const helloTimeoutMs = 10_000
 /** One confirmation covers the envelopes of this time, or a full frame. */
-const confirmAfterMs = 50
+const ackDelayMs = 50
 /** While a long frame arrives, the node repeats its confirmation this often, so that the sender keeps the connection. */
 const repeatAfterMs = 500
 /** Bounds the memory of an application that never finishes its start. */
-const maxKeptMessages = 10_000
+const maxBufferedMessages = 10_000
 
 /**
  * Reads the connections over which peers send to this node, and gives the messages to their subscribers.
@@ -61,14 +61,14 @@ const maxKeptMessages = 10_000
  * Nothing arrives twice: a hello ends the earlier connection of its sender, and the reply tells the sender where to resume.
  */
 export class Inbox {
-  readonly #open = new Set<Connection>()
-  readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
+  readonly #open = new Set<IncomingConnection>()
+  readonly #progress = new BoundedMap<string, ReceiveProgress>(maxRememberedEndpoints)
   /** Waits for the time to confirm on all connections. */
-  #plannedConfirmations: Subscription | undefined
+  #delayedAck: Subscription | undefined
   /** Emits when a sender has greeted this node: with a skip, or with its first broadcast. */
-  readonly #greetings = new Subject<void>()
+  readonly #offsetArrivals = new Subject<void>()
   /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
-  readonly #kept: { readonly peer: PeerName; readonly message: Message }[] = []
+  readonly #buffered: { readonly peer: PeerName; readonly message: MessageEnvelope }[] = []
   #earlyArrivals = 0
 
   readonly subscribers = new KeyedSubject<ReceivedMessage<unknown>>()
@@ -82,14 +82,14 @@ export class Inbox {
     const started$ = context.gossip.statusDetails$.pipe(
       filter(({ status, waitsFor }) => status !== 'idle' && !waitsFor),
     )
-    started$.pipe(take(1)).subscribe(() => this.#kept.splice(0))
+    started$.pipe(take(1)).subscribe(() => this.#buffered.splice(0))
   }
 
   of$(topic: string): Observable<ReceivedMessage<unknown>> {
     this.context.topics.check(topic)
     return new Observable((subscriber) => {
       this.subscribers.of$(topic).subscribe(subscriber)
-      for (const { peer, message } of this.#kept.filter((kept) => kept.message.topic === topic)) {
+      for (const { peer, message } of this.#buffered.filter((buffered) => buffered.message.topic === topic)) {
         const received = this.#decode(peer, message)
         if (received !== undefined) subscriber.next(received)
       }
@@ -97,25 +97,25 @@ export class Inbox {
   }
 
   /** Whether gossip shows that a peer has broadcast. It then tells each new endpoint its number. */
-  expectsGreeting(peer: PeerName): boolean {
-    const listing = this.context.directory.sightings.get(peer)?.listing
-    return listing !== undefined && listing.broadcasts !== 0 && !listing.isUnreadable
+  expectsOffset(peer: PeerName): boolean {
+    const registration = this.context.directory.views.get(peer)?.registration
+    return registration !== undefined && registration.broadcasts !== 0 && !registration.isUnreadable
   }
 
   /** The live peers that broadcast, and have not yet told this node how many broadcasts came before. */
   get awaitedPeers(): PeerName[] {
     const { directory } = this.context
-    const hasGreeted = (peer: PeerName): boolean => {
-      const listing = directory.sightings.get(peer)?.listing
-      if (listing === undefined || !this.expectsGreeting(peer)) return true
-      return (this.#progress.get(keyOf(peer, listing.endpointId))?.broadcasts ?? 0) > 0
+    const hasOffset = (peer: PeerName): boolean => {
+      const registration = directory.views.get(peer)?.registration
+      if (registration === undefined || !this.expectsOffset(peer)) return true
+      return (this.#progress.get(keyOf(peer, registration.endpointId))?.broadcasts ?? 0) > 0
     }
-    return [...directory.livePeers].filter((peer) => !hasGreeted(peer))
+    return [...directory.livePeers].filter((peer) => !hasOffset(peer))
   }
 
   /** Emits when this node awaits no greeting. */
-  greeted$(): Observable<unknown> {
-    return merge(this.context.directory.peers$, this.#greetings).pipe(filter(() => this.awaitedPeers.length === 0))
+  offsetsKnown$(): Observable<unknown> {
+    return merge(this.context.directory.peers$, this.#offsetArrivals).pipe(filter(() => this.awaitedPeers.length === 0))
   }
 
   /** Takes the number of the broadcasts that an endpoint has made so far. Returns how many of them this node has newly missed. */
@@ -128,49 +128,49 @@ export class Inbox {
 
   accept(channel: Channel): ChannelEvents {
     const helloTimeout = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
-    const connection: Connection = { channel, sender: undefined, helloTimeout, unconfirmedBytes: 0, confirmedMs: 0 }
+    const connection: IncomingConnection = { channel, sender: undefined, helloTimeout, unackedBytes: 0, ackedMs: 0 }
     this.#open.add(connection)
     return {
       received: (frame) => this.#read(connection, frame),
-      receiving: () => this.#confirmProgress(connection),
+      receiving: () => this.#ackProgress(connection),
       drained: () => undefined,
-      closed: () => this.#release(connection),
+      closed: () => this.#dispose(connection),
     }
   }
 
-  confirmAll(): void {
-    this.#plannedConfirmations?.unsubscribe()
-    this.#plannedConfirmations = undefined
-    for (const connection of this.#open) if (connection.unconfirmedBytes > 0) this.#confirm(connection)
+  ackAll(): void {
+    this.#delayedAck?.unsubscribe()
+    this.#delayedAck = undefined
+    for (const connection of this.#open) if (connection.unackedBytes > 0) this.#ack(connection)
   }
 
   close(): void {
-    this.confirmAll()
+    this.ackAll()
     for (const connection of this.#open) this.#end(connection)
   }
 
-  #read(connection: Connection, frame: Buffer): void {
+  #read(connection: IncomingConnection, frame: Buffer): void {
     const { directory, scheduler } = this.context
     const { sender, channel } = connection
     const envelopes = envelopesIn(frame)
-    if (sender === undefined) return this.#greet(connection, envelopes[0])
+    if (sender === undefined) return this.#handshake(connection, envelopes[0])
     if (directory.find(channel.peer) === undefined) directory.connected(channel.peer, sender.endpoint)
     const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
-    const hadGreeted = sender.progress.broadcasts > 0
-    connection.unconfirmedBytes += frame.length
+    const hadOffset = sender.progress.broadcasts > 0
+    connection.unackedBytes += frame.length
     for (const envelope of envelopes) {
       this.#take(channel.peer, sender, envelope, isCurrent)
       if (!this.#open.has(connection)) return // a subscriber has closed the node
     }
-    if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
-    else this.#plannedConfirmations ??= scheduler.schedule(() => this.confirmAll(), confirmAfterMs)
+    if (connection.unackedBytes >= fullFrameBytes) this.#ack(connection)
+    else this.#delayedAck ??= scheduler.schedule(() => this.ackAll(), ackDelayMs)
     // After the whole frame, because a node that leaves may stop at once.
-    if (!hadGreeted && sender.progress.broadcasts > 0) this.#greetings.next()
+    if (!hadOffset && sender.progress.broadcasts > 0) this.#offsetArrivals.next()
   }
 
   /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
   #take(peer: PeerName, sender: SendingEndpoint, envelope: ReceivedEnvelope, isCurrent: boolean): void {
-    if (envelope.kind === 'hello' || envelope.kind === 'confirm') throw new Error(`an unexpected ${envelope.kind}`)
+    if (envelope.kind === 'hello' || envelope.kind === 'ack') throw new Error(`an unexpected ${envelope.kind}`)
     if (envelope.kind === 'skip') return this.#skip(peer, sender, envelope)
     sender.progress.nextNumber += 1
     switch (envelope.kind) {
@@ -187,8 +187,8 @@ export class Inbox {
     }
   }
 
-  #deliver(peer: PeerName, message: Message): void {
-    if (this.context.gossip.statusDetails.waitsFor !== undefined) this.#keep(peer, message)
+  #deliver(peer: PeerName, message: MessageEnvelope): void {
+    if (this.context.gossip.statusDetails.waitsFor !== undefined) this.#buffer(peer, message)
     if (!this.subscribers.isObserved(message.topic)) return
     inEmptyContext(() => {
       const received = this.#decode(peer, message)
@@ -196,18 +196,21 @@ export class Inbox {
     })
   }
 
-  #keep(peer: PeerName, message: Message): void {
+  #buffer(peer: PeerName, message: MessageEnvelope): void {
     this.#earlyArrivals += 1
-    if (this.#earlyArrivals <= maxKeptMessages) this.#kept.push({ peer, message })
-    if (this.#earlyArrivals !== maxKeptMessages + 1) return
+    if (this.#earlyArrivals <= maxBufferedMessages) this.#buffered.push({ peer, message })
+    if (this.#earlyArrivals !== maxBufferedMessages + 1) return
     const explanation =
-      `more than ${maxKeptMessages} messages have arrived while the application starts: ` +
+      `more than ${maxBufferedMessages} messages have arrived while the application starts: ` +
       'a subscriber that comes later misses the further ones; subscribe earlier'
     this.context.keys.report({ kind: 'messages-missed', peer, message: explanation })
   }
 
   /** Returns `undefined` for a value that fails validation, and reports it. */
-  #decode(peer: PeerName, { topic, body: { value: json, headers } }: Message): ReceivedMessage<unknown> | undefined {
+  #decode(
+    peer: PeerName,
+    { topic, body: { value: json, headers } }: MessageEnvelope,
+  ): ReceivedMessage<unknown> | undefined {
     try {
       const value = this.context.topics.decode(topic, 'request', json)
       return headers === undefined ? { peer, value } : { peer, value, headers }
@@ -227,14 +230,14 @@ export class Inbox {
     if (count > 0) this.context.losses.missed({ peer, count })
   }
 
-  #progressOf(key: string): Progress {
+  #progressOf(key: string): ReceiveProgress {
     const open = [...this.#open].find(({ sender }) => sender?.key === key)?.sender?.progress
     const progress = open ?? this.#progress.get(key) ?? { queueId: 0, nextNumber: 0, messages: 0, broadcasts: 0 }
     this.#progress.set(key, progress)
     return progress
   }
 
-  #greet(connection: Connection, hello: ReceivedEnvelope | undefined): void {
+  #handshake(connection: IncomingConnection, hello: ReceivedEnvelope | undefined): void {
     if (hello?.kind !== 'hello') throw new Error('a connection must begin with a hello')
     const { from: endpointId, to, queueId, host, port } = hello
     if (!isDialable({ host, port })) throw new Error('a hello must contain the address of its sender')
@@ -251,32 +254,31 @@ export class Inbox {
     connection.helloTimeout.unsubscribe()
     connection.sender = { key, endpoint, progress }
     directory.connected(peer, endpoint)
-    this.#confirm(connection)
+    this.#ack(connection)
     if (!wasDiscarded) return
     this.calls.interrupt(peer, 'the peer had given up this node')
     this.context.losses.missed({ peer, count: undefined })
   }
 
-  #confirmProgress(connection: Connection): void {
-    if (this.context.scheduler.now() - connection.confirmedMs >= repeatAfterMs) this.#confirm(connection)
+  #ackProgress(connection: IncomingConnection): void {
+    if (this.context.scheduler.now() - connection.ackedMs >= repeatAfterMs) this.#ack(connection)
   }
 
-  #confirm(connection: Connection): void {
+  #ack(connection: IncomingConnection): void {
     const { channel, sender } = connection
     if (sender === undefined) return
-    connection.confirmedMs = this.context.scheduler.now()
-    connection.unconfirmedBytes = 0
+    connection.ackedMs = this.context.scheduler.now()
+    connection.unackedBytes = 0
     // Confirmations fill the buffers only if the sender never reads them.
-    if (!channel.write(frameOf([encode({ kind: 'confirm', number: sender.progress.nextNumber })])))
-      this.#end(connection)
+    if (!channel.write(frameOf([encode({ kind: 'ack', number: sender.progress.nextNumber })]))) this.#end(connection)
   }
 
-  #end(connection: Connection): void {
+  #end(connection: IncomingConnection): void {
     connection.channel.end()
-    this.#release(connection)
+    this.#dispose(connection)
   }
 
-  #release(connection: Connection): void {
+  #dispose(connection: IncomingConnection): void {
     const { channel, sender, helloTimeout } = connection
     helloTimeout.unsubscribe()
     const wasOpen = this.#open.delete(connection)

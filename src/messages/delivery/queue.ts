@@ -2,15 +2,15 @@ import type { Envelope } from './envelope.js'
 import { encode, type Encoded, fullFrameBytes } from './frame.js'
 
 /** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
-export interface Parcel {
+export interface OutgoingEnvelope {
   readonly encoded: Encoded
   readonly kind: Envelope['kind']
   /** The topic of a message; `undefined` for the envelopes of calls. */
   readonly topic: string | undefined
   /** Whether the message goes to all peers, or to a list of them. */
-  readonly isToMany: boolean
+  readonly isMulticast: boolean
   /** How many queues hold it. */
-  holders: number
+  refCount: number
 }
 
 /** A place in a queue. */
@@ -21,10 +21,10 @@ interface Position {
 }
 
 /** A parcel in one queue. */
-export interface Entry extends Position {
-  readonly queue: Queue
+export interface QueueEntry extends Position {
+  readonly queue: SendQueue
   /** `undefined` once it is confirmed or dropped. */
-  parcel: Parcel | undefined
+  outgoing: OutgoingEnvelope | undefined
   /** While this is `false`, the peer has certainly not seen the envelope. */
   wasWritten: boolean
 }
@@ -39,11 +39,11 @@ const overheadBytes = 100
  * receiver computes how many messages it has missed. Broadcasts count from the start of the sender, so the receiver also learns of those
  * that were never queued for it.
  */
-export class Queue {
+export class SendQueue {
   bytes = 0
   nextNumber = 0
-  confirmedNumber = 0
-  readonly #entries: Entry[] = []
+  ackedNumber = 0
+  readonly #entries: QueueEntry[] = []
   #messages = 0
   #broadcasts = 0
   /** The number that the receiver expects next on the current connection, and the index of the next entry to write. */
@@ -53,30 +53,30 @@ export class Queue {
   /** @param total The size of all queues of the node, in which a shared parcel counts once. */
   constructor(private readonly total: { bytes: number }) {}
 
-  get isSettled(): boolean {
-    return this.confirmedNumber === this.nextNumber
+  get isFullyAcked(): boolean {
+    return this.ackedNumber === this.nextNumber
   }
 
-  add(parcel: Parcel): Entry {
+  add(outgoing: OutgoingEnvelope): QueueEntry {
     const entry = {
       queue: this,
       number: this.nextNumber,
       messagesBefore: this.#messages,
       broadcastsBefore: this.#broadcasts,
-      parcel,
+      outgoing,
       wasWritten: false,
     }
-    this.count(parcel)
-    const bytes = parcel.encoded.bytes + overheadBytes
+    this.count(outgoing)
+    const bytes = outgoing.encoded.bytes + overheadBytes
     this.#entries.push(entry)
     this.bytes += bytes
-    if (parcel.holders === 0) this.total.bytes += bytes
-    parcel.holders += 1
+    if (outgoing.refCount === 0) this.total.bytes += bytes
+    outgoing.refCount += 1
     return entry
   }
 
   /** Gives a parcel its number. Without an entry, it becomes a gap. */
-  count({ kind }: Parcel): void {
+  count({ kind }: OutgoingEnvelope): void {
     this.nextNumber += 1
     if (kind === 'message') this.#messages += 1
     if (kind === 'broadcast') this.#broadcasts += 1
@@ -90,32 +90,32 @@ export class Queue {
   }
 
   /** Frees an entry, so that it is never written again. */
-  drop(entry: Entry): void {
-    const { parcel } = entry
-    if (parcel === undefined) return
-    const bytes = parcel.encoded.bytes + overheadBytes
-    entry.parcel = undefined
+  drop(entry: QueueEntry): void {
+    const { outgoing } = entry
+    if (outgoing === undefined) return
+    const bytes = outgoing.encoded.bytes + overheadBytes
+    entry.outgoing = undefined
     this.bytes -= bytes
-    parcel.holders -= 1
-    if (parcel.holders === 0) this.total.bytes -= bytes
+    outgoing.refCount -= 1
+    if (outgoing.refCount === 0) this.total.bytes -= bytes
   }
 
-  dropAll(): Parcel[] {
-    const parcels = this.#entries.flatMap(({ parcel }) => parcel ?? [])
+  dropAll(): OutgoingEnvelope[] {
+    const envelopes = this.#entries.flatMap(({ outgoing }) => outgoing ?? [])
     for (const entry of this.#entries.splice(0)) this.drop(entry)
     this.#writtenEntries = 0
-    return parcels
+    return envelopes
   }
 
   /** Frees the entries below a number. Returns whether the number is new. Throws if it was never given out. */
-  confirm(number: number): boolean {
-    if (number > this.nextNumber) throw new Error('the peer confirms more messages than it was sent')
-    if (number <= this.confirmedNumber) return false
+  ack(number: number): boolean {
+    if (number > this.nextNumber) throw new Error('the peer acknowledges more messages than it was sent')
+    if (number <= this.ackedNumber) return false
     const firstKept = this.#entries.findIndex((entry) => entry.number >= number)
-    const confirmed = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)
-    for (const entry of confirmed) this.drop(entry)
-    this.#writtenEntries = Math.max(0, this.#writtenEntries - confirmed.length)
-    this.confirmedNumber = number
+    const acked = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)
+    for (const entry of acked) this.drop(entry)
+    this.#writtenEntries = Math.max(0, this.#writtenEntries - acked.length)
+    this.ackedNumber = number
     return true
   }
 
@@ -138,13 +138,13 @@ export class Queue {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
         // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
-        if (this.#writtenNumber <= this.confirmedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
+        if (this.#writtenNumber <= this.ackedNumber) push(skipTo(this.#nextPosition), this.nextNumber)
         break
       }
       this.#writtenEntries += 1
-      if (entry.parcel === undefined) continue
+      if (entry.outgoing === undefined) continue
       if (entry.number > this.#writtenNumber) push(skipTo(entry), entry.number)
-      push(entry.parcel.encoded, entry.number + 1)
+      push(entry.outgoing.encoded, entry.number + 1)
       entry.wasWritten = true
     }
     return frame

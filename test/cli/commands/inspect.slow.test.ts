@@ -14,7 +14,7 @@ import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
 import { recordsName } from '../../../src/jobs/records.js'
 import { spaceOf } from '../../../src/shared-map/context.js'
-import { announcementKey, announcementOf } from '../../../src/shared-map/format.js'
+import { replicaKey, mapRegistrationOf } from '../../../src/shared-map/format.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -271,7 +271,7 @@ describe('with the format of a later release', () => {
 
   test('map and top name both versions of a holder', async () => {
     const ada = await startNode('ada')
-    for (const name of ['flags', recordsName]) spaceOf(ada, name).set(announcementKey, { format: 2 })
+    for (const name of ['flags', recordsName]) spaceOf(ada, name).set(replicaKey, { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
     await expectSentence(['map', 'flags', ...flags], 'has version 2 of the format "shared-map"')
     expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
@@ -453,15 +453,15 @@ describe('set and delete with --map', () => {
   test('fail if a live peer does not confirm the write', async () => {
     const { ada, flags, seeds } = await twoHolders()
     const silent = await startNode('cem', { seeds })
-    spaceOf(silent, 'flags').set(announcementKey, announcementOf(1))
+    spaceOf(silent, 'flags').set(replicaKey, mapRegistrationOf(1))
     await firstValueFrom(
       spaceOf(ada, 'flags')
-        .values$(announcementKey)
+        .values$(replicaKey)
         .pipe(filter((ids) => ids.has('cem'))),
     )
     await expectSentence(
       ['set', 'beta=true', ...flags],
-      '1 of 2 peers hold them after 10000 ms; no confirmation from cem',
+      '1 of 2 peers hold them after 10000 ms; no acknowledgement from cem',
     )
   })
 

@@ -43,12 +43,12 @@ export const broadcasts: Workload = {
     // A small queue overflows during a long fault, which gives gaps with a count.
     const isSmall = history.dice.one([false, true])
     // A peak would fill it without any fault of the receiver.
-    const maxUnconfirmedBytes = isSmall && history.plan.fault.kind !== 'peak' ? 24_000 : undefined
+    const maxUnackedBytes = isSmall && history.plan.fault.kind !== 'peak' ? 24_000 : undefined
     return {
       start: (process) => {
         const log = { process, readyMs: Infinity, sentMs: [], seen: [] }
         logs.push(log)
-        return start(history, log, maxUnconfirmedBytes)
+        return start(history, log, maxUnackedBytes)
       },
       check: () => {
         for (const receiver of logs) {
@@ -60,9 +60,9 @@ export const broadcasts: Workload = {
   },
 }
 
-const start = (history: History, log: Log, maxUnconfirmedBytes: number | undefined): Application => {
+const start = (history: History, log: Log, maxUnackedBytes: number | undefined): Application => {
   const { process, sentMs, seen } = log
-  const messages = createMessages(process.gossip, { namespace: 'broadcasts', maxUnconfirmedBytes })
+  const messages = createMessages(process.gossip, { namespace: 'broadcasts', maxUnackedBytes })
   const see = (event: Broadcast | Gap): void => {
     seen.push({ ...event, atMs: history.nowMs })
     history.trace(process, `sees ${JSON.stringify(event)}`)

@@ -1,13 +1,13 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { linkOf, type Route } from '../../../src/integrations/nestjs/microservices/link.js'
+import { brokerOf, type Route } from '../../../src/integrations/nestjs/microservices/broker.js'
 
 const twoNodes = (...published: Route[]) => {
   const cluster = new SimulatedCluster()
   const [caller, service] = cluster.startMany(['caller', 'service'])
-  const serviceRoutes = linkOf(service, {})
+  const serviceRoutes = brokerOf(service, {})
   const withdrawals = published.map((route) => serviceRoutes.publish(route))
   cluster.advanceBy(3000)
-  return { cluster, withdrawals, routes: linkOf(caller, {}) }
+  return { cluster, withdrawals, routes: brokerOf(caller, {}) }
 }
 
 test.each([

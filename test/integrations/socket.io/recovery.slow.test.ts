@@ -454,7 +454,7 @@ describe('a client recovers', () => {
   })
 
   test('with more missed events than one message can hold', async () => {
-    const { client, a, b } = await start({ maxPayloadBytes: 8192, maxUnconfirmedBytes: 65_536 })
+    const { client, a, b } = await start({ maxPayloadBytes: 8192, maxUnackedBytes: 65_536 })
     client.drop()
     for (let i = 0; i < 100; i++) a.local.emit('x', 'x'.repeat(1000))
     expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
@@ -549,7 +549,7 @@ describe('a client is not recovered', () => {
   })
 
   test('if its server has missed events while it was connected, and it learns of that at once', async () => {
-    const { client, a, c } = await start({ maxUnconfirmedBytes: 4096 })
+    const { client, a, c } = await start({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
     await site.until(() => !client.socket.connected)
     expect(await site.reconnect(client, a)).toBe(false)

@@ -128,8 +128,8 @@ describe('servers that come and go', () => {
     expect(site.diagnostics.map(({ kind }) => kind)).toContain('messages-lost')
   })
 
-  test('a burst beyond maxUnconfirmedBytes causes a diagnostic on the sender and on the receivers', async () => {
-    const [a] = await start({ maxUnconfirmedBytes: 4096 })
+  test('a burst beyond maxUnackedBytes causes a diagnostic on the sender and on the receivers', async () => {
+    const [a] = await start({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))
     await site.advance(100)
     expect(new Set(site.diagnostics.map(({ kind }) => kind))).toEqual(new Set(['messages-lost', 'messages-missed']))
@@ -149,7 +149,7 @@ describe('bursts', () => {
   test('messages that the application loses disconnect no client', async () => {
     const [a, b] = await start({ recovery: {} })
     const client = await site.connect(b)
-    const sender = createMessages(a.gossip, { maxUnconfirmedBytes: 65_536 })
+    const sender = createMessages(a.gossip, { maxUnackedBytes: 65_536 })
     const receiver = createMessages(b.gossip)
     const gap = jest.fn()
     receiver.gaps$.subscribe(gap)

@@ -7,7 +7,7 @@ import { messageOf } from '../../../lib/show.js'
 import { type Messages, RequestError } from '../../../messages/index.js'
 import { type GossipFeatureOptions, optionsToken } from '../options.js'
 import { GossipService } from '../services.js'
-import { type GossipStatus, type Link, linkOf, queueTopic, rpcErrorCode, writePacket } from './link.js'
+import { type GossipStatus, type Broker, brokerOf, queueTopic, rpcErrorCode, writePacket } from './broker.js'
 
 type Pattern = Parameters<ClientProxy['normalizePattern']>[0]
 
@@ -28,13 +28,13 @@ const connectTimeoutMs = 10_000
 @Injectable()
 export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, GossipStatus> {
   readonly #logger = new Logger(GossipClient.name)
-  readonly #link: Link
+  readonly #broker: Broker
   readonly #openCalls = new Set<(packet: WritePacket) => void>()
   #connected: Promise<void> | undefined
 
   constructor(@Inject(GossipService) gossip: GossipService, @Inject(optionsToken) options: GossipFeatureOptions) {
     super()
-    this.#link = linkOf(gossip, options)
+    this.#broker = brokerOf(gossip, options)
     gossip.status$.subscribe({ complete: () => this._status$.next('disconnected') })
   }
 
@@ -59,7 +59,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   /** Returns the messages of the transport, for example to follow their `lost$`. */
   // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- Nest's signature
   unwrap<T = Messages>(): T {
-    return this.#link.messages as T
+    return this.#broker.messages as T
   }
 
   protected publish(packet: ReadPacket<unknown>, callback: (packet: WritePacket) => void): () => void {
@@ -77,11 +77,11 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
 
   /** Like Nest's own clients, this does not wait for the handlers. */
   protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
-    const { messages } = this.#link
+    const { messages } = this.#broker
     const { subject, json } = this.#encode(packet)
     const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
     const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
-    const matching = this.#link.matching(subject)
+    const matching = this.#broker.matching(subject)
     if (matching.length === 0) log('There is no matching event handler defined in the cluster')
     const broadcasts = new Set(matching.length === 0 ? [subject] : []) // gossip may not show a new handler yet
     const queues = new Set<string>()
@@ -95,7 +95,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 
   async #connect(): Promise<void> {
-    const { messages, keys } = this.#link
+    const { messages, keys } = this.#broker
     try {
       await from(messages.ready())
         .pipe(timeout({ first: connectTimeoutMs, scheduler: keys.scheduler, with: notJoined }))
@@ -119,13 +119,13 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
    */
   #call$(packet: ReadPacket<unknown>): Observable<string> {
     const { subject, json } = this.#encode(packet)
-    const link = this.#link
+    const broker = this.#broker
     const headers = packet.metadata
-    const findTopic = (): string | undefined => link.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
-    const replies$ = (topic: string): Observable<string> => link.messages.streamAny(topic, json, { headers })
+    const findTopic = (): string | undefined => broker.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
+    const replies$ = (topic: string): Observable<string> => broker.messages.streamAny(topic, json, { headers })
     const topic = findTopic()
     if (topic !== undefined) return replies$(topic)
-    return link.changes$.pipe(
+    return broker.changes$.pipe(
       filterMap(findTopic),
       take(1),
       startWith(subject),

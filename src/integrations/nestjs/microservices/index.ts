@@ -5,5 +5,5 @@
  * @module
  */
 export { GossipClient } from './client.js'
-export type { GossipStatus } from './link.js'
+export type { GossipStatus } from './broker.js'
 export { GossipContext, gossipTransport, type GossipTransportOptions } from './server.js'

@@ -21,11 +21,11 @@ import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TypedMessages } from '../messages/index.js'
 import type { MapContext } from './context.js'
-import { type Entry, takeSlice, valueAt } from './entries.js'
-import type { Holder, Holders, NewcomerSource } from './holders.js'
+import { type MapEntry, takeSlice, valueAt } from './entries.js'
+import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
 import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
-import { type Requests, requestSchemaOf, type Responder } from './requests.js'
-import { buckets } from './store.js'
+import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
+import { buckets } from './entry-table.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
@@ -35,21 +35,21 @@ const probeTimeoutMs = 2000
  * For the requests that move entries. A late one is still on its way, so a repetition would only add its bytes to a busy link. Messages
  * end a request much earlier if its peer has gone, or confirms nothing.
  */
-const patiently: RequestOptions = { timeoutMs: 300_000 }
+const transferOptions: RequestOptions = { timeoutMs: 300_000 }
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
 
 /** The result of a comparison. */
-export interface Compared {
+export interface Comparison {
   /** Whether the holder has a full copy. It tells that only after an introduction. */
   readonly hasFullCopy: boolean
 }
 
 /**
  * Makes the requests to other holders, and answers theirs. Each stream makes one attempt, and errors if a request fails or the holder
- * has restarted. `Holders` repeats them.
+ * has restarted. `MapReplicaSet` repeats them.
  */
-export class Exchange {
+export class MapRpc {
   /** Whether the store is a full copy, or the map began here. Only a full copy brings the dead entries that are in no hash. */
   hasFullCopy = false
   /**
@@ -57,7 +57,7 @@ export class Exchange {
    * busy node might never finish.
    */
   readonly #uncopied = new Set(buckets)
-  readonly #messages: TypedMessages<Requests>
+  readonly #messages: TypedMessages<MapRequests>
   /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
   readonly #hasLargePull = new BehaviorSubject(false)
   /** The pulls in flight arrive together, and so do their responses. Each is the work of one turn. */
@@ -67,13 +67,13 @@ export class Exchange {
 
   constructor(
     private readonly context: MapContext,
-    private readonly holders: Holders,
+    private readonly replicaSet: MapReplicaSet,
   ) {
-    const { gossip, name, space, id: ownId, store } = context
+    const { gossip, name, space, id: ownId, table } = context
     const schema = requestSchemaOf(() => space.clock().wallMs)
     this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema })
     this.#nextTurn$ = nextTurn$(1, space.scheduler)
-    this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(store, request)))))
+    this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(table, request)))))
     this.#messages.answer('confirm', (entries, { peer }) => {
       const winners = this.#merge(entries, peer)
       return this.#response({ entries: takeSlice(winners.values()) })
@@ -87,14 +87,14 @@ export class Exchange {
 
   /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
   answerComparisons(): void {
-    const { store } = this.context
+    const { table } = this.context
     this.#messages.answer('compare', ({ root, id }, { peer }) => {
-      const hashes = root === store.root ? {} : { hashes: Buffer.from(store.hashes) }
+      const hashes = root === table.root ? {} : { hashes: Buffer.from(table.hashes) }
       if (id === undefined) return this.#response(hashes)
       const known = this.hasFullCopy
-        ? { holders: this.holders.newcomers, forgottenMs: store.forgottenMs }
-        : { holders: this.holders.firstHand }
-      this.#welcome({ name: peer, id }, 'itself')
+        ? { replicas: this.replicaSet.joiners, purgedUntilMs: table.purgedUntilMs }
+        : { replicas: this.replicaSet.directlyKnown }
+      this.#addJoiner({ name: peer, id }, 'direct')
       return this.#response({ ...hashes, ...known })
     })
   }
@@ -104,63 +104,68 @@ export class Exchange {
   }
 
   /** Emits when the holder has these entries or better ones. */
-  push$(holder: Holder, entries: readonly Entry[]): Observable<unknown> {
-    return this.#messages.request(holder.name, 'push', entries, patiently).pipe(tap((id) => checkId(holder, id)))
+  push$(replica: RemoteReplica, entries: readonly MapEntry[]): Observable<unknown> {
+    return this.#messages
+      .request(replica.name, 'push', entries, transferOptions)
+      .pipe(tap((id) => checkId(replica, id)))
   }
 
   /** Emits when the holder has fetched from this node all that it lacks. */
-  fetch$(holder: Holder): Observable<unknown> {
+  fetch$(replica: RemoteReplica): Observable<unknown> {
     return this.#messages
-      .request(holder.name, 'fetch', this.context.id, patiently)
-      .pipe(tap((id) => checkId(holder, id)))
+      .request(replica.name, 'fetch', this.context.id, transferOptions)
+      .pipe(tap((id) => checkId(replica, id)))
   }
 
   /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
-  confirm$(holder: Holder, entries: readonly Entry[], options = patiently): Observable<unknown> {
-    const response$ = this.#messages.request(holder.name, 'confirm', entries, options)
-    return response$.pipe(tap((response) => this.#take(holder, response)))
+  confirm$(replica: RemoteReplica, entries: readonly MapEntry[], options = transferOptions): Observable<unknown> {
+    const response$ = this.#messages.request(replica.name, 'confirm', entries, options)
+    return response$.pipe(tap((response) => this.#take(replica, response)))
   }
 
   /**
    * Emits when this node has all that the holder had at its response. The holder gets no entries.
    *
-   * With `introduces`, the holder counts this node as a holder from now on, and this node publishes its id.
+   * With `registers`, the holder counts this node as a holder from now on, and this node publishes its id.
    */
-  compare$(holder: Holder, { introduces = false } = {}): Observable<Compared> {
-    const { store, id } = this.context
-    const request = introduces ? { root: store.root, id } : { root: store.root }
+  compare$(replica: RemoteReplica, { registers = false } = {}): Observable<Comparison> {
+    const { table, id } = this.context
+    const request = registers ? { root: table.root, id } : { root: table.root }
     // This reads the current value, because an earlier subscriber may have begun the next large pull.
     const noLargePull$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
-    return this.#messages.request(holder.name, 'compare', request).pipe(
+    return this.#messages.request(replica.name, 'compare', request).pipe(
       tap((response) => {
-        this.#take(holder, response)
-        for (const other of response.holders ?? []) this.#welcome(other, 'hearsay')
+        this.#take(replica, response)
+        for (const other of response.replicas ?? []) this.#addJoiner(other, 'indirect')
       }),
       mergeMap((response) => {
-        const published$ = introduces ? this.holders.publish$() : EMPTY
-        const pulled$ = defer(() => this.#pullMissing$(holder, response))
-        const compared: Compared = { hasFullCopy: response.forgottenMs !== undefined }
-        return concat(published$, noLargePull$, pulled$).pipe(ignoreElements(), endWith(compared))
+        const registered$ = registers ? this.replicaSet.register$() : EMPTY
+        const pulled$ = defer(() => this.#pullMissing$(replica, response))
+        const comparison: Comparison = { hasFullCopy: response.purgedUntilMs !== undefined }
+        return concat(registered$, noLargePull$, pulled$).pipe(ignoreElements(), endWith(comparison))
       }),
     )
   }
 
-  #welcome(newcomer: Holder, source: NewcomerSource): void {
-    const probe$ = defer(() => this.confirm$(newcomer, [], { timeoutMs: probeTimeoutMs }))
-    this.holders.welcome(newcomer, source, probe$)
+  #addJoiner(joiner: RemoteReplica, source: JoinerSource): void {
+    const probe$ = defer(() => this.confirm$(joiner, [], { timeoutMs: probeTimeoutMs }))
+    this.replicaSet.addJoiner(joiner, source, probe$)
   }
 
   /** Takes a full copy if the holder has one and this node has none. Otherwise it pulls the buckets that differ. */
-  #pullMissing$(holder: Holder, { hashes, forgottenMs }: Requests['compare']['response']): Observable<unknown> {
-    const { store } = this.context
-    if (forgottenMs === undefined || this.hasFullCopy) {
-      return hashes === undefined ? EMPTY : this.#pull$(holder, store.bucketsDifferingFrom(hashes))
+  #pullMissing$(
+    replica: RemoteReplica,
+    { hashes, purgedUntilMs }: MapRequests['compare']['response'],
+  ): Observable<unknown> {
+    const { table } = this.context
+    if (purgedUntilMs === undefined || this.hasFullCopy) {
+      return hashes === undefined ? EMPTY : this.#pull$(replica, table.bucketsDifferingFrom(hashes))
     }
-    store.forgottenMs = Math.max(store.forgottenMs, forgottenMs)
+    table.purgedUntilMs = Math.max(table.purgedUntilMs, purgedUntilMs)
     const noteFullCopy = (): void => {
       this.hasFullCopy = true
     }
-    return this.#pull$(holder, buckets, this.#uncopied).pipe(tap({ complete: noteFullCopy }))
+    return this.#pull$(replica, buckets, this.#uncopied).pipe(tap({ complete: noteFullCopy }))
   }
 
   /**
@@ -168,14 +173,14 @@ export class Exchange {
    *
    * @param uncopied These buckets come even if their hashes are equal. The stream removes each one that has arrived.
    */
-  #pull$(holder: Holder, wanted: readonly number[], uncopied = new Set<number>()): Observable<unknown> {
+  #pull$(replica: RemoteReplica, wanted: readonly number[], uncopied = new Set<number>()): Observable<unknown> {
     const page$ = (remainder: Remainder) =>
       this.#messages
-        .request(holder.name, 'pull', pageRequestOf(this.context.store, remainder, uncopied), patiently)
+        .request(replica.name, 'pull', pageRequestOf(this.context.table, remainder, uncopied), transferOptions)
         .pipe(
           delayWhen(() => this.#nextTurn$),
           tap((response) => {
-            this.#take(holder, response)
+            this.#take(replica, response)
             for (const bucket of bucketsBefore(remainder, response.next)) uncopied.delete(bucket)
           }),
         )
@@ -194,40 +199,40 @@ export class Exchange {
   }
 
   /** Takes the time and the entries of a response. */
-  #take(holder: Holder, { id, wallMs, entries = [] }: Requests['confirm']['response']): void {
-    checkId(holder, id)
-    holder.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
-    this.#merge(entries, holder.name)
+  #take(replica: RemoteReplica, { id, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
+    checkId(replica, id)
+    replica.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
+    this.#merge(entries, replica.name)
   }
 
   /** Puts the entries of a peer into the store. Returns the entries of the store that have won over them. */
-  #merge(entries: readonly Entry[], peer: PeerName): Entry[] {
+  #merge(entries: readonly MapEntry[], peer: PeerName): MapEntry[] {
     if (this.hasFullCopy) this.#reportOutdated(entries, peer)
     this.#reportClockAhead(entries, peer)
-    const winners: Entry[] = []
+    const winners: MapEntry[] = []
     for (const entry of entries) {
-      const current = this.context.store.put(entry)
+      const current = this.context.table.put(entry)
       if (current.stamp !== entry.stamp || current.writerId !== entry.writerId) winners.push(current)
     }
     return winners
   }
 
   /** A full copy that lacks an old value has probably deleted it, and forgotten the deletion. */
-  #reportOutdated(entries: readonly Entry[], peer: PeerName): void {
-    const { store, space, name } = this.context
+  #reportOutdated(entries: readonly MapEntry[], peer: PeerName): void {
+    const { table, space, name } = this.context
     const { wallMs } = space.clock()
-    const isOld = (entry: Entry) => entry.stamp / 1000 <= store.forgottenMs && valueAt(entry, wallMs) !== undefined
-    const returning = entries.filter((entry) => isOld(entry) && store.get(entry.key) === undefined)
+    const isOld = (entry: MapEntry) => entry.stamp / 1000 <= table.purgedUntilMs && valueAt(entry, wallMs) !== undefined
+    const returning = entries.filter((entry) => isOld(entry) && table.get(entry.key) === undefined)
     const key = returning[0]?.key
     if (key === undefined) return
     const message = `${peer} brings ${returning.length} old entries into the shared map "${name}", such as ${show(key)}; they may be deleted ones, because this node has forgotten deletions from that time`
     space.report({ kind: 'map-outdated', message, peer, key, count: returning.length })
   }
 
-  #reportClockAhead(entries: readonly Entry[], peer: PeerName): void {
+  #reportClockAhead(entries: readonly MapEntry[], peer: PeerName): void {
     const { space, name } = this.context
     const { wallMs } = space.clock()
-    const aheadMs = ({ stamp }: Entry): number => stamp / 1000 - wallMs
+    const aheadMs = ({ stamp }: MapEntry): number => stamp / 1000 - wallMs
     const ahead = entries.find((entry) => aheadMs(entry) > maxAheadMs && !this.#writersAhead.has(entry.writerId))
     if (ahead === undefined) return
     this.#writersAhead.add(ahead.writerId)
@@ -239,6 +244,6 @@ export class Exchange {
 }
 
 /** A later process of the same name knows nothing of earlier requests. */
-const checkId = (holder: Holder, id: number): void => {
-  if (id !== holder.id) throw new Error(`${holder.name} has restarted`)
+const checkId = (replica: RemoteReplica, id: number): void => {
+  if (id !== replica.id) throw new Error(`${replica.name} has restarted`)
 }

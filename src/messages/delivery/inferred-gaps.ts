@@ -19,9 +19,9 @@ import { filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import type { MessagesContext } from '../context.js'
 import type { Gap } from '../types.js'
-import { hasSaidGoodbye, type SightingChange } from './directory.js'
+import { hasDeregistered, type PeerViewChange } from './directory.js'
 import type { Inbox } from './inbox.js'
-import { isSameListing } from './listing.js'
+import { isSameRegistration } from './registration.js'
 
 /** Gossip may tell of a sender's end before its last frames arrive. If they take even longer, the gap is needless, and harms nothing. */
 const lastFramesMs = 3000
@@ -29,35 +29,39 @@ const lastFramesMs = 3000
 const possibleGap = (peer: PeerName | undefined): Gap => ({ peer, count: undefined })
 
 /** @param longAbsenceMs A node that is cut off for less time learns of all senders that have started and ended meanwhile. */
-export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenceMs: number): Observable<Gap> => {
+export const inferredGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenceMs: number): Observable<Gap> => {
   const { gossip, directory, scheduler } = context
   const lastFrames$ = timer(lastFramesMs, scheduler)
   const readyMs = scheduler.now()
 
-  const afterGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
-    if (now === undefined || !hasSaidGoodbye(now)) return EMPTY
+  const afterDeregistration$ = ({ peer, before, now }: PeerViewChange): Observable<Gap> => {
+    if (now === undefined || !hasDeregistered(now)) return EMPTY
     // Messages that were closed already are settled, or have ended before this node was ready.
-    if (now.listing?.isClosed === true && isSameListing(now.listing, before?.listing)) return EMPTY
+    if (now.registration?.isClosed === true && isSameRegistration(now.registration, before?.registration)) return EMPTY
     // A node may hear only now of a sender that had left before the node was ready.
     if (directory.leftAgoMs(peer) > scheduler.now() - readyMs) return EMPTY
     return lastFrames$.pipe(
       filterMap(() => {
         // The final number may arrive after the goodbye, but it must be that of the same endpoint.
-        const latest = directory.sight(peer)
-        const final = hasSaidGoodbye(latest) ? latest?.listing : undefined
-        const listing = now.listing === undefined || now.listing.endpointId === final?.endpointId ? final : now.listing
-        if (listing === undefined) return undefined
-        const { endpointId, broadcasts } = listing
+        const latest = directory.viewOf(peer)
+        const final = hasDeregistered(latest) ? latest?.registration : undefined
+        const registration =
+          now.registration === undefined || now.registration.endpointId === final?.endpointId ? final : now.registration
+        if (registration === undefined) return undefined
+        const { endpointId, broadcasts } = registration
         const count = broadcasts === null ? undefined : inbox.settleBroadcasts(peer, endpointId, broadcasts)
         return count === 0 ? undefined : { peer, count }
       }),
     )
   }
 
-  const withoutGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
-    if (before === undefined || hasSaidGoodbye(before)) return EMPTY
-    const endpointId = before.listing?.endpointId
-    if (now?.generation === before.generation && (endpointId ?? now.listing?.endpointId) === now.listing?.endpointId)
+  const withoutDeregistration$ = ({ peer, before, now }: PeerViewChange): Observable<Gap> => {
+    if (before === undefined || hasDeregistered(before)) return EMPTY
+    const endpointId = before.registration?.endpointId
+    if (
+      now?.generation === before.generation &&
+      (endpointId ?? now.registration?.endpointId) === now.registration?.endpointId
+    )
       return EMPTY
     // A process keeps its endpoint when it only raises its generation.
     const hasEnded = (): boolean =>
@@ -65,9 +69,9 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
     return lastFrames$.pipe(filterMap(() => (hasEnded() ? possibleGap(peer) : undefined)))
   }
 
-  const duringFailure$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
-    if (now?.status !== 'failed' || before?.status === 'failed' || hasSaidGoodbye(now)) return EMPTY
-    const end$ = directory.sighted$.pipe(
+  const duringFailure$ = ({ peer, before, now }: PeerViewChange): Observable<Gap> => {
+    if (now?.status !== 'failed' || before?.status === 'failed' || hasDeregistered(now)) return EMPTY
+    const end$ = directory.viewChanges$.pipe(
       filter((next) => next.peer === peer && next.now?.status !== 'failed'),
       take(1),
     )
@@ -79,19 +83,24 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
   }
 
   /** No broadcast of a peer with another format arrives. */
-  const ofOtherFormat$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
-    const isNew = now?.listing?.endpointId !== before?.listing?.endpointId
-    return isNew && directory.formatFault(peer) !== undefined ? of(possibleGap(peer)) : EMPTY
+  const ofOtherFormat$ = ({ peer, before, now }: PeerViewChange): Observable<Gap> => {
+    const isNew = now?.registration?.endpointId !== before?.registration?.endpointId
+    return isNew && directory.incompatibility(peer) !== undefined ? of(possibleGap(peer)) : EMPTY
   }
 
   const ownPauses$ = gossip.heartbeats$.pipe(
     timeInterval(scheduler),
     filterMap(({ interval }) => (interval >= longAbsenceMs ? possibleGap(undefined) : undefined)),
   )
-  const known = [...directory.sightings].map(([peer, now]): SightingChange => ({ peer, before: undefined, now }))
-  const changes$ = directory.sighted$.pipe(
+  const known = [...directory.views].map(([peer, now]): PeerViewChange => ({ peer, before: undefined, now }))
+  const changes$ = directory.viewChanges$.pipe(
     mergeMap((change) =>
-      merge(afterGoodbye$(change), withoutGoodbye$(change), duringFailure$(change), ofOtherFormat$(change)),
+      merge(
+        afterDeregistration$(change),
+        withoutDeregistration$(change),
+        duringFailure$(change),
+        ofOtherFormat$(change),
+      ),
     ),
   )
   return merge(ownPauses$, ...known.map(duringFailure$), ...known.map(ofOtherFormat$), changes$)

@@ -54,17 +54,17 @@ const matches = (pattern: string, subject: string): boolean => {
 
 const hasWildcard = (pattern: string): boolean => /(^|\.)(\*(\.|$)|>$)/.test(pattern)
 
-const links = new WeakMap<Gossip, Link>()
+const brokers = new WeakMap<Gossip, Broker>()
 
 /** Opens the namespace on first use, so that an application without microservices has none. It closes with the node. */
-export const linkOf = (gossip: Gossip, options: GossipFeatureOptions): Link => {
-  const link = links.get(gossip) ?? new Link(gossip, options)
-  links.set(gossip, link)
-  return link
+export const brokerOf = (gossip: Gossip, options: GossipFeatureOptions): Broker => {
+  const broker = brokers.get(gossip) ?? new Broker(gossip, options)
+  brokers.set(gossip, broker)
+  return broker
 }
 
 /** The messages of the transport, and the handlers of all processes as a broker would know them. Each pattern of a process is one key. */
-export class Link {
+export class Broker {
   readonly messages: Messages
   readonly keys: Namespace
   readonly #changes = new Subject<void>()
@@ -97,7 +97,7 @@ export class Link {
   }
 
   /** Completes when all live peers have the routes that this process has published. */
-  announce$(): Observable<never> {
+  routesPropagated$(): Observable<never> {
     return introduce$(this.gossip, this.keys)
   }
 

@@ -15,11 +15,11 @@ import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
 import type { BroadcastOptions } from '../types.js'
 import type { Connector } from './connector.js'
-import { type CallEnvelope, isMessage, type Message } from './envelope.js'
+import { type CallEnvelope, isMessage, type MessageEnvelope } from './envelope.js'
 import { type Binaries, encode, type Encoded, frameOf } from './frame.js'
-import { type Cause, causes } from './losses.js'
-import { type DeliveryEvent, Outgoing, type Senders, tickMs } from './outgoing.js'
-import type { Entry, Parcel } from './queue.js'
+import { type LossCause, causes } from './losses.js'
+import { type DeliveryEvent, PeerSender, type SenderContext, tickMs } from './peer-sender.js'
+import type { QueueEntry, OutgoingEnvelope } from './queue.js'
 
 /** The target of a broadcast. */
 export const allPeers = Symbol('all peers')
@@ -27,15 +27,15 @@ export const allPeers = Symbol('all peers')
 type Target = PeerName | readonly PeerName[] | typeof allPeers
 
 /** A message on its way into the queues. */
-interface Posting {
+interface PendingMessage {
   readonly target: Target
   readonly includeSelf: boolean
-  readonly parcel: Parcel
+  readonly outgoing: OutgoingEnvelope
   /** A paced message may exceed the limits, because its sender then waits. */
   readonly isPaced: boolean
 }
 
-/** The share of `maxUnconfirmedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
+/** The share of `maxUnackedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
 const stalledShare = 1 / 8
 /** An envelope that follows the last write within this time is part of a burst. */
 const burstMs = 1
@@ -43,11 +43,11 @@ const burstMs = 1
 const minBurstSends = 4
 
 /** Takes all that a node sends, and holds the queues for all peers within their limits. */
-export class Outbox {
-  readonly #senders: Senders
-  readonly #unflushed = new Set<Outgoing>()
+export class SendQueues {
+  readonly #senders: SenderContext
+  readonly #unflushed = new Set<PeerSender>()
   /** The messages that wait until the node has joined. */
-  readonly #early: Posting[] = []
+  readonly #early: PendingMessage[] = []
   #earlyBytes = 0
   #hasDiscarded = false
   #lastQueueId = 0
@@ -71,26 +71,24 @@ export class Outbox {
     this.events$ = this.#senders.events.asObservable()
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
     context.phase.subscribe((phase) => {
-      for (const posting of this.#early.splice(0)) {
-        if (phase === 'closed') this.#lose(posting, causes.closed)
-        else this.#queue(posting)
+      for (const pending of this.#early.splice(0)) {
+        if (phase === 'closed') this.#lose(pending, causes.closed)
+        else this.#queue(pending)
       }
     })
   }
 
   /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
-  whenConfirmed$(): Observable<unknown> {
+  whenAcked$(): Observable<unknown> {
     const goals = [...this.#senders.byPeer.values()].map((sender) => ({ sender, number: sender.queue.nextNumber }))
-    const isAway = ({ isSuspended, endpoint }: Outgoing): boolean => isSuspended || endpoint?.isAlive === false
-    return this.when$(() =>
-      goals.every(({ sender, number }) => sender.queue.confirmedNumber >= number || isAway(sender)),
-    )
+    const isAway = ({ isSuspended, endpoint }: PeerSender): boolean => isSuspended || endpoint?.isAlive === false
+    return this.when$(() => goals.every(({ sender, number }) => sender.queue.ackedNumber >= number || isAway(sender)))
   }
 
   /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
   isFull(peer: PeerName): boolean {
     const sender = this.#senders.byPeer.get(peer)
-    const maxBytes = this.context.maxUnconfirmedBytes
+    const maxBytes = this.context.maxUnackedBytes
     if (sender === undefined) return false
     if (sender.isStalled && sender.queue.bytes >= stalledShare * maxBytes) return true
     return this.#senders.bytes >= maxBytes && sender.queue.bytes >= maxBytes / this.#senders.byPeer.size
@@ -99,7 +97,7 @@ export class Outbox {
   /** Whether a sender that can wait should do so. */
   isBusy(peer: PeerName): boolean {
     const bytes = this.#senders.byPeer.get(peer)?.queue.bytes ?? 0
-    return bytes >= (stalledShare / 2) * this.context.maxUnconfirmedBytes || this.isFull(peer)
+    return bytes >= (stalledShare / 2) * this.context.maxUnackedBytes || this.isFull(peer)
   }
 
   isReconnecting(peer: PeerName): boolean {
@@ -112,17 +110,17 @@ export class Outbox {
   }
 
   post(target: Target, topic: string, value: unknown, options: BroadcastOptions, isPaced = false): void {
-    const { topics, phase, maxUnconfirmedBytes } = this.context
+    const { topics, phase, maxUnackedBytes } = this.context
     const { headers, includeSelf = false } = options
     const { body, binaries } = topics.encode(topic, 'request', value, headers)
     const kind = target === allPeers ? 'broadcast' : 'message'
-    const parcel = this.#pack({ kind, topic, body }, binaries, typeof target !== 'string')
-    const posting: Posting = { target, includeSelf, parcel, isPaced }
-    if (phase.value === 'open') return this.#queue(posting)
+    const outgoing = this.#pack({ kind, topic, body }, binaries, typeof target !== 'string')
+    const pending: PendingMessage = { target, includeSelf, outgoing, isPaced }
+    if (phase.value === 'open') return this.#queue(pending)
     if (phase.value === 'closed') return this.#discard(topic)
-    if (!isPaced && this.#earlyBytes >= maxUnconfirmedBytes) return this.#lose(posting, causes.full)
-    this.#earlyBytes += parcel.encoded.bytes
-    this.#early.push(posting)
+    if (!isPaced && this.#earlyBytes >= maxUnackedBytes) return this.#lose(pending, causes.full)
+    this.#earlyBytes += outgoing.encoded.bytes
+    this.#early.push(pending)
   }
 
   async postPaced(target: Target, topic: string, value: unknown, options: BroadcastOptions): Promise<void> {
@@ -142,11 +140,11 @@ export class Outbox {
    *
    * @param isFollowed Whether a further envelope is likely in this turn of the event loop.
    */
-  send(peer: PeerName, envelope: CallEnvelope, binaries?: Binaries, isFollowed = false): Entry | undefined {
-    const parcel = this.#pack(envelope, binaries)
+  send(peer: PeerName, envelope: CallEnvelope, binaries?: Binaries, isFollowed = false): QueueEntry | undefined {
+    const outgoing = this.#pack(envelope, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
-    const entry = sender.queue.add(parcel)
+    const entry = sender.queue.add(outgoing)
     sender.isSuspended = false // a peer that wrongly counts as failed still gets its replies
     this.#unflushed.add(sender)
     this.#flushSoon(isFollowed)
@@ -154,14 +152,14 @@ export class Outbox {
   }
 
   /** The sender for a peer, unless the peer is gone or has another format. From now on, the outbox reports the events of this peer. */
-  open(peer: PeerName): Outgoing | undefined {
+  open(peer: PeerName): PeerSender | undefined {
     const known = this.#senders.byPeer.get(peer)
     if (known !== undefined) return known
     const { directory } = this.context
     if (this.#isClosed || (directory.find(peer) === undefined && directory.isDown(peer))) return undefined
-    if (directory.formatFault(peer) !== undefined) return undefined
+    if (directory.incompatibility(peer) !== undefined) return undefined
     this.#lastQueueId += 1
-    const sender = new Outgoing(peer, this.#lastQueueId, this.context, this.#senders)
+    const sender = new PeerSender(peer, this.#lastQueueId, this.context, this.#senders)
     this.#senders.byPeer.set(peer, sender)
     return sender
   }
@@ -172,49 +170,49 @@ export class Outbox {
       sender.end(sender.endpoint?.isAlive === false ? causes.abandoned : causes.closed)
   }
 
-  #pack(envelope: Message | CallEnvelope, binaries?: Binaries, isToMany = false): Parcel {
+  #pack(envelope: MessageEnvelope | CallEnvelope, binaries?: Binaries, isMulticast = false): OutgoingEnvelope {
     const { maxPayloadBytes } = this.context
     const encoded = encode(envelope, binaries)
     if (encoded.bytes > maxPayloadBytes)
       throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxPayloadBytes}`)
     const topic = isMessage(envelope) ? envelope.topic : undefined
-    return { encoded, kind: envelope.kind, topic, isToMany, holders: 0 }
+    return { encoded, kind: envelope.kind, topic, isMulticast, refCount: 0 }
   }
 
-  #queue(posting: Posting): void {
-    for (const peer of this.#peersOf(posting.target, posting.includeSelf)) this.#queueFor(peer, posting)
-    this.#finish(posting)
+  #queue(pending: PendingMessage): void {
+    for (const peer of this.#peersOf(pending.target, pending.includeSelf)) this.#queueFor(peer, pending)
+    this.#finish(pending)
   }
 
   /** Queues a message for one peer, or reports its loss. */
-  #queueFor(peer: PeerName, { parcel, isPaced }: Posting): void {
+  #queueFor(peer: PeerName, { outgoing, isPaced }: PendingMessage): void {
     const { losses, gossip } = this.context
     const sender = this.open(peer)
-    if (sender === undefined) return losses.lost(peer, parcel, this.#whyNoSender(peer))
-    if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
+    if (sender === undefined) return losses.lost(peer, outgoing, this.#whyNoSender(peer))
+    if (outgoing.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
     if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
-      sender.queue.count(parcel)
-      losses.lost(peer, parcel, sender.isSuspended ? causes.failed : causes.full)
-    } else sender.queue.add(parcel)
+      sender.queue.count(outgoing)
+      losses.lost(peer, outgoing, sender.isSuspended ? causes.failed : causes.full)
+    } else sender.queue.add(outgoing)
     this.#unflushed.add(sender)
   }
 
-  #whyNoSender(peer: PeerName): Cause {
+  #whyNoSender(peer: PeerName): LossCause {
     if (this.#isClosed) return causes.closed
-    const detail = this.context.directory.formatFault(peer)
+    const detail = this.context.directory.incompatibility(peer)
     return detail === undefined ? causes.gone : { reason: 'invalid', detail }
   }
 
-  #lose(posting: Posting, cause: Cause): void {
-    for (const peer of this.#peersOf(posting.target)) this.context.losses.lost(peer, posting.parcel, cause)
-    this.#finish(posting)
+  #lose(pending: PendingMessage, cause: LossCause): void {
+    for (const peer of this.#peersOf(pending.target)) this.context.losses.lost(peer, pending.outgoing, cause)
+    this.#finish(pending)
   }
 
   /** A broadcast gets its number even if it is lost, so that its receivers see a gap. */
-  #finish({ parcel }: Posting): void {
-    if (parcel.kind === 'broadcast') this.broadcasts += 1
+  #finish({ outgoing }: PendingMessage): void {
+    if (outgoing.kind === 'broadcast') this.broadcasts += 1
     this.#flushSoon()
-    if (parcel.kind === 'broadcast') this.context.directory.publish(this.broadcasts)
+    if (outgoing.kind === 'broadcast') this.context.directory.publish(this.broadcasts)
   }
 
   /** As a write to a stopped node, this does not throw: timers of the application often outlive the messages. */

@@ -5,12 +5,12 @@ import { isCount, isEndpointId } from './envelope.js'
 export const messagesFormat = new Format('messages', 1)
 
 /** The gossip key of the listing. */
-export const listingKey = 'endpoint'
+export const endpointKey = 'endpoint'
 
 export const topicKey = (topic: string): string => `answers/${topic}`
 
 /** What an endpoint publishes through gossip. All but `broadcasts` mean the same in every version. */
-export type Listing = {
+export type EndpointRegistration = {
   readonly format: unknown
   readonly endpointId: string
   /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
@@ -21,12 +21,12 @@ export type Listing = {
 }
 
 /** Returns `undefined` only if the peer has published nothing. */
-export const readListing = (json: unknown): Listing | undefined => {
+export const readEndpointRegistration = (json: unknown): EndpointRegistration | undefined => {
   if (json === undefined) return undefined
-  const { endpointId, broadcasts, isClosed } = Object(json) as Partial<Listing>
+  const { endpointId, broadcasts, isClosed } = Object(json) as Partial<EndpointRegistration>
   const format = versionOf(json)
   const isValid = isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts))
-  if (format === messagesFormat.version && isValid) return json as Listing
+  if (format === messagesFormat.version && isValid) return json as EndpointRegistration
   return {
     format,
     endpointId: isEndpointId(endpointId) ? endpointId : 'unreadable',
@@ -36,5 +36,5 @@ export const readListing = (json: unknown): Listing | undefined => {
   }
 }
 
-export const isSameListing = (a: Listing | undefined, b: Listing | undefined): boolean =>
+export const isSameRegistration = (a: EndpointRegistration | undefined, b: EndpointRegistration | undefined): boolean =>
   a?.endpointId === b?.endpointId && a?.broadcasts === b?.broadcasts && a?.isClosed === b?.isClosed

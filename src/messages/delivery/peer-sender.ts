@@ -7,8 +7,8 @@ import type { MessagesContext } from '../context.js'
 import type { Connector } from './connector.js'
 import type { Endpoint } from './directory.js'
 import { encode, envelopesIn, frameOf } from './frame.js'
-import { type Cause, causes } from './losses.js'
-import { Queue } from './queue.js'
+import { type LossCause, causes } from './losses.js'
+import { SendQueue } from './queue.js'
 
 /** What a sender reports about its peer. */
 export type DeliveryEvent =
@@ -20,10 +20,10 @@ export type DeliveryEvent =
   | { readonly kind: 'ended'; readonly peer: PeerName; readonly detail: string }
 
 /** What the senders of one node share. */
-export interface Senders {
+export interface SenderContext {
   readonly connector: Connector
   /** A sender removes itself at its end. */
-  readonly byPeer: Map<PeerName, Outgoing>
+  readonly byPeer: Map<PeerName, PeerSender>
   /** The size of all queues. */
   bytes: number
   readonly events: Subject<DeliveryEvent>
@@ -46,27 +46,27 @@ const stallTimeoutMs = 2000
 const firstRedialMs = 25
 const maxRedialMs = 1000
 
-interface Connection {
+interface OutgoingConnection {
   readonly channel: Channel
   /** Gives the connection up, so that another one follows. */
   readonly close: (detail: string) => void
-  /** `greeting` lasts until the receiver has said where to resume. */
-  state: 'greeting' | 'ready' | 'congested'
+  /** `handshake` lasts until the receiver has said where to resume. */
+  state: 'handshake' | 'ready' | 'congested'
   silentMs: number
   /** Whether the receiver has said since the last tick that a long frame is arriving. */
   isArriving: boolean
 }
 
 /** Delivers one queue to one endpoint, over as many connections as that takes. It has no connection and no timer while it is idle. */
-export class Outgoing {
+export class PeerSender {
   /** The peer has failed and its queue was given up. Further messages are lost at once. */
   isSuspended = false
-  readonly queue: Queue
+  readonly queue: SendQueue
   /** `undefined` until the directory knows the peer. */
   endpoint: Endpoint | undefined
   #ticks: Subscription | undefined
   #dials: Subscription | undefined
-  #connection: Connection | undefined
+  #connection: OutgoingConnection | undefined
   /** These four describe the time since the last new confirmation. */
   readonly #backoff = new Backoff(firstRedialMs, maxRedialMs)
   #waitedMs = 0
@@ -77,17 +77,17 @@ export class Outgoing {
     private readonly peer: PeerName,
     private readonly queueId: number,
     private readonly context: MessagesContext,
-    private readonly senders: Senders,
+    private readonly senders: SenderContext,
   ) {
-    this.queue = new Queue(senders)
+    this.queue = new SendQueue(senders)
     this.endpoint = context.directory.find(peer)
   }
 
   get isReconnecting(): boolean {
-    return (this.#lastFailure !== undefined || this.isStalled) && !this.queue.isSettled
+    return (this.#lastFailure !== undefined || this.isStalled) && !this.queue.isFullyAcked
   }
 
-  /** Whether the peer has confirmed nothing for a whole tick. */
+  /** Whether the peer has acknowledged nothing for a whole tick. */
   get isStalled(): boolean {
     return this.#waitedMs > tickMs
   }
@@ -100,10 +100,10 @@ export class Outgoing {
     if (before !== undefined && before.endpointId !== now?.endpointId) return this.end(causes.gone)
     if (now === undefined && directory.isDown(this.peer)) return this.end(causes.gone)
     if (now === undefined) return
-    const formatFault = directory.formatFault(this.peer)
-    if (formatFault !== undefined) return this.end({ reason: 'invalid', detail: formatFault })
+    const incompatibility = directory.incompatibility(this.peer)
+    if (incompatibility !== undefined) return this.end({ reason: 'invalid', detail: incompatibility })
     if (now.isAlive) this.isSuspended = false
-    else if (this.queue.isSettled) this.#stop()
+    else if (this.queue.isFullyAcked) this.#stop()
     this.endpoint = now
     // The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once.
     const isSameRoute = before?.isAlive === now.isAlive && isSameAddress(before.address, now.address)
@@ -114,7 +114,7 @@ export class Outgoing {
 
   /** Writes what waits, and connects if necessary. */
   flush(toFrame = frameOf): void {
-    if (this.queue.isSettled || this.isSuspended) return
+    if (this.queue.isFullyAcked || this.isSuspended) return
     if (this.#ticks === undefined) {
       this.#ticks = this.senders.ticks$.subscribe(() => this.#tick())
       return this.#dial()
@@ -133,11 +133,11 @@ export class Outgoing {
     this.#idleMs = 0
   }
 
-  end(cause: Cause): void {
+  end(cause: LossCause): void {
     this.senders.byPeer.delete(this.peer)
     this.isSuspended = true
     this.#stop()
-    for (const parcel of this.queue.dropAll()) this.context.losses.lost(this.peer, parcel, cause)
+    for (const outgoing of this.queue.dropAll()) this.context.losses.lost(this.peer, outgoing, cause)
     this.senders.events.next({ kind: 'ended', peer: this.peer, detail: cause.detail })
     this.senders.shrunk.next()
   }
@@ -146,7 +146,7 @@ export class Outgoing {
   #giveUp(detail: string): void {
     const { losses } = this.context
     this.#stop()
-    for (const parcel of this.queue.dropAll()) losses.lost(this.peer, parcel, { reason: 'unreachable', detail })
+    for (const outgoing of this.queue.dropAll()) losses.lost(this.peer, outgoing, { reason: 'unreachable', detail })
     this.#reportInterruption(detail)
     this.isSuspended = this.endpoint?.isAlive !== true
     if (this.isSuspended) this.#stop()
@@ -186,7 +186,7 @@ export class Outgoing {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
         // A connection that has worked is replaced even while it is idle, because the way through a relay takes seconds to open.
-        if (this.queue.isSettled && connection.state === 'greeting') this.#stop()
+        if (this.queue.isFullyAcked && connection.state === 'handshake') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
         gossip.suspect(this.peer)
@@ -206,8 +206,7 @@ export class Outgoing {
           this.#connection = connection
         },
         received: (frame) => {
-          for (const envelope of envelopesIn(frame))
-            if (envelope.kind === 'confirm') this.#confirm(connection, envelope.number)
+          for (const envelope of envelopesIn(frame)) if (envelope.kind === 'ack') this.#ack(connection, envelope.number)
         },
         drained: () => {
           if (connection.state === 'congested') connection.state = 'ready'
@@ -215,7 +214,13 @@ export class Outgoing {
         },
         closed,
       })
-      const connection: Connection = { channel, close: closed, state: 'greeting', silentMs: 0, isArriving: false }
+      const connection: OutgoingConnection = {
+        channel,
+        close: closed,
+        state: 'handshake',
+        silentMs: 0,
+        isArriving: false,
+      }
       return () => {
         this.#connection = undefined
         channel.destroy()
@@ -223,9 +228,9 @@ export class Outgoing {
     })
   }
 
-  #confirm(connection: Connection, number: number): void {
-    const isNew = this.queue.confirm(number)
-    connection.isArriving = !isNew && connection.state !== 'greeting'
+  #ack(connection: OutgoingConnection, number: number): void {
+    const isNew = this.queue.ack(number)
+    connection.isArriving = !isNew && connection.state !== 'handshake'
     if (isNew) {
       this.#waitedMs = 0
       this.#idleMs = 0
@@ -233,7 +238,7 @@ export class Outgoing {
       this.#lastFailure = undefined
     }
     connection.silentMs = 0
-    if (connection.state === 'greeting') {
+    if (connection.state === 'handshake') {
       connection.state = 'ready'
       this.queue.rewind(number)
     }
@@ -243,7 +248,7 @@ export class Outgoing {
 
   #tick(): void {
     const connection = this.#connection
-    if (this.queue.isSettled) this.#countIdleTick()
+    if (this.queue.isFullyAcked) this.#countIdleTick()
     else if (connection?.isArriving === true) connection.isArriving = false
     else this.#countSilentTick()
   }
@@ -257,7 +262,7 @@ export class Outgoing {
     const { peer, endpoint, context } = this
     const wasStalled = this.isStalled
     this.#waitedMs += tickMs
-    const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
+    const detail = `the peer has acknowledged nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
     if (endpoint === undefined && this.#waitedMs >= endpointTimeoutMs)
       return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
@@ -270,7 +275,7 @@ export class Outgoing {
   }
 
   /** Each further connection gets more time, because the peer may just be busy. */
-  #countSilenceOf(connection: Connection): void {
+  #countSilenceOf(connection: OutgoingConnection): void {
     connection.silentMs += tickMs
     if (connection.silentMs > Math.max(stallTimeoutMs, this.#waitedMs / 2)) connection.close('no reply')
   }

@@ -23,10 +23,10 @@ import type { PeerName } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { mixed } from '../lib/hash.js'
 import type { MapContext } from './context.js'
-import { announcementKey, announcementOf, isAnnouncement, mapFormat } from './format.js'
+import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
 
 /** A process that has the map. The id is random, and tells the processes of one name apart. */
-export interface Holder {
+export interface RemoteReplica {
   readonly name: PeerName
   readonly id: number
   /** Its wall clock at its last response, minus the monotonic clock of this node. Jobs need it. */
@@ -34,29 +34,29 @@ export interface Holder {
 }
 
 /** How this node knows of a newcomer: the newcomer has introduced itself, or another holder has named it. */
-export type NewcomerSource = 'itself' | 'hearsay'
+export type JoinerSource = 'direct' | 'indirect'
 
 /** A holder that counts although gossip may not show its id yet. */
-interface Newcomer {
+interface Joiner {
   readonly id: number
-  readonly source: NewcomerSource
+  readonly source: JoinerSource
 }
 
 /** The id of each holder whose announcement this release cannot read. It counts like any other, but gets no requests, so it never answers. */
-const unreadableId = -1
+const incompatibleId = -1
 
 /** A newcomer publishes its id as soon as one holder has answered it. If gossip does not show it after this time, it is asked. */
-const newcomerMs = 5000
+const probeIntervalMs = 5000
 const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
 
 /** The live peers that have the map: those whose id gossip shows, and newcomers, which count from their first request on. */
-export class Holders {
+export class MapReplicaSet {
   /** A holder that fails and recovers becomes a new object, so it has confirmed and answered nothing. */
-  readonly live = new Map<PeerName, Holder>()
+  readonly live = new Map<PeerName, RemoteReplica>()
   /** Emits now, and after each change of `live`. */
   readonly changed$: Observable<void>
   readonly #changed = new BehaviorSubject<void>(undefined)
-  readonly #newcomers = new Map<PeerName, Newcomer>()
+  readonly #joiners = new Map<PeerName, Joiner>()
 
   constructor(private readonly context: MapContext) {
     const { gossip, space, closed$ } = context
@@ -64,22 +64,22 @@ export class Holders {
     for (const peer of gossip.peers.keys()) this.#update(peer)
     const events$ = merge(space.membership$, space.updates$).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
-      if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#newcomers.delete(peer)
+      if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#joiners.delete(peer)
       this.#update(peer)
     })
   }
 
   /** The newcomers that have asked this node. Of two newcomers, the later one thus learns of the earlier one. */
-  get newcomers(): Holder[] {
-    return [...this.#newcomers].flatMap(([name, { id, source }]) => (source === 'itself' ? { name, id } : []))
+  get joiners(): RemoteReplica[] {
+    return [...this.#joiners].flatMap(([name, { id, source }]) => (source === 'direct' ? { name, id } : []))
   }
 
   /** The holders of which this node knows by itself. If nodes passed on hearsay, they would name a dead holder to each other without end. */
-  get firstHand(): Holder[] {
-    const isHearsay = ({ name, id }: Holder): boolean =>
-      this.#newcomers.get(name)?.source === 'hearsay' && this.#listedId(name) !== id
+  get directlyKnown(): RemoteReplica[] {
+    const isIndirect = ({ name, id }: RemoteReplica): boolean =>
+      this.#joiners.get(name)?.source === 'indirect' && this.#registeredId(name) !== id
     return [...this.live.values()]
-      .filter((holder) => isReadable(holder) && !isHearsay(holder))
+      .filter((replica) => isCompatible(replica) && !isIndirect(replica))
       .map(({ name, id }) => ({ name, id }))
   }
 
@@ -87,24 +87,24 @@ export class Holders {
    * Publishes the id of this node, and emits then. Subscribe only after a holder has answered, if there is one. Otherwise a process in a
    * crash loop that never connects would make all others wait.
    */
-  publish$(): Observable<unknown> {
+  register$(): Observable<unknown> {
     const { space, id } = this.context
-    return written$(space, () => space.set(announcementKey, announcementOf(id)))
+    return written$(space, () => space.set(replicaKey, mapRegistrationOf(id)))
   }
 
   /** Tells the peers that this node no longer has the map. */
-  withdraw(): void {
-    this.context.space.delete(announcementKey)
+  deregister(): void {
+    this.context.space.delete(replicaKey)
   }
 
   /**
    * One of two partners, in turn. They stay the same, so that a node at rest needs few connections. Each is the next holder in a ring, so
    * an entry reaches all holders. The second ring has another order, which shortens the way.
    */
-  partner(turn: number): Holder | undefined {
+  partner(turn: number): RemoteReplica | undefined {
     const rankOf = (id: number): number => (turn % 2 === 0 ? id : mixed(id))
-    const distance = ({ id }: Holder): number => (rankOf(id) - rankOf(this.context.id)) >>> 0
-    return [...this.live.values()].filter(isReadable).sort((a, b) => distance(a) - distance(b))[0]
+    const distance = ({ id }: RemoteReplica): number => (rankOf(id) - rankOf(this.context.id)) >>> 0
+    return [...this.live.values()].filter(isCompatible).sort((a, b) => distance(a) - distance(b))[0]
   }
 
   /**
@@ -112,33 +112,33 @@ export class Holders {
    *
    * @param probe$ Asks the newcomer, and errors without an answer.
    */
-  welcome({ name, id }: Holder, source: NewcomerSource, probe$: Observable<unknown>): void {
-    if (id === this.context.id || (source === 'hearsay' && this.live.has(name))) return
-    const newcomer: Newcomer = { id, source }
-    this.#newcomers.set(name, newcomer)
+  addJoiner({ name, id }: RemoteReplica, source: JoinerSource, probe$: Observable<unknown>): void {
+    if (id === this.context.id || (source === 'indirect' && this.live.has(name))) return
+    const joiner: Joiner = { id, source }
+    this.#joiners.set(name, joiner)
     this.#update(name)
-    const isLatest = (): boolean => this.#newcomers.get(name) === newcomer
-    const probes$ = interval(newcomerMs, this.context.space.scheduler).pipe(
-      map(() => isLatest() && this.#listedId(name) !== id),
-      takeWhile((isUnlisted) => isUnlisted),
+    const isLatest = (): boolean => this.#joiners.get(name) === joiner
+    const probes$ = interval(probeIntervalMs, this.context.space.scheduler).pipe(
+      map(() => isLatest() && this.#registeredId(name) !== id),
+      takeWhile((isUnregistered) => isUnregistered),
       switchMap(() => probe$),
       catchError(() => EMPTY),
     )
     const dismiss = (): void => {
       if (!isLatest()) return
-      this.#newcomers.delete(name)
+      this.#joiners.delete(name)
       this.#update(name)
     }
     probes$.pipe(tap({ complete: dismiss }), takeUntil(this.context.closed$)).subscribe()
   }
 
   /** Runs work for each present and future holder, until that holder has gone. It starts the work again after an error. */
-  each$<T>(work$: (holder: Holder) => Observable<T>): Observable<T> {
+  each$<T>(work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
     return this.changed$.pipe(
       mapToMany(() => [...this.live.values()]),
       exhaustMapBy(
-        (holder) => holder,
-        (holder) => this.#persist$(holder, work$),
+        (replica) => replica,
+        (replica) => this.#retryWhileLive$(replica, work$),
       ),
     )
   }
@@ -149,53 +149,55 @@ export class Holders {
    *
    * @param answered The stream adds each holder that answers.
    */
-  askAll$<T>(ask$: (holder: Holder) => Observable<T>, answered = new Set<Holder>()): Observable<T> {
+  askAll$<T>(ask$: (replica: RemoteReplica) => Observable<T>, answered = new Set<RemoteReplica>()): Observable<T> {
     return defer(() => {
-      const open = [...this.live.values()].filter((holder) => !answered.has(holder))
+      const open = [...this.live.values()].filter((replica) => !answered.has(replica))
       if (open.length === 0) return EMPTY
-      const asking$ = (holder: Holder): Observable<T> =>
-        ask$(holder).pipe(tap({ complete: () => answered.add(holder) }))
+      const asking$ = (replica: RemoteReplica): Observable<T> =>
+        ask$(replica).pipe(tap({ complete: () => answered.add(replica) }))
       const endRound = (): void => {
-        if (open.some((holder) => !answered.has(holder))) answered.clear()
+        if (open.some((replica) => !answered.has(replica))) answered.clear()
       }
-      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking$))).pipe(tap({ complete: endRound }))
+      const round$ = merge(...open.map((replica) => this.#retryWhileLive$(replica, asking$))).pipe(
+        tap({ complete: endRound }),
+      )
       return concat(round$, this.askAll$(ask$, answered))
     })
   }
 
   /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
-  #persist$<T>(holder: Holder, work$: (holder: Holder) => Observable<T>): Observable<T> {
-    return defer(() => (isReadable(holder) ? work$(holder) : NEVER)).pipe(
+  #retryWhileLive$<T>(replica: RemoteReplica, work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
+    return defer(() => (isCompatible(replica) ? work$(replica) : NEVER)).pipe(
       retry({ delay: (_, count) => timer(retryDelayMs(count), this.context.space.scheduler), resetOnSuccess: true }),
-      takeUntil(this.#changed.pipe(filter(() => this.live.get(holder.name) !== holder))),
+      takeUntil(this.#changed.pipe(filter(() => this.live.get(replica.name) !== replica))),
     )
   }
 
   /** The id that gossip shows for a live peer, or `undefined` if that is no holder. */
-  #listedId(name: PeerName): number | undefined {
+  #registeredId(name: PeerName): number | undefined {
     const { gossip, space } = this.context
-    const announcement = gossip.peers.get(name)?.status === 'alive' ? space.value(name, announcementKey) : undefined
-    if (announcement === undefined) return undefined
-    return isAnnouncement(announcement) ? announcement.id : unreadableId
+    const registration = gossip.peers.get(name)?.status === 'alive' ? space.value(name, replicaKey) : undefined
+    if (registration === undefined) return undefined
+    return isMapRegistration(registration) ? registration.id : incompatibleId
   }
 
-  #reportUnreadable(peer: PeerName): void {
+  #reportIncompatible(peer: PeerName): void {
     const { name, space } = this.context
     const subject = `the shared map "${name}" of ${peer}`
     const consequence = 'ready(), replicated() and jobs that use this map wait until that peer has gone'
-    const version = versionOf(space.value(peer, announcementKey))
+    const version = versionOf(space.value(peer, replicaKey))
     space.report(mapFormat.diagnose({ subject, version, consequence, peer }))
   }
 
   /** Brings `live` into line with the newcomers and with gossip. A newcomer is the later news. */
   #update(name: PeerName): void {
-    const id = this.#newcomers.get(name)?.id ?? this.#listedId(name)
+    const id = this.#joiners.get(name)?.id ?? this.#registeredId(name)
     if (id === this.live.get(name)?.id) return
     if (id === undefined) this.live.delete(name)
     else this.live.set(name, { name, id })
     this.#changed.next()
-    if (id === unreadableId) this.#reportUnreadable(name)
+    if (id === incompatibleId) this.#reportIncompatible(name)
   }
 }
 
-const isReadable = ({ id }: Holder): boolean => id !== unreadableId
+const isCompatible = ({ id }: RemoteReplica): boolean => id !== incompatibleId
