@@ -14,6 +14,7 @@ process.execArgv.push('--no-turbo-inlining')
 export default {
   testEnvironment: 'node',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
+  setupFiles: ['<rootDir>/test/support/quiet-diagnostics.cjs'],
   // One more than there are cores, because several tests mostly wait for real timers or downloads.
   maxWorkers: availableParallelism() + 1,
   // A test that waits for a condition ends as soon as it holds. This limit only ends a test that hangs.

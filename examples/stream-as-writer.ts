@@ -17,7 +17,7 @@ await reader.start()
 
 await using writer = createGossip({ ...options, name: 'writer', seeds: [`127.0.0.1:${reader.address.port}`] })
 writer.diagnostics$
-  .pipe(filter(({ kind }) => kind === 'sink'))
+  .pipe(filter(({ kind }) => kind === 'handler-failed'))
   .subscribe(({ message }) => console.log(`writer: refused: ${message}`))
 await writer.start()
 

@@ -15,6 +15,8 @@ export interface Diagnostic extends Report {
 
 interface KindOfDiagnostic {
   readonly severity: 'info' | 'warning' | 'error'
+  /** Whether it reports an error that the application's own code has thrown. A simulated node prints only these kinds. */
+  readonly isFromUserCode?: true
   /**
    * A message may quote data that the inspector must not show: keys and values of shared maps, presence and messages, or errors of
    * the application. This function then returns a sentence without them, or `undefined` if this message quotes nothing. `false` means
@@ -42,10 +44,12 @@ export const diagnosticKinds = table({
   },
   'start-failed': {
     severity: 'error',
+    isFromUserCode: true,
     redacted: () => 'this node stays unready, because the start of the application failed',
   },
   'name-conflict': { severity: 'error', redacted: false },
   'leave-timeout': { severity: 'warning', redacted: false },
+  'not-handed-over': { severity: 'warning', redacted: false },
   stopped: { severity: 'info', redacted: () => 'the application writes to a node that has stopped' },
   'internal-error': { severity: 'error', redacted: false },
 
@@ -72,7 +76,13 @@ export const diagnosticKinds = table({
   // Clocks and pauses
   'own-pause': { severity: 'info', redacted: false },
   'generation-raised': { severity: 'info', redacted: false },
-  'far-future-generation': { severity: 'warning', redacted: false },
+  'clock-skew': {
+    severity: 'warning',
+    redacted: ({ peer, key }) =>
+      peer === undefined || key === undefined
+        ? undefined
+        : `${peer} publishes an entry of a shared map with a time in the future`,
+  },
 
   // Values
   'value-refused': {
@@ -83,13 +93,13 @@ export const diagnosticKinds = table({
     severity: 'info',
     redacted: ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
   },
-  sink: { severity: 'warning', redacted: () => 'a stream that writes a key failed, or emitted an invalid value' },
   'replication-lag': { severity: 'warning', redacted: false },
   'write-pressure': { severity: 'warning', redacted: false },
-  'large-entry': { severity: 'warning', redacted: false },
-  'too-many-keys': { severity: 'warning', redacted: false },
-  'state-full': { severity: 'warning', redacted: false },
-  'too-many-peers': { severity: 'warning', redacted: false },
+  'limit-exceeded': {
+    severity: 'warning',
+    // Without a peer, the message quotes the key that this node could not write.
+    redacted: ({ peer }) => (peer === undefined ? 'this node is too full to publish a key of the library' : undefined),
+  },
 
   // Messages
   'messages-unavailable': { severity: 'error', redacted: false },
@@ -103,15 +113,17 @@ export const diagnosticKinds = table({
     severity: 'warning',
     redacted: ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
   },
-  'handler-failed': { severity: 'warning', redacted: () => 'a function of the application threw an error' },
+  'handler-failed': {
+    severity: 'warning',
+    isFromUserCode: true,
+    redacted: () => 'a function of the application threw an error',
+  },
+
+  // Stores
+  'store-failed': { severity: 'error', redacted: () => 'a call to the store has failed' },
 
   // Shared maps
-  'clock-ahead': {
-    severity: 'warning',
-    redacted: ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
-  },
   'map-file': { severity: 'error', redacted: () => 'this node cannot read or write the file of a shared map' },
-  'map-unconfirmed': { severity: 'warning', redacted: false },
   'map-outdated': {
     severity: 'warning',
     redacted: ({ peer = 'a peer' }) => `${peer} brings old entries of a shared map, which may be deleted ones`,
@@ -120,12 +132,12 @@ export const diagnosticKinds = table({
   // Jobs
   'job-failed': {
     severity: 'warning',
+    isFromUserCode: true,
     redacted: ({ key }) => `${key === undefined ? 'a job' : `the job ${JSON.stringify(key)}`} failed on this node`,
   },
   'job-late': { severity: 'warning', redacted: false },
   'job-repeated': { severity: 'warning', redacted: false },
   'job-skipped': { severity: 'warning', redacted: false },
-  'job-clock': { severity: 'warning', redacted: false },
 
   // Entities and rate limits
   'entities-no-backup': { severity: 'warning', redacted: false },
@@ -137,24 +149,26 @@ export const diagnosticKinds = table({
   },
   'entities-bug': {
     severity: 'error',
+    isFromUserCode: true,
     redacted: ({ key }) => `a command, a timer or the migration of the entities ${JSON.stringify(key)} has failed`,
   },
   'entities-event-failed': {
     severity: 'warning',
+    isFromUserCode: true,
     redacted: ({ key }) => `the handler of an event of the entities ${JSON.stringify(key)} has failed`,
   },
-  'entities-store': {
-    severity: 'error',
-    redacted: ({ key }) => `the store of the entities ${JSON.stringify(key)} has failed`,
-  },
   'entities-mixed': { severity: 'error', redacted: false },
-  'entities-one-zone': { severity: 'warning', redacted: false },
   'entities-backlog': { severity: 'warning', redacted: false },
-  'entities-not-handed-over': { severity: 'warning', redacted: false },
   'rate-limit-local': { severity: 'warning', redacted: false },
+
+  // Other libraries
+  library: { severity: 'warning', redacted: () => 'a library that builds on this node reports a problem' },
 })
 
-export const withSeverity = (report: Report): Diagnostic => ({
-  severity: diagnosticKinds[report.kind].severity,
-  ...report,
-})
+const isBuiltIn = (report: DiagnosticOf<string>): report is Report => Object.hasOwn(diagnosticKinds, report.kind)
+
+/** A library in JavaScript may report any kind. An unknown one becomes `library`, and stays visible in the message. */
+export const withSeverity = (report: DiagnosticOf<string>): Diagnostic =>
+  isBuiltIn(report)
+    ? { ...report, severity: diagnosticKinds[report.kind].severity }
+    : withSeverity({ ...report, kind: 'library', message: `${report.kind}: ${report.message}` })

@@ -82,6 +82,8 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly membership$ = this.streams.effects$('membership').pipe(map(({ event }) => event))
   readonly failures$ = this.membership$.pipe(filter((event): event is Failure => event.kind === 'failed'))
   readonly diagnostics$ = this.streams.diagnostics$
+  /** Like `diagnostics$`, but the node still prints its warnings while this stream has a subscriber. */
+  readonly monitoredDiagnostics$ = this.streams.monitoredDiagnostics$
   readonly rounds$ = this.streams.effects$('round').pipe(map(({ round }) => round))
   readonly heartbeats$ = this.streams.effects$('heartbeat').pipe(map(({ heartbeat }) => heartbeat))
   readonly phi$ = this.#phiSamples()

@@ -12,6 +12,7 @@ import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
 import type { NodeChannels } from './channels.js'
+import { DiagnosticPrinter } from './diagnostic-printer.js'
 import {
   addressMoves$,
   advertisedAddress,
@@ -90,9 +91,11 @@ export abstract class Lifecycle implements GossipLifecycle {
   constructor(
     readonly config: Config,
     readonly environment: GossipEnvironment,
+    { isSimulated = false } = {},
   ) {
     const values = new TypedValues(config)
-    const streams = new Streams(this.#queue, values, () => this.node?.own)
+    const printer = new DiagnosticPrinter(environment.clock, isSimulated)
+    const streams = new Streams(this.#queue, values, printer, () => this.node?.own)
     const driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
     const tracker = new StatusTracker(driver, streams)
     this.streams = streams

@@ -2,6 +2,7 @@ import { distinctUntilChanged, filter, ignoreElements, map, Observable, take, ta
 import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
+import { aText, checkValue } from '../lib/arguments.js'
 import { GossipError, UnknownKeyError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { NodeParts } from './lifecycle.js'
@@ -60,7 +61,10 @@ export const namespaces = (parts: NodeParts, { zone }: Config): Gossip['namespac
         if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
       }),
     isZoneSet: zone !== undefined,
-    report: driver.report,
+    report: (diagnostic) => {
+      checkValue('the message of a diagnostic', diagnostic.message, aText)
+      driver.report(diagnostic)
+    },
     scheduler,
     clock,
     random,
@@ -144,12 +148,12 @@ const sinkInto = (key: string, { own, driver: { report } }: NodeParts): Sink<unk
     try {
       own.set(key, value)
     } catch (cause) {
-      report({ kind: 'sink', message: cause instanceof GossipError ? cause.message : messageOf(cause), key })
+      report({ kind: 'handler-failed', message: cause instanceof GossipError ? cause.message : messageOf(cause), key })
     }
   },
   error: (cause: unknown) => {
     const message = `the stream that writes "${key}" ended with an error, and the key keeps its last value: ${messageOf(cause)}`
-    report({ kind: 'sink', message, key })
+    report({ kind: 'handler-failed', message, key })
   },
   complete: () => undefined,
 })

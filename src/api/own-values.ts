@@ -104,7 +104,7 @@ export class OwnValues {
  */
 export const written$ = (keys: Namespace, write: () => unknown): Observable<unknown> => {
   const pause$ = (cause: unknown, count: number): Observable<unknown> => {
-    if (count === 1) keys.report({ kind: 'sink', message: `${messageOf(cause)}; this node keeps trying` })
+    if (count === 1) keys.report({ kind: 'limit-exceeded', message: `${messageOf(cause)}; this node keeps trying` })
     return timer(1000, keys.scheduler)
   }
   return defer(() => of(write())).pipe(retry({ delay: pause$ }))

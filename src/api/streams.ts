@@ -3,7 +3,8 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Effect } from '../core/state/journal.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
-import { type Diagnostic, type Report, withSeverity } from './diagnostic.js'
+import type { DiagnosticPrinter } from './diagnostic-printer.js'
+import { type Diagnostic, withSeverity } from './diagnostic.js'
 import type { TypedValues } from './typed-values.js'
 import type { UnknownValues, Update } from './types.js'
 
@@ -46,6 +47,9 @@ export class Streams {
   readonly updates$ = this.#updates.asObservable()
   readonly #diagnostics = new Subject<Diagnostic>()
   readonly diagnostics$ = this.#diagnostics.asObservable()
+  readonly #monitoredDiagnostics = new Subject<Diagnostic>()
+  /** For subscribers inside the library, which must not turn the printer off. */
+  readonly monitoredDiagnostics$ = this.#monitoredDiagnostics.asObservable()
   readonly #effectsByKind = new KeyedSubject<Effect>()
   readonly #changesByKey = new KeyedSubject<KeyChange>()
   /** By change, so that a subscription costs nothing when other keys change. */
@@ -59,6 +63,7 @@ export class Streams {
   constructor(
     private readonly queue: TaskQueue,
     private readonly values: TypedValues,
+    private readonly printer: DiagnosticPrinter,
     /** Returns `undefined` before the start. */
     private readonly own: () => PeerState | undefined,
   ) {}
@@ -142,12 +147,16 @@ export class Streams {
         this.#updates.next(update)
         this.#changesByKey.next(update.key, update)
       }
-      if (refused !== undefined) this.#diagnostics.next(withSeverity(refused))
-    } else if (effect.kind === 'diagnostic') {
-      // The kind is one of the core, or one that `Driver.report` has passed through it.
-      this.#diagnostics.next(withSeverity(effect.diagnostic as Report))
-    } else this.#effectsByKind.next(effect.kind, effect)
+      if (refused !== undefined) this.#emitDiagnostic(withSeverity(refused))
+    } else if (effect.kind === 'diagnostic') this.#emitDiagnostic(withSeverity(effect.diagnostic))
+    else this.#effectsByKind.next(effect.kind, effect)
     if (effect.kind === 'own-update') this.#changesByKey.next(effect.key, effect)
+  }
+
+  #emitDiagnostic(diagnostic: Diagnostic): void {
+    this.#monitoredDiagnostics.next(diagnostic)
+    if (this.#diagnostics.observed) this.#diagnostics.next(diagnostic)
+    else this.printer.print(diagnostic)
   }
 }
 

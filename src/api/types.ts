@@ -224,7 +224,10 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
    * keys or `'plain'`, beginning with the one that encrypts. docs/guides/security.md uses it to follow a key rotation.
    */
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly string[]>>
-  /** Emits each problem with advice, also after the stop. docs/reference/diagnostics.md explains each kind. */
+  /**
+   * Emits each problem with advice, also after the stop. While it has no subscriber, the node prints its warnings and errors to
+   * stderr. docs/reference/diagnostics.md explains each kind.
+   */
   readonly diagnostics$: Observable<Diagnostic>
   /** Emits an event for each gossip round, which says whom this node has contacted, and why. */
   readonly rounds$: Observable<Round>
@@ -272,7 +275,11 @@ export interface Namespace extends Pick<
   exchange$(peer: PeerName): Observable<never>
   /** Whether this node has the option `zone`. Without it, its zone is its host. */
   readonly isZoneSet: boolean
-  /** Emits a problem of the library on the node's `diagnostics$`. */
+  /**
+   * Emits a problem on the node's `diagnostics$`. The kind `library` is a warning for all that no other kind describes.
+   *
+   * @example namespace.report({ kind: 'library', key: 'leaderboard', message: 'the board is stale; check the scorer' })
+   */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
   /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */
   readonly scheduler: SchedulerLike

@@ -50,6 +50,7 @@ export const observe = async (
   if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
   const observer = new Observer({ ...options, seeds }, flags.why)
   const { gossip } = observer
+  gossip.diagnostics$.subscribe() // a printed warning would garble the output, and give advice about options that a command lacks
   const problems: Diagnostic[] = []
   // A list, a range of ports or a DNS name may stand for further nodes, which the observer goes on to try.
   const isOneAddress = /^(\[[^,]*\]|[\d.]+):\d+$/.test(seeds.join())

@@ -8,7 +8,7 @@ import { show, stackOf } from '../lib/show.js'
 import { entitiesFormat } from './cluster/registration.js'
 import type { Branch } from './cluster/rpcs.js'
 
-type Kind = Diagnostic['kind'] & `entities-${string}`
+type Kind = Diagnostic['kind']
 
 const warningIntervalMs = 60_000
 const lossIntervalMs = 1000

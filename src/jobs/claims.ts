@@ -79,7 +79,7 @@ const begin$ = (job: Job, future?: RunRecord): Observable<never> => {
   if (future !== undefined) {
     if (!clock.isInFuture(future.atMs)) return EMPTY
     const cause = `a wrong clock has moved the job "${job.name}" to ${isoOf(future.atMs)}`
-    job.report('job-clock', `${cause}; it goes on from now, so it may have skipped some runs and may repeat others`)
+    job.report('clock-skew', `${cause}; it goes on from now, so it may have skipped some runs and may repeat others`)
   } else if (last !== undefined) reportSkipped(job, dueMsOf(job, last), atMs, 'its record has expired')
   job.write({ ...newRecord(job, atMs), state: 'completed' })
   return EMPTY

@@ -32,7 +32,7 @@ export class ClusterClock {
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
       const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
-      this.replica.space.report({ kind: 'job-clock', message })
+      this.replica.space.report({ kind: 'clock-skew', message })
     }
     return nowMs
   }

@@ -133,7 +133,7 @@ export class PeerSessions {
       this.#flags.set('', true, { ttlMs: this.graceMs })
     } catch (cause) {
       const message = `new nodes will not wait for the grace of presence: ${messageOf(cause)}`
-      this.context.keys.report({ kind: 'sink', message })
+      this.context.keys.report({ kind: 'limit-exceeded', message })
     }
   }
 }

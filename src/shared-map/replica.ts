@@ -214,7 +214,7 @@ export class MapReplica implements MapContext {
     this.#isClosed = true
     if (isGraceful && this.ownWrites.isUnacked && this.file?.isSaved !== true) {
       const message = `this node ends with writes to the shared map "${this.name}" that no peer has acknowledged and no file holds, so they may be lost`
-      this.space.report({ kind: 'map-unconfirmed', message })
+      this.space.report({ kind: 'not-handed-over', message })
     }
     this.#closed.next()
   }

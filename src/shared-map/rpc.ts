@@ -239,7 +239,7 @@ export class MapRpc {
     const message =
       `${peer} brings ${show(ahead.key)} into the shared map "${name}" with a time ${Math.round(aheadMs(ahead) / 1000)} s in the future: ` +
       'such a write wins over later ones whose writers have not seen it; synchronize the clocks of all machines'
-    space.report({ kind: 'clock-ahead', message, peer, key: ahead.key })
+    space.report({ kind: 'clock-skew', message, peer, key: ahead.key })
   }
 }
 

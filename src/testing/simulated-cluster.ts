@@ -131,7 +131,7 @@ export class SimulatedCluster<S extends object = Schema> {
     if (config.keys !== undefined) this.network.encodes = true
     const watch = this.setup.watch ?? (() => undefined)
     const environment = { transport, scheduler: time, clock: time.clock, random: this.#derivedRandom(), watch }
-    const gossip = new GossipInstance<ValuesFor<S>>(config, environment)
+    const gossip = new GossipInstance<ValuesFor<S>>(config, environment, { isSimulated: true })
     const known = { nodeOptions, address: { host: config.host, port: config.ports[0] ?? simulatedPort } }
     const process = { gossip, time, transport, known }
     if (machine === undefined) this.network.machines.delete(known.address.host)

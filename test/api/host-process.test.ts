@@ -59,7 +59,7 @@ describe.each<[string, unknown]>([
     const value = Object.defineProperty({}, 'load', { enumerable: true, get: fail })
     expect(() => a.set('key', value)).toThrow(ValueError)
     await expectNothingUncaught(() => void of(value, 1).subscribe(a.sink('key')))
-    expect(diagnostics).toMatchObject([{ kind: 'sink' }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
     expect(a.get('key')).toBe(1)
   })
 
@@ -67,7 +67,7 @@ describe.each<[string, unknown]>([
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$)
     await expectNothingUncaught(() => void new Observable<number>(fail).subscribe(a.sink('key')))
-    expect(diagnostics).toMatchObject([{ kind: 'sink' }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
   })
 
   test("a validator that throws causes a ValueError in set, and hides a peer's value", async () => {

@@ -1,6 +1,7 @@
 import * as fc from 'fast-check'
 import type { Right } from 'fp-ts/lib/Either.js'
 import { filter, map, merge, type Observable, skip, withLatestFrom } from 'rxjs'
+import { DiagnosticPrinter } from '../../src/api/diagnostic-printer.js'
 import type { Config } from '../../src/api/options/config.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import { Streams } from '../../src/api/streams.js'
@@ -64,7 +65,12 @@ describe('the state streams emit before the events of the same step', () => {
 
 test.each(['restarted', 'forgotten'] as const)('a step emits no update of a peer before its event "%s"', (kind) => {
   const { right: config } = parseOptions({ cluster: 'test' }) as Right<Config>
-  const streams = new Streams(new TaskQueue(jest.fn()), new TypedValues(config), () => undefined)
+  const streams = new Streams(
+    new TaskQueue(jest.fn()),
+    new TypedValues(config),
+    new DiagnosticPrinter(() => ({ monotonicMs: 0, wallMs: 0 }), true),
+    () => undefined,
+  )
   const update = (peer: string, key: string) =>
     ({ kind: 'update', update: { peer, key, kind: 'set', value: 1 } }) as Effect
   const seen = record(streams.updates$, ({ key }) => key)

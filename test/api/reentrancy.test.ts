@@ -167,7 +167,7 @@ describe('a subscriber of phi$ that calls the node during an emission', () => {
     a.phi$.pipe(take(1)).subscribe(() => a.sink('load').error('broken'))
     a.phi$.pipe(take(1)).subscribe(() => seen.push('phi'))
     cluster.run(250)
-    expect(seen).toEqual(['phi', 'sink'])
+    expect(seen).toEqual(['phi', 'handler-failed'])
   })
 })
 

@@ -42,7 +42,7 @@ test.each([
   expect(applications).toBeGreaterThan(0)
   expect([b.entries(a.name).size, b.namespace('small').value(a.name, 'key')]).toEqual([applications, 1])
   expect([b.value(c.name, 'key'), b.peers.get(a.name)?.isDraining]).toEqual([large, true])
-  expect(problems).not.toContain('state-full')
+  expect(problems).not.toContain('limit-exceeded')
 })
 
 test('nodes that use their shares without seeing each other still fit together', () => {
@@ -53,7 +53,7 @@ test('nodes that use their shares without seeing each other still fit together',
   cluster.advanceBy(1000)
   expect([a, b, c].map(({ name }) => b.entries(name).size)).toEqual(counts)
   expect(b.namespace('small').value(a.name, 'key')).toBe(1)
-  expect(problems).not.toContain('state-full')
+  expect(problems).not.toContain('limit-exceeded')
 })
 
 test('the values of live peers reduce the share, and those of a failed peer do not', () => {

@@ -34,7 +34,7 @@ describe('sink', () => {
     load.subscribe(a.sink('load'))
     load.next(NaN)
     load.next(3)
-    expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'load' }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'load' }])
     expect(diagnostics[0]?.message).toContain('cannot publish "load": the value is NaN')
     expect(a.get('load')).toBe(3)
   })
@@ -47,7 +47,7 @@ describe('sink', () => {
     expect(() => a.set('tags', null as never)).toThrow(ValueError)
     a.sink('tags').next(null as never)
     const message = 'cannot publish "tags": the schema wants tags, not null'
-    expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'tags', message }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'tags', message }])
   })
 
   test('reports a value of the right type that the codec cannot encode', async () => {
@@ -63,7 +63,7 @@ describe('sink', () => {
     expect(() => a.set('when', new Date(NaN))).toThrow(ValueError)
     expect(() => a.set('when', new Date(NaN))).toThrow(refusal)
     of(new Date(NaN), new Date(0)).subscribe(a.sink('when'))
-    expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'when', message: refusal }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'when', message: refusal }])
     expect(a.get('when')).toEqual(new Date(0))
   })
 
@@ -76,7 +76,7 @@ describe('sink', () => {
     load.error(new Error('sensor gone'))
     const message =
       'the stream that writes "load" ended with an error, and the key keeps its last value: Error: sensor gone'
-    expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'load', message }])
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'load', message }])
     expect(a.get('load')).toBe(3)
   })
 

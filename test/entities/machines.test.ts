@@ -56,7 +56,7 @@ test('the peers of a process know that it can vote before they could see its pre
 test('holders that were all given the same zone report that', async () => {
   const fleet = new CounterFleet([])
   fleet.startOnMachines(['m1'])
-  expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-one-zone']])
+  expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
 })
 
 describe('when a side returns from a partition that has outlasted the quorum timeout [slow]', () => {

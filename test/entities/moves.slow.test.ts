@@ -142,7 +142,7 @@ describe('beyond the guarantee', () => {
     await fleet.addToAll('a')
     fleet.cluster.network.partition(['a'])
     await fleet.leave('a')
-    expect(fleet.problems).toContain('entities-not-handed-over')
+    expect(fleet.problems).toContain('not-handed-over')
     expect(await fleet.addToAll('b')).toEqual([2])
   })
 
@@ -154,13 +154,13 @@ describe('beyond the guarantee', () => {
     await fleet.leave('a')
     const timeout = fleet.diagnostics.find(({ kind }) => kind === 'leave-timeout')
     expect(timeout?.message).toMatch(/raise "timeoutMs" if they are slow, but not if they have crashed$/)
-    expect(fleet.problems).toContain('entities-not-handed-over')
+    expect(fleet.problems).toContain('not-handed-over')
   })
 
   test('the last process reports that its entities end with it', async () => {
     const fleet = new CounterFleet(['a'])
     await fleet.addToAll('a')
     await fleet.leave('a')
-    expect(fleet.problems).toContain('entities-not-handed-over')
+    expect(fleet.problems).toContain('not-handed-over')
   })
 })

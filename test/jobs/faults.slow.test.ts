@@ -77,7 +77,7 @@ describe('one node cannot stop a job', () => {
     expect([fleet.untilNextCall().node, fleet.untilNextCall().node]).not.toContain(node)
     fleet.cluster.time(node).step(-stepMs)
     fleet.cluster.advanceBy(25_000)
-    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30, 40, 50], ['job-clock']])
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30, 40, 50], ['clock-skew']])
   })
 
   test('with a wrong clock, although no other node has the job', () => {
@@ -95,7 +95,7 @@ describe('one node cannot stop a job', () => {
     fleet.untilNextCall()
     fleet.start('b', { clockOffsetMs })
     fleet.cluster.advanceBy(25_000)
-    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30], ['job-clock']])
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30], ['clock-skew']])
   })
 
   test('with runs of tomorrow, which it has made while it was cut off', () => {
@@ -236,7 +236,7 @@ test('a node that reads the answers of its peers after a pause does not take its
   fleet.cluster.resume(node)
   fleet.cluster.advanceBy(5000)
   expect(fleet.seconds).toEqual([10, 20])
-  expect(kindsOf(fleet.diagnostics)).not.toContain('job-clock')
+  expect(kindsOf(fleet.diagnostics)).not.toContain('clock-skew')
 })
 
 test('a node that is not first in line catches up without waiting before each run', () => {

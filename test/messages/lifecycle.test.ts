@@ -234,7 +234,7 @@ describe('createMessages', () => {
     gossip.set('filler', 'x'.repeat(8000))
     cluster.advanceBy(1000)
     for (let i = 0; i < 100; i++) messages.broadcast('x', i)
-    expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'sink' }))
+    expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'limit-exceeded' }))
     await cluster.settle(messages.close())
     expect(gossip.namespace('messages').get('endpoint')).toMatchObject({ isClosed: true })
   })

@@ -87,7 +87,7 @@ describe('a shared map', () => {
     cluster.until(() => a.get('y') === 'future')
     a.set('x', 'present')
     cluster.until(() => b.get('x') === 'present')
-    expect(cluster.reported('clock-ahead')).toMatchObject([{ node: 'a', peer: 'b:7000', key: 'x' }])
+    expect(cluster.reported('clock-skew')).toMatchObject([{ node: 'a', peer: 'b:7000', key: 'x' }])
   })
 
   it.each([-90_000, 90_000])(
@@ -223,7 +223,7 @@ describe('a shared map', () => {
     const [a, b] = cluster.joinAll('a', 'b')
     a.set('x', 1)
     await cluster.settle(a[Symbol.asyncDispose]())
-    expect([b.get('x'), cluster.reported('map-unconfirmed')]).toEqual([1, []])
+    expect([b.get('x'), cluster.reported('not-handed-over')]).toEqual([1, []])
     b.set('y', 2)
     expect(await cluster.settle(b.replicated({ timeoutMs: 1000 }))).toBe(0)
     const again = createSharedMap(cluster.gossip('a'), 'flags')
@@ -352,7 +352,7 @@ describe('the entries of a shared map', () => {
     a.set('x', 1)
     cluster.retire('a')
     cluster.retire('b')
-    expect(cluster.reported('map-unconfirmed')).toMatchObject([{ node: 'a' }])
+    expect(cluster.reported('not-handed-over')).toMatchObject([{ node: 'a' }])
   })
 
   it('may have 1 MiB each, also if more of them share a bucket than one message takes [slow]', async () => {

@@ -162,7 +162,7 @@ export const acceptsDelta = (state: State<'peers'>, delta: Delta, sender: PeerNa
 const acceptsGeneration = ({ now, journal }: State, { name, generation }: Sighting): boolean => {
   if (!isFromFarFuture(generation, now.wallMs)) return true
   const message = `${name} claims to have started more than 100 years from now, and is ignored: correct its clock and restart it`
-  journal.report({ kind: 'far-future-generation', message, peer: name })
+  journal.report({ kind: 'clock-skew', message, peer: name })
   return false
 }
 
@@ -175,7 +175,7 @@ const acceptsNewPeer = (state: State<'peers'>, peer: Sighting, sender: PeerName)
   }
   if (peer.status === 'alive' ? !peers.isFull : !peers.isTaken) return true
   const message = `more than maxPeers = ${settings.maxPeers} peers: ${peer.name} is not taken in; raise it, or find out who invents peers`
-  journal.report({ kind: 'too-many-peers', message, peer: peer.name })
+  journal.report({ kind: 'limit-exceeded', message, peer: peer.name }, 'maxPeers') // once for all peers, whose names may be invented
   return false
 }
 
@@ -200,8 +200,8 @@ const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): re
   const { peers, settings, now, journal } = state
   const { name, maxVersion } = replica
   const nowMs = now.monotonicMs
-  const decline = (kind: 'state-full' | 'too-many-keys', message: string): void => {
-    journal.report({ kind, message, peer: name, address: formatAddress(replica.address) })
+  const decline = (message: string): void => {
+    journal.report({ kind: 'limit-exceeded', message, peer: name, address: formatAddress(replica.address) })
     replica.decline()
   }
   if (replica.resync?.isDone === true) replica.resync.postpone(delta, nowMs)
@@ -211,7 +211,7 @@ const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): re
   replica.heardOf(delta.senderMaxVersion, nowMs)
   if (applied === undefined) {
     const message = `${name} has more than fits: all peers together may take maxStateBytes = ${settings.maxStateBytes}; publish less, or raise it`
-    decline('state-full', message)
+    decline(message)
     return none
   }
   emitUpdates(state, replica, applied.changes)
@@ -219,7 +219,7 @@ const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): re
   if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
   if (applied.overKeyLimit) {
     const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
-    decline('too-many-keys', message)
+    decline(message)
   } else if (replica.maxVersion > maxVersion) replica.backPressure = undefined
   if (applied.advanced) reportLargeEntry(state, delta)
   return replica.maxVersion > maxVersion ? [{ kind: 'written', peer: replica }] : none
@@ -230,7 +230,7 @@ const reportLargeEntry = ({ settings: { maxEntryBytes }, journal }: State, { nam
   const entry = entries.find(({ bytes }) => bytes > maxEntryBytes)
   if (entry === undefined) return
   const message = `${name} publishes an entry of ${entry.bytes} bytes, more than maxEntryBytes = ${maxEntryBytes}: this node keeps and relays it; raise the limit here, or ignore this during a rolling update`
-  journal.report({ kind: 'large-entry', message, peer: name, key: entry.key })
+  journal.report({ kind: 'limit-exceeded', message, peer: name, key: entry.key }, `maxEntryBytes ${name}`)
 }
 
 /**

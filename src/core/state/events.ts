@@ -73,13 +73,10 @@ export type CoreDiagnosticKind =
   | 'address-changed'
   | 'generation-raised'
   | 'name-conflict'
-  | 'far-future-generation'
+  | 'clock-skew'
   | 'own-pause'
   | 'replication-lag'
-  | 'too-many-peers'
-  | 'too-many-keys'
-  | 'large-entry'
-  | 'state-full'
+  | 'limit-exceeded'
   | 'write-pressure'
 
 /** A problem that a node reports. It never ends a stream. */

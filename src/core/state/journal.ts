@@ -52,14 +52,14 @@ export class Journal {
   }
 
   /** Emits a diagnostic. One that describes a lasting state is emitted once a minute, and not for each message that the state affects. */
-  report(diagnostic: Diagnostic): void {
-    this.pass(diagnostic)
+  report(diagnostic: Diagnostic, about?: string): void {
+    this.pass(diagnostic, about)
   }
 
   /**
    * Like `report`, for a diagnostic of the layers around the core.
    *
-   * @param about The peer, for diagnostics whose address differs each time.
+   * @param about Identifies the lasting state, if the fields of the diagnostic differ each time.
    */
   pass(diagnostic: Diagnostic<string>, about?: string): void {
     const keyOf = lastingStates[diagnostic.kind]
@@ -87,10 +87,7 @@ type KeyOfReport = (diagnostic: Diagnostic<string>, about?: string) => string | 
 /** The diagnostics that describe a lasting state. Two of them are the same report if this text is the same. */
 const lastingStates: Partial<Record<string, KeyOfReport>> = {
   'unknown-format': ({ message }) => message,
-  'too-many-peers': () => '', // the names may be invented
-  'too-many-keys': ({ peer }) => peer,
-  'large-entry': ({ peer }) => peer,
-  'state-full': ({ peer }) => peer,
+  'limit-exceeded': ({ message }, about = message) => about,
   'replication-lag': ({ peer }) => peer,
   'write-pressure': () => '',
   seeds: ({ message }) => message.replace(/:.*/s, ''), // without the cause, which may contain the ID of a request
@@ -99,5 +96,5 @@ const lastingStates: Partial<Record<string, KeyOfReport>> = {
   'refused-message': (diagnostic) => `${hostOf(diagnostic.address ?? '')} ${patternOf(diagnostic)}`,
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
   'address-unreachable': () => '',
-  'far-future-generation': ({ peer }) => peer,
+  'clock-skew': ({ message }) => message,
 } satisfies Partial<Record<Diagnostic['kind'] | 'unknown-format', KeyOfReport>>

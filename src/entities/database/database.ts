@@ -72,7 +72,7 @@ export class Database {
   #fail(method: keyof Store, error: unknown): StoreFailure {
     const isUnsaved = error instanceof NotSavedError
     const reason = `"${method}" of the store has failed: ${reasonOf(isUnsaved ? error.cause : error)}`
-    this.context.reports.warn('entities-store', reason, method)
+    this.context.reports.warn('store-failed', reason, method)
     return { kind: 'store-failed', reason, isInDoubt: method === 'save' && !isUnsaved, isSuspect: true }
   }
 }

@@ -49,7 +49,7 @@ export class TurnQueue {
     for (const entry of this.#waiting) {
       const expired = entry.requests.filter((request) => request.sinceMs < sinceMs)
       if (expired.length === 0) continue
-      this.context.reports.warn('entities-store', reason, 'queue')
+      this.context.reports.warn('store-failed', reason, 'queue')
       entry.requests = entry.requests.filter((request) => request.sinceMs >= sinceMs)
       const isEmpty = entry.requests.length === 0
       if (isEmpty) this.#waiting.delete(entry)

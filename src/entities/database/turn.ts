@@ -143,7 +143,7 @@ export class Turn {
     for (const request of requests) request.conflicts += 1
     const mayRetry = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
     const reason = `the row ${show(entry.id)} is locked, or other processes change it all the time`
-    if (!requests.every(mayRetry)) this.context.reports.warn('entities-store', reason, 'conflict')
+    if (!requests.every(mayRetry)) this.context.reports.warn('store-failed', reason, 'conflict')
     this.#failOrRetry(entry, notSaved(reason), mayRetry)
   }
 

@@ -81,7 +81,7 @@ export class ReplicatedBackend implements Backend {
   end(): void {
     if (this.#host.hasEntities) {
       const detail = 'this process ends, and no other process has taken all of them'
-      this.context.reports.warn('entities-not-handed-over', detail)
+      this.context.reports.warn('not-handed-over', detail)
     }
     if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
   }

@@ -13,10 +13,10 @@ import {
   type Subscription,
   tap,
 } from 'rxjs'
-import type { GossipInstance } from '../../api/gossip.js'
+import { internalsOf } from '../../api/internals.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import { registryOf } from '../../entities/inspection/registry.js'
-import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../index.js'
+import type { Diagnostic, Gossip, PhiSample } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import { isLoopback, isWildcard } from '../../lib/hosts.js'
 import { commandsOf } from '../metrics/commands.js'
@@ -73,7 +73,7 @@ export class History {
       // A peer often fails between two readings of phi.
       gossip.failures$.pipe(tap(({ peer, phi }) => this.#addPhi([[peer, phi]]))),
       gossip.phi$.pipe(tap((phi) => this.#addPhiSample(phi))),
-      gossip.diagnostics$.pipe(tap((diagnostic) => this.#addDiagnostic(diagnostic))),
+      internalsOf(gossip).monitoredDiagnostics$.pipe(tap((diagnostic) => this.#addDiagnostic(diagnostic))),
       gossip.pressure$.pipe(tap(({ waitingKeys }) => this.#addWaitingKeys(waitingKeys))),
       shown.jobs?.statuses$.pipe(tap((status) => this.#jobs.add(status))) ?? EMPTY,
       interval(sampleIntervalMs, scheduler).pipe(tap(() => this.#endPeriod())),
@@ -146,7 +146,7 @@ export class History {
 
   #view(): NodeView {
     const { gossip, shown } = this
-    const { config, node } = gossip as Gossip & Pick<GossipInstance<AnyValues>, 'config' | 'node'>
+    const { config, node } = internalsOf(gossip)
     const { cluster, suspectPhi, maxStateBytes } = config.settings
     const { lagMsByPeer, keys, stateBytes } = gossip.stats
     const present = [...gossip.members.values()].filter(({ status }) => status !== 'left')

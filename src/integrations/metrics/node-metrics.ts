@@ -1,4 +1,5 @@
 import { Subscription } from 'rxjs'
+import { internalsOf } from '../../api/internals.js'
 import { noPressure } from '../../core/state/own/write-throttle.js'
 import type { Diagnostic, Gossip } from '../../index.js'
 import { commandsOf } from './commands.js'
@@ -38,8 +39,9 @@ class Tally {
   pressure = noPressure
   readonly counting = new Subscription()
 
-  constructor({ diagnostics$, membership$, pressure$ }: Gossip) {
-    this.counting.add(diagnostics$.subscribe((diagnostic) => this.#countProblem(diagnostic)))
+  constructor(gossip: Gossip) {
+    const { monitoredDiagnostics$, membership$, pressure$ } = internalsOf(gossip)
+    this.counting.add(monitoredDiagnostics$.subscribe((diagnostic) => this.#countProblem(diagnostic)))
     this.counting.add(
       membership$.subscribe(({ kind }) => {
         this.events[kind] += 1

@@ -60,12 +60,9 @@ const readBuildTime = async (): Promise<number | undefined> => {
 }
 
 const startNode = (options: GossipOptions): SharedTags => {
-  const warn = (message: string): void => process.emitWarning(message, 'GrapevineWarning')
-  const warnOf = (problem: string, cause: unknown): void => warn(`${problem}: ${messageOf(cause)}`)
+  const warnOf = (problem: string, cause: unknown): void =>
+    process.emitWarning(`${problem}: ${messageOf(cause)}`, 'GrapevineWarning')
   const gossip = createGossip(options)
-  gossip.diagnostics$.subscribe(({ severity, message }) => {
-    if (severity !== 'info') warn(message)
-  })
   const sharedTags = new SharedTags(gossip, warnOf)
   gossip.start().catch((cause: unknown) => warnOf('revalidated tags are not shared', cause))
   return sharedTags

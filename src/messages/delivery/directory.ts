@@ -200,7 +200,7 @@ export class Directory {
     try {
       this.#writeRegistration(broadcasts, isClosed)
     } catch (cause) {
-      this.keys.report({ kind: 'sink', message: `peers may not notice lost broadcasts: ${messageOf(cause)}` })
+      this.keys.report({ kind: 'limit-exceeded', message: `peers may not notice lost broadcasts: ${messageOf(cause)}` })
     }
   }
 

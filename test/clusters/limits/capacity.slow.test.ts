@@ -43,7 +43,7 @@ test('a node at its peer limit still resyncs its known peers', () => {
     })
     expect(violations).toEqual([])
     expect(convergedMs).toBeLessThan(30_000)
-    seen.full += census['too-many-peers'] ?? 0
+    seen.full += census['maxPeers'] ?? 0
     seen.copied += census['resync ended'] ?? 0
   }
   expect(Object.values(seen).every((count) => count > 0)).toBe(true)
@@ -97,7 +97,7 @@ test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the o
     })
     expect(violations).toEqual([])
     expect(convergedMs).toBeLessThan(30_000)
-    full += census['too-many-peers'] ?? 0
+    full += census['maxPeers'] ?? 0
   }
   expect(full).toBeGreaterThan(0)
 })

@@ -54,7 +54,7 @@ describe('a delta that leaves a gap and would not fit', () => {
   it('causes no diagnostic and no back-pressure', () => {
     const a = nearlyFull()
     a.tell(delta({ name: 'p', fromVersion: 5, entries: [set(6, 'k1', kilobytes(7)), set(7, 'k3', kilobytes(7))] }))
-    expect(a.reported('state-full')).toEqual([])
+    expect(a.reported('limit-exceeded')).toEqual([])
     expect(a.state.peers.get('p')!.backPressure).toBeUndefined()
   })
 })
@@ -96,7 +96,7 @@ describe('a resync of a map with too many keys', () => {
     const next = [set(10, 'k1', large), set(11, 'k5'), set(12, 'k6'), set(13, 'k2')]
     a.tell(delta({ fromVersion: 9, gcVersion: 5, toVersion: 20, senderMaxVersion: 20, entries: next }))
     expect(a.state.peers.bytes).toBeLessThanOrEqual(5000)
-    expect(a.reported('state-full')).toHaveLength(1)
+    expect(a.reported('limit-exceeded')).toHaveLength(1)
     expect(a.state.peers.get('p')?.resync?.maxVersion).toBe(9)
   })
 })
@@ -106,7 +106,7 @@ describe('the capacity of collected tombstones', () => {
     const a = nodeWith({ maxKeysPerPeer: 1 })
     a.tell(delta({ entries: [deleted(2, 'x'), deleted(4, 'y')] }))
     a.tell(delta({ fromVersion: 4, gcVersion: 2, entries: [set(5, 'w')] }))
-    expect([a.valuesOf('p'), a.reported('too-many-keys')]).toEqual([{ w: 5 }, []])
+    expect([a.valuesOf('p'), a.reported('limit-exceeded')]).toEqual([{ w: 5 }, []])
   })
 
   it.each([
@@ -117,7 +117,7 @@ describe('the capacity of collected tombstones', () => {
     a.tell(delta({ entries: [set(1, 'x', 'x'.repeat(600)), deleted(3, 'z'.repeat(400))] }))
     a.tell(delta({ fromVersion: 3, gcVersion: 3, entries: [set(4, 'w', 'x'.repeat(length))] }))
     expect([...a.state.peers.get('p')!.entries].map(({ key }) => key)).toEqual(keys)
-    expect(a.reported('state-full')).toHaveLength(reports)
+    expect(a.reported('limit-exceeded')).toHaveLength(reports)
   })
 })
 
@@ -126,7 +126,7 @@ test('a peer with more than twice `maxKeysPerPeer` keys does not block other pee
   const entries = [set(1, 'k1'), set(2, 'k2'), set(3, 'k3')]
   a.tell(delta({ name: 'p', entries }), delta({ name: 'q', entries: entries.slice(0, 1) }))
   expect([a.valuesOf('p'), a.valuesOf('q')]).toEqual([{ k1: 1, k2: 2 }, { k1: 1 }])
-  expect(a.reported('too-many-keys')).toMatchObject([{ peer: 'p' }])
+  expect(a.reported('limit-exceeded')).toMatchObject([{ peer: 'p' }])
 })
 
 describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369)', () => {
@@ -140,7 +140,7 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
       a.replyTo([row({ name: `row${i}` })])
     }
     expect(a.state.peers.size).toBe(5)
-    expect(a.reported('too-many-peers')[0]?.message).toMatch(/ is not taken in; raise it, or find out who/)
+    expect(a.reported('limit-exceeded')[0]?.message).toMatch(/ is not taken in; raise it, or find out who/)
     cluster.advanceBy(20_000)
     expect(a.eventsOf('b')).toEqual(['joined'])
   })
@@ -150,7 +150,7 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
     for (let i = 0; i < 100; i++) a.tell(delta({ name: `p${i}`, entries: [set(1, 'k', value)] }))
     expect(a.gossip.stats.stateBytes).toBeLessThanOrEqual(5000)
     expect(a.gossip.stats.stateBytes).toBeGreaterThan(4500)
-    expect(a.reported('state-full').length).toBeGreaterThan(0)
+    expect(a.reported('limit-exceeded').length).toBeGreaterThan(0)
   })
 
   it.each(['failed', 'left'] as const)('that are %s are evicted for live peers, by count and by bytes', (status) => {
@@ -158,7 +158,7 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
     for (let i = 0; i < 20; i++)
       a.tell(delta({ name: `phantom${i}`, entries: [set(1, 'k', value)], status, ageMs: 10 }))
     a.tell(delta({ name: 'phantom20', status, ageMs: 10 })) // a departed peer does not evict another one
-    expect([a.reported('too-many-peers').length, a.state.peers.size]).toEqual([1, 20])
+    expect([a.reported('limit-exceeded').length, a.state.peers.size]).toEqual([1, 20])
     const newcomers = Array.from({ length: 12 }, (_, i) => `newcomer${i}`)
     for (const name of newcomers) a.tell(delta({ name, entries: [set(1, 'k', value), set(2, 'l', value)] }))
     for (const name of newcomers.slice(0, 10)) expect(a.valuesOf(name)).toEqual({ k: value, l: value })
@@ -172,7 +172,7 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
     const gone = { status: 'failed', ageMs: 10 } as const
     a.tell(delta({ name: 'empty', ...gone }), delta({ name: 'small', entries: [set(1, 'k', value)], ...gone }))
     a.tell(delta({ name: 'large', entries: [set(1, 'k', 'x'.repeat(1000))] }))
-    expect(a.reported('state-full')).toHaveLength(1)
+    expect(a.reported('limit-exceeded')).toHaveLength(1)
     expect(a.statuses).toEqual({ empty: 'failed', small: 'failed', large: 'alive' })
     a.tell(delta({ name: 'medium', entries: [set(1, 'k', 'x'.repeat(800))] }))
     expect(a.statuses).toEqual({ empty: 'failed', large: 'alive', medium: 'alive' })
@@ -187,6 +187,6 @@ describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369
     cluster.until(() => a.statuses.b === 'failed' && a.statuses.c === 'failed', 30_000)
     a.tell(...others.map((node) => node.delta({ heartbeat: 1000, fromVersion: 1, entries: [set(2, 'l', value)] })))
     for (const name of ['b', 'c']) expect(a.eventsOf(name)).toEqual(['joined', 'failed', 'recovered'])
-    expect(a.reported('state-full')).toHaveLength(2)
+    expect(a.reported('limit-exceeded')).toHaveLength(2)
   })
 })

@@ -21,7 +21,7 @@ describe('a node with a wrong wall clock', () => {
     cluster.add('wrong', { clockOffsetMs: 101 * year })
     cluster.advanceBy(20_000)
     expect(a.statuses).toEqual({})
-    expect(a.reported('far-future-generation')).toMatchObject([{ peer: 'wrong' }])
+    expect(a.reported('clock-skew')).toMatchObject([{ peer: 'wrong' }])
   })
 })
 

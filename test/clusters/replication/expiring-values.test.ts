@@ -70,7 +70,7 @@ describe('a value that expires', () => {
     a.tell(delta({ entries: [set(1, 'k', 'x'.repeat(8000), 50)] }))
     cluster.advanceBy(50)
     a.tell(delta({ name: 'q', entries: [set(1, 'k', 'x'.repeat(8000))] }))
-    expect([a.reported('state-full'), a.updatesOf('q')]).toEqual([[], ['set k@1']])
+    expect([a.reported('limit-exceeded'), a.updatesOf('q')]).toEqual([[], ['set k@1']])
   })
 })
 

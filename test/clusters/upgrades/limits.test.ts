@@ -30,7 +30,7 @@ describe.each<[string, string, Json, boolean]>([
   test(`gets the later entries, and reports ${isReported ? 'the entry once' : 'nothing'}`, () => {
     const { old, diagnostics } = publish()
     expect(old.value('writer:7000', 'state')).toBe('ready')
-    expect(diagnostics).toMatchObject(isReported ? [{ kind: 'large-entry', peer: 'writer:7000', key }] : [])
+    expect(diagnostics).toMatchObject(isReported ? [{ kind: 'limit-exceeded', peer: 'writer:7000', key }] : [])
   })
 
   test.each(['a member', 'an observer'])('relays all entries to %s that cannot reach the writer [slow]', (role) => {

@@ -69,7 +69,7 @@ describe('an unknown peer', () => {
     const r = meet(state, 'r')
     expect(acceptsRow(state, row({ name: 'x' }), 'p')).toBe(false)
     expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(false)
-    expect(takeDiagnostics(state)).toMatchObject([{ kind: 'too-many-peers' }])
+    expect(takeDiagnostics(state)).toMatchObject([{ kind: 'limit-exceeded' }])
     state.peers.setStatus(r, 'failed')
     expect(acceptsDelta(state, delta({ name: 'x' }), 'p')).toBe(true)
     expect(acceptsDelta(state, delta({ name: 'x', ...failedFor(10) }), 'p')).toBe(false)

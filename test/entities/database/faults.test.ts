@@ -77,7 +77,7 @@ describe('a database that is down', () => {
       const { result, seconds } = await games.timed(noteAll(games, 'a'))
       expect(result).toEqual(['STORE_FAILED'])
       expect(seconds).toBeLessThan(withinSeconds)
-      expect(games.messagesOf('entities-store')).toContain(
+      expect(games.messagesOf('store-failed')).toContain(
         `the entities "game": "load" of the store has failed: ${reason}`,
       )
       games.fateOf = () => undefined
@@ -164,7 +164,7 @@ describe('one row blocks no other entity', () => {
       'STORE_FAILED',
       1,
     ])
-    expect(games.messagesOf('entities-store')).toContainEqual(expect.stringContaining('"save" of the store has failed'))
+    expect(games.messagesOf('store-failed')).toContainEqual(expect.stringContaining('"save" of the store has failed'))
   })
 
   test('if its load hangs, however many commands wait for it, once the first call has timed out', async () => {
@@ -220,7 +220,7 @@ test.each<[string, Store['save']]>([
   games.start('a', { store })
   await games.cluster.advanceByAsync(4000)
   expect(await games.settle(games.note('a', 'x', 'line'))).toBe('OUTCOME_UNKNOWN')
-  expect(games.messagesOf('entities-store')).toEqual([expect.stringContaining('"save" of the store has failed')])
+  expect(games.messagesOf('store-failed')).toEqual([expect.stringContaining('"save" of the store has failed')])
 })
 
 test.each([[[]], [['worker']]])(

@@ -46,7 +46,7 @@ const ledgers = createEntities(gossip, 'ledger', {
   timeoutMs: 15_000,
 })
 
-gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'entities-store' && tell({ kind: 'diagnostic', message }))
+gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'store-failed' && tell({ kind: 'diagnostic', message }))
 process.on('disconnect', () => process.exit())
 process.on('message', (order: Order) => {
   void ledgers

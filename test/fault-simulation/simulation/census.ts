@@ -20,12 +20,9 @@ export const wanted: readonly string[] = [
   ...['collection', 'expiry', 'deletion', 'generation-raised', 'own pause', 'incomplete digest'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
   ...['move', 'namesake', 'yielded', 'clock a year off'],
-  ...['write refused', 'too-many-peers', 'state-full', 'pull', 'writes wait'],
+  ...['write refused', 'maxPeers', 'maxStateBytes', 'pull', 'writes wait'],
   ...mixedOptions.map((option) => `own ${option}`),
 ]
-
-/** Diagnostics that are counted under their own name. */
-const reported: readonly string[] = ['generation-raised', 'too-many-peers', 'state-full']
 
 /** Adds one count to another. */
 export const add = (total: Census, more: Census): void => {
@@ -86,9 +83,10 @@ export class Counter {
       } else if (effect.kind === 'update' && effect.update.kind !== 'set') {
         this.#count(effect.update.kind === 'expired' ? 'expiry' : 'deletion')
       } else if (effect.kind === 'diagnostic') {
-        const { kind } = effect.diagnostic
+        const { kind, message } = effect.diagnostic
         if (kind === 'own-pause') this.#count('own pause')
-        else if (reported.includes(kind)) this.#count(kind)
+        else if (kind === 'generation-raised') this.#count(kind)
+        else if (kind === 'limit-exceeded') this.#count(/max\w+(?= = )/.exec(message)?.[0] ?? kind)
       } else if (effect.kind === 'heartbeat') {
         if (input.kind === 'message') this.#count('refutation')
       } else if (effect.kind === 'yielded') {

@@ -143,7 +143,7 @@ const canReach = (history: History, { reader, atMs }: Snapshot, write: Write): b
 const mustLast = (history: History, write: Write): boolean => {
   const { writer, confirmedMs } = write
   if (isStranded(history, write.writer, write.atMs, write.confirmedMs)) return false
-  const isReported = writer.diagnostics.some(({ kind }) => kind === 'map-unconfirmed')
+  const isReported = writer.diagnostics.some(({ kind }) => kind === 'not-handed-over')
   return confirmedMs < Infinity || !(writer.wasKilled || isReported)
 }
 

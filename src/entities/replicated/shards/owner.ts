@@ -214,7 +214,10 @@ export class Owner {
     if (this.backup === undefined)
       reports.warn('entities-no-backup', 'they have no backup, because no other process can hold one')
     else if (placement.lacksZones && placement.candidates.length > 1)
-      reports.warn('entities-one-zone', 'all processes that hold them are in one zone, so its loss takes both replicas')
+      reports.warn(
+        'entities-no-backup',
+        'all processes that hold them are in one zone, so its loss takes both replicas',
+      )
   }
 }
 

@@ -1,0 +1,61 @@
+import type { Clock } from '../core/lib/clock.js'
+import { type Diagnostic, diagnosticKinds } from './diagnostic.js'
+
+const windowMs = 60_000
+const maxProblemsPerWindow = 10
+
+/** The diagnostics of one kind within one minute. */
+interface PrintWindow {
+  readonly endsMs: number
+  readonly printed: Set<string>
+  suppressed: number
+}
+
+/**
+ * Prints warnings and errors to stderr, for an application that does not subscribe to `diagnostics$`. Within a minute, it prints
+ * each problem once, and at most ten problems of a kind. The first line of the next minute counts the ones that it has left out.
+ */
+export class DiagnosticPrinter {
+  readonly #windows = new Map<Diagnostic['kind'], PrintWindow>()
+
+  constructor(
+    private readonly clock: Clock,
+    /** A test causes faults on purpose, so a simulated node prints only the errors of user code. */
+    private readonly isSimulated: boolean,
+  ) {}
+
+  print(diagnostic: Diagnostic): void {
+    const { kind, severity, message } = diagnostic
+    if (severity === 'info' || (this.isSimulated && !diagnosticKinds[kind].isFromUserCode)) return
+    // The clock itself may be the cause of an internal error. The node stops, so there is no repetition to limit.
+    if (kind === 'internal-error' || this.#tryAcquire(diagnostic)) printLine(diagnostic, message)
+  }
+
+  #tryAcquire(diagnostic: Diagnostic): boolean {
+    const window = this.#currentWindow(diagnostic)
+    const problem = problemOf(diagnostic)
+    const hasRoom = !window.printed.has(problem) && window.printed.size < maxProblemsPerWindow
+    if (hasRoom) window.printed.add(problem)
+    else window.suppressed += 1
+    return hasRoom
+  }
+
+  #currentWindow(diagnostic: Diagnostic): PrintWindow {
+    const nowMs = this.clock().monotonicMs
+    const last = this.#windows.get(diagnostic.kind)
+    if (last !== undefined && nowMs < last.endsMs) return last
+    if (last !== undefined && last.suppressed > 0)
+      printLine(diagnostic, `suppressed ${last.suppressed} more of this kind; subscribe to diagnostics$ to get all`)
+    const next = { endsMs: nowMs + windowMs, printed: new Set<string>(), suppressed: 0 }
+    this.#windows.set(diagnostic.kind, next)
+    return next
+  }
+}
+
+/** The repetitions of a problem differ only in numbers, such as times and counts. */
+const problemOf = ({ peer, key, message }: Diagnostic): string =>
+  JSON.stringify([peer, key, message.replace(/\d+/g, '')])
+
+const printLine = ({ severity, kind }: Diagnostic, message: string): void =>
+  // eslint-disable-next-line no-console -- unlike `process.stderr`, the console does not end the process if the pipe is closed
+  console.error(`grapevine-rx ${severity} (${kind}): ${message}`)

@@ -1,0 +1,19 @@
+// All that features, integrations and the command line may use of a node beyond its public API. `.dependency-cruiser.cjs` enforces it.
+import type { GossipInstance } from './gossip.js'
+import type { AnyValues, Gossip } from './types.js'
+
+type InternalMember =
+  | 'allKeys'
+  | 'changedKeys$'
+  | 'channels'
+  | 'config'
+  | 'monitoredDiagnostics$'
+  | 'node'
+  | 'trafficCounter'
+  | 'visibleValue'
+
+/** A node with the members that its public type leaves out. */
+export type NodeInternals = Gossip<AnyValues> & Pick<GossipInstance<AnyValues>, InternalMember>
+
+/** Every `Gossip` is a `GossipInstance`, because only `createGossip` and `SimulatedCluster` make nodes. */
+export const internalsOf = (gossip: Pick<Gossip, 'namespace'>): NodeInternals => gossip as NodeInternals
