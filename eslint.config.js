@@ -215,6 +215,16 @@ export default defineConfig(
     },
   },
   {
+    name: 'one way to start processes',
+    files: ['{test,bench,site/test}/**/*.{ts,js,mjs}'],
+    rules: {
+      'no-restricted-imports': [
+        'error',
+        { patterns: [{ regex: '^(node:)?child_process$', message: 'Use test/support/processes.ts or execa.' }] },
+      ],
+    },
+  },
+  {
     name: 'tests',
     files: ['test/**/*.ts'],
     rules: {

@@ -1,8 +1,8 @@
-import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
+import { execaSync } from 'execa'
 import { integerIn } from '../src/cli/command.js'
 import { besideRedis } from './lib/beside-redis.js'
 import type { Run, RunOptions } from './lib/report.js'
@@ -190,7 +190,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     throw new Error(`${baseline} is not built: run "npm run build" there`)
   if (build && (baseline !== undefined || names.some((name) => benchmarks[name]!.needsBuild))) {
     console.error('building the package')
-    execFileSync(process.execPath, ['scripts/build.mjs'])
+    execaSync(process.execPath, ['scripts/build.mjs'])
   }
   if (baseline !== undefined && !names.some((name) => ['scale', 'host', 'shared-map'].includes(name))) {
     const { compareWith } = await import('./baseline/main.js')

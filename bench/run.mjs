@@ -20,6 +20,7 @@ buildSync({
     'src/**/*.ts',
     'test/**/certificates.ts',
     'test/support/ports.ts',
+    'test/support/processes.ts',
     'test/support/postgres-server.ts',
   ],
   outdir,

@@ -1,9 +1,9 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import {
   digits,
   markdown,
@@ -18,7 +18,6 @@ import {
   whole,
 } from '../lib/report.js'
 import { type Broker, startBroker } from '../messages/brokers.js'
-import { callerOf, stopProcesses, track } from '../messages/processes.js'
 import type { Commands, System } from './node.js'
 
 type Row = readonly [title: string, figure: string]
@@ -38,8 +37,8 @@ export const run: Run = async ({ runs, quick }) => {
   const redis = await startBroker('redis-server')
   const key = randomBytes(32).toString('base64')
   const seeds = [] as string[]
-  const start = async (): Promise<ChildProcess> => {
-    const node = track(fork(fileURLToPath(new URL('node.js', import.meta.url)), { execArgv: ['--expose-gc'] }))
+  const start = async (): Promise<RunningProcess> => {
+    const node = forkNode(new URL('node.js', import.meta.url), [], { nodeOptions: ['--expose-gc'] })
     seeds.push(await call(node, 'start', seeds, key, redis.port))
     if (seeds.length > 3) await call(node, 'watchTurns')
     while ((await call(node, 'ownedShards')) === 0) await setTimeout(100)
@@ -48,7 +47,7 @@ export const run: Run = async ({ runs, quick }) => {
   const nodes = [await start(), await start(), await start()]
   const speed = await compare(nodes, redis, rounds, quick ? 200 : 1000)
   const rows = await move(nodes, start, entities)
-  stopProcesses()
+  await killProcesses()
   rows.push(...(await simulate(rounds)))
   return paragraphs(
     'Three processes on loopback, with `encryptionKeys`. One of them sends commands to 10,000 counters. Redis has no TLS and no ' +
@@ -60,7 +59,7 @@ export const run: Run = async ({ runs, quick }) => {
 
 /** The systems take turns. The first round only warms up. */
 const compare = async (
-  nodes: readonly ChildProcess[],
+  nodes: readonly RunningProcess[],
   redis: Broker,
   rounds: number,
   durationMs: number,
@@ -90,8 +89,12 @@ const compare = async (
 }
 
 /** A process joins, one leaves, and one is killed. After each step, a sample of the counters must be complete. */
-const move = async (nodes: ChildProcess[], start: () => Promise<ChildProcess>, entities: number): Promise<Row[]> => {
-  const [caller, leaving, killed] = nodes as [ChildProcess, ChildProcess, ChildProcess]
+const move = async (
+  nodes: RunningProcess[],
+  start: () => Promise<RunningProcess>,
+  entities: number,
+): Promise<Row[]> => {
+  const [caller, leaving, killed] = nodes as [RunningProcess, RunningProcess, RunningProcess]
   const onAll = (command: 'liveHeapBytes' | 'takeLongestTurnMs') =>
     Promise.all(nodes.map((node) => call(node, command)))
   const heapBefore = sum(await onAll('liveHeapBytes'))

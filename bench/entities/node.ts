@@ -2,10 +2,10 @@
 import { readFileSync } from 'node:fs'
 import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
+import { serve } from '../lib/commands.js'
 import { median } from '../lib/report.js'
 import { cpuMs, liveHeapBytes } from '../lib/usage.js'
-import { loadClient } from '../messages/brokers.js'
-import { serve } from '../messages/processes.js'
+import { loadClient } from '../messages/broker-clients.js'
 
 export type System = 'backup' | 'no-wait' | 'redis'
 type Add = (id: string, by: number) => Promise<number>

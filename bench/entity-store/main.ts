@@ -1,11 +1,10 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { fileURLToPath } from 'node:url'
 import pg from 'pg'
 import { reservePorts } from '../../test/support/ports.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { markdown, median, milliseconds, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
-import { callerOf, stopProcesses, track } from '../messages/processes.js'
 import type { Commands, System } from './node.js'
 
 interface Sample {
@@ -53,21 +52,21 @@ export const run: Run = async ({ runs, quick }) => {
       markdown(['', 'entities', '`SELECT ... FOR UPDATE`', 'ratio'], rows),
     )
   } finally {
-    stopProcesses()
+    await killProcesses()
     await server.remove()
   }
 }
 
-const startNodes = async (connectionString: string): Promise<ChildProcess[]> => {
+const startNodes = async (connectionString: string): Promise<RunningProcess[]> => {
   const key = randomBytes(32).toString('base64')
-  const nodes = [0, 1, 2].map(() => track(fork(fileURLToPath(new URL('node.js', import.meta.url)))))
+  const nodes = [0, 1, 2].map(() => forkNode(new URL('node.js', import.meta.url)))
   const seeds: string[] = []
   for (const node of nodes) seeds.push(await call(node, 'start', seeds, key, connectionString))
   return nodes
 }
 
 /** The first pair of samples only warms up. */
-const compare = async (nodes: readonly ChildProcess[], scenario: Scenario, rounds: number, durationMs: number) => {
+const compare = async (nodes: readonly RunningProcess[], scenario: Scenario, rounds: number, durationMs: number) => {
   const { widths, ids } = scenario
   const sample = async (system: System): Promise<Sample> => {
     const results = await Promise.all(

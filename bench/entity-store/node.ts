@@ -3,7 +3,7 @@ import pg from 'pg'
 import { createEntities } from '../../src/entities/index.js'
 import { postgresStore } from '../../src/storage/index.js'
 import { createGossip } from '../../src/index.js'
-import { serve } from '../messages/processes.js'
+import { serve } from '../lib/commands.js'
 
 export type System = 'entities' | 'by hand'
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { killProcesses } from '../../test/support/processes.js'
 import { markdown, median, medianAndRange, paragraphs, progress, ratio, type Run } from '../lib/report.js'
-import { stopProcesses } from '../messages/processes.js'
 import { scenarios } from './scenarios.js'
 
 type Figure = {
@@ -42,7 +42,7 @@ export const run: Run = async ({ quick, runs, baseline }) => {
         try {
           results[i]!.push(await measure({ checkout, entries, folder }))
         } finally {
-          stopProcesses()
+          await killProcesses()
           rmSync(folder, { recursive: true, maxRetries: 3 })
         }
         progress(`${name} in ${checkout}: ${JSON.stringify(results[i]!.at(-1))}`)

@@ -11,9 +11,9 @@ import type * as Jobs from '../../src/jobs/index.js'
 import type * as Presences from '../../src/presence/index.js'
 import type * as Maps from '../../src/shared-map/index.js'
 import type * as Testing from '../../src/testing/index.js'
+import { serve } from '../lib/commands.js'
 import { cpuMs } from '../lib/usage.js'
-import { loadClient } from '../messages/brokers.js'
-import { serve } from '../messages/processes.js'
+import { loadClient } from '../messages/broker-clients.js'
 
 const [checkout = '.', entriesText] = process.argv.slice(2)
 const entries = Number(entriesText)

@@ -1,9 +1,8 @@
-import { fork } from 'node:child_process'
 import { Agent, get } from 'node:http'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { forkNode } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { startBroker } from '../messages/brokers.js'
-import { callerOf, track } from '../messages/processes.js'
 import type { Commands } from './node.js'
 
 export interface Plan {
@@ -18,8 +17,8 @@ const callIn = callerOf<Commands>()
 
 /** Starts a process, and returns the function that calls its commands. Its modules are loaded before any measurement. */
 const startProcess = async ({ checkout, entries }: Plan, ...modules: string[]) => {
-  const file = fileURLToPath(new URL('node.js', import.meta.url))
-  const child = track(fork(file, [checkout, String(entries)], { execArgv: [...process.execArgv, '--expose-gc'] }))
+  const file = new URL('node.js', import.meta.url)
+  const child = forkNode(file, [checkout, String(entries)], { nodeOptions: [...process.execArgv, '--expose-gc'] })
   const call = <K extends keyof Commands>(name: K, ...parameters: Parameters<Commands[K]>) =>
     callIn(child, name, ...parameters)
   await call('load', ...modules)

@@ -1,21 +1,21 @@
-import { spawn, spawnSync } from 'node:child_process'
+import { startNode, startProcess, succeeds } from '../../test/support/processes.js'
 import { markdown, mean, megabytes, milliseconds, paragraphs, progress, type Run } from '../lib/report.js'
 import { type Group, measureIdle, nodeGroup } from './processes.js'
 
-const floor: Group = { start: () => spawn(process.execPath, ['bench/idle/floor.mjs'], { stdio: 'inherit' }) }
+const floor: Group = { start: () => startNode(['bench/idle/floor.mjs'], { stdio: 'inherit' }) }
 
 const serf: Group = {
   start: (index) => {
     const host = `127.0.2.${index + 1}`
     const identity = [`-node=n${index}`, `-bind=${host}:7200`, `-rpc-addr=${host}:7201`]
-    return spawn('serf', ['agent', ...identity, '-retry-join=127.0.2.1:7200', '-retry-interval=1s'], {
+    return startProcess('serf', ['agent', ...identity, '-retry-join=127.0.2.1:7200', '-retry-interval=1s'], {
       stdio: 'ignore',
     })
   },
 }
 
 export const run: Run = async (options) => {
-  const hasSerf = spawnSync('serf', ['version']).status === 0
+  const hasSerf = succeeds('serf', 'version')
   if (!hasSerf) progress('no Serf to compare with: apt-get install serf')
   const groups = {
     'a node': nodeGroup({}),

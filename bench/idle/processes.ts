@@ -1,7 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { nextMessage } from '../lib/child.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
 import { median, progress, type RunOptions } from '../lib/report.js'
 import type { NodeReport, NodeSetup } from './node.js'
 
@@ -9,9 +8,9 @@ const size = 5
 
 /** Processes of one kind. */
 export interface Group {
-  readonly start: (index: number) => ChildProcess | Promise<ChildProcess>
+  readonly start: (index: number) => RunningProcess | Promise<RunningProcess>
   /** Rejects if the process was not in the state that the benchmark claims to measure. */
-  readonly check?: (child: ChildProcess) => Promise<void>
+  readonly check?: (child: RunningProcess) => Promise<void>
 }
 
 /** A cluster with one node in each process. The names fit a certificate for `node`. */
@@ -20,14 +19,13 @@ export const nodeGroup = (setup: NodeSetup): Group => {
   return {
     start: async (index) => {
       const options = { ...setup.options, name: `node:${index + 1}`, seeds }
-      const child = fork(new URL('node.js', import.meta.url), [JSON.stringify({ ...setup, options })])
-      const { port } = await nextMessage<NodeReport>(child)
+      const child = forkNode(new URL('node.js', import.meta.url), [JSON.stringify({ ...setup, options })])
+      const { port } = await child.nextMessage<NodeReport>()
       if (index === 0) seeds.push(`127.0.0.1:${port}`)
       return child
     },
     check: async (child) => {
-      child.send('report')
-      const { livePeers } = await nextMessage<NodeReport>(child)
+      const { livePeers } = await child.request<NodeReport>('report')
       if (livePeers !== size - 1) throw new Error(`a node sees ${livePeers} of ${size - 1} peers`)
     },
   }
@@ -39,22 +37,20 @@ export const nodeGroup = (setup: NodeSetup): Group => {
  */
 export const measureIdle = async (groups: readonly Group[], { quick, runs }: RunOptions) => {
   const [settleS, idleS] = quick ? [2, 3] : [30, 90 * runs]
-  const running = groups.map((group) => ({ ...group, children: [] as ChildProcess[] }))
-  const stop = (): void => running.flatMap(({ children }) => children).forEach((child) => child.kill('SIGKILL'))
-  process.on('exit', stop)
+  const running = groups.map((group) => ({ ...group, children: [] as RunningProcess[] }))
   for (let i = 0; i < size; i++) for (const { start, children } of running) children.push(await start(i))
   progress(`idle for ${settleS + idleS} s`)
   await delay(settleS * 1000)
   const costs = await Promise.all(running.map(({ children }) => costOf(children, idleS)))
   for (const { check, children } of running) for (const child of children) await check?.(child)
-  stop()
+  await killProcesses()
   const method =
     `${size} idle processes of each kind run at the same time, on loopback. ` +
     `The measurement begins after ${settleS} s and lasts ${idleS} s. The figures are for one process.`
   return { costs, method }
 }
 
-const costOf = async (children: readonly ChildProcess[], idleS: number) => {
+const costOf = async (children: readonly RunningProcess[], idleS: number) => {
   const beforeMs = children.map(cpuMsOf)
   await delay(idleS * 1000)
   return {
@@ -67,10 +63,10 @@ const costOf = async (children: readonly ChildProcess[], idleS: number) => {
 }
 
 /** User and system time. Linux counts both in hundredths of a second. */
-const cpuMsOf = ({ pid }: ChildProcess): number => {
+const cpuMsOf = ({ child: { pid } }: RunningProcess): number => {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ')
   return (Number(fields[11]) + Number(fields[12])) * 10
 }
 
-const memoryBytesOf = ({ pid }: ChildProcess, field: string): number =>
+const memoryBytesOf = ({ child: { pid } }: RunningProcess, field: string): number =>
   Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024

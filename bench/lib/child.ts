@@ -1,14 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
 const thisFile = fileURLToPath(import.meta.url)
-
-/** Resolves to the next message of a child process. Rejects if the process ends first. */
-export const nextMessage = <T>(child: ChildProcess): Promise<T> =>
-  new Promise((resolve, reject) => {
-    child.once('message', (message) => resolve(message as T))
-    child.once('exit', (code, signal) => reject(new Error(`a child process ended early (${code ?? signal})`)))
-  })
 
 /**
  * Calls a function in a new process, so that the heap and the compiled code of other measurements cannot affect it. The process
@@ -22,12 +14,14 @@ export const inChildProcess = async <Plan, Result extends object>(
   measure: (plan: Plan) => Promise<Result>,
   plan: Plan,
 ): Promise<Result> => {
-  const child = fork(thisFile, [moduleUrl, measure.name, JSON.stringify(plan)], {
-    execArgv: [...process.execArgv, '--expose-gc', '--no-deprecation'], // grapevine 1.0.6 uses deprecated APIs
+  // The measured process also loads this module, and execa would add to its memory.
+  const { forkNode } = await import('../../test/support/processes.js')
+  const measured = forkNode(thisFile, [moduleUrl, measure.name, JSON.stringify(plan)], {
+    nodeOptions: [...process.execArgv, '--expose-gc', '--no-deprecation'], // grapevine 1.0.6 uses deprecated APIs
     serialization: 'advanced', // keeps Infinity, which stands for a timeout
   })
-  const result = await nextMessage<Result>(child)
-  child.disconnect()
+  const result = await measured.nextMessage<Result>()
+  measured.child.disconnect()
   return result
 }
 

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
 import { type AdapterFactory, type AdapterOptions, createAdapter } from '../../src/integrations/socket.io/index.js'
-import { loadClient } from './brokers.js'
+import { loadClient } from './broker-clients.js'
 
 /** How a server finds the others. */
 export interface Plan {

@@ -1,20 +1,11 @@
-import { spawn, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { connect, createServer } from 'node:net'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { execaSync } from 'execa'
+import { startProcess, succeeds } from '../../test/support/processes.js'
 import { sum } from '../lib/report.js'
-import { track } from './processes.js'
-
-const clients = {
-  ioredis: '6.2.0',
-  redis: '6.4.0',
-  '@socket.io/redis-adapter': '8.3.0',
-  'rate-limit-redis': '6.0.1',
-  nats: '2.29.3',
-}
-const clientsFolder = resolve('node_modules/.cache/grapevine-rx-bench/clients')
+import { clients, clientsFolder } from './broker-clients.js'
 
 const flags = {
   'redis-server': [
@@ -30,7 +21,7 @@ const flags = {
   'nats-server': ['--addr', '127.0.0.1'],
 }
 
-/** A server of this benchmark's own. `stopProcesses` ends it. */
+/** A server of this benchmark's own. `killProcesses` ends it. */
 export interface Broker {
   readonly port: number
   /** The CPU time of all its threads so far. */
@@ -39,28 +30,25 @@ export interface Broker {
 
 /** Starts Debian's build of a broker on a free port, and installs the clients. Throws an error that says what is missing. */
 export const startBroker = async (program: keyof typeof flags): Promise<Broker> => {
-  if (spawnSync(program, ['--version']).status !== 0) {
+  if (!succeeds(program, '--version')) {
     throw new Error(`this benchmark compares with ${program}, which is missing: apt-get install ${program}`)
   }
   installClients()
   const port = await freePort()
-  const server = track(spawn(program, ['--port', String(port), ...flags[program]], { stdio: 'ignore' }))
+  const server = startProcess(program, ['--port', String(port), ...flags[program]], { stdio: 'ignore' })
   while (!(await answers(port))) {
-    if (server.exitCode !== null) throw new Error(`${program} could not listen on port ${port}`)
+    if (server.child.exitCode !== null) throw new Error(`${program} could not listen on port ${port}`)
     await setTimeout(20)
   }
-  return { port, cpuMs: () => cpuOf(server.pid!) }
+  return { port, cpuMs: () => cpuOf(server.child.pid!) }
 }
-
-export const loadClient = (name: keyof typeof clients): unknown => createRequire(`${clientsFolder}/`)(name)
 
 const installClients = (): void => {
   if (Object.keys(clients).every((name) => existsSync(join(clientsFolder, 'node_modules', name)))) return
   mkdirSync(clientsFolder, { recursive: true })
   writeFileSync(join(clientsFolder, 'package.json'), JSON.stringify({ private: true, dependencies: clients }))
   const options = ['--no-audit', '--no-fund', '--ignore-scripts', '--loglevel=error', '--legacy-peer-deps']
-  const { status } = spawnSync('npm', ['install', ...options], { cwd: clientsFolder, stdio: 'inherit' })
-  if (status !== 0) throw new Error(`${Object.keys(clients).join(', ')} could not be installed`)
+  execaSync('npm', ['install', ...options], { cwd: clientsFolder, stdio: 'inherit' })
 }
 
 const freePort = (): Promise<number> =>

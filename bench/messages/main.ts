@@ -1,10 +1,11 @@
 import { createMessages } from '../../src/messages/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
+import { forkNode, killProcesses } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { markdown, paragraphs, progress, type Run, sum } from '../lib/report.js'
 import { type Broker, startBroker } from './brokers.js'
 import { compare, samplerFor } from './compare.js'
 import type { Commands, System } from './peer.js'
-import { callerOf, startProcess, stopProcesses } from './processes.js'
 
 const call = callerOf<Commands>()
 const requests = 20_000
@@ -41,7 +42,7 @@ export const run: Run = async ({ runs, quick }) => {
     ['a receiver is paused with SIGSTOP', `${await ours.lostInPause(ticks)} of ${ticks}`],
     ['a receiver is cut off (simulated)', `${await lostInPartition(ticks)} of ${ticks}`],
   ]
-  stopProcesses()
+  await killProcesses()
   return paragraphs(
     'Three processes on loopback. Only grapevine-rx encrypts. One asks the other two in turn. Each value is an object with two fields. ' +
       `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
@@ -52,7 +53,11 @@ export const run: Run = async ({ runs, quick }) => {
 }
 
 const startThree = async (system: System, broker: Broker) => {
-  const processes = { a: startProcess('peer.js'), b: startProcess('peer.js'), caller: startProcess('peer.js') }
+  const processes = {
+    a: forkNode(new URL('peer.js', import.meta.url)),
+    b: forkNode(new URL('peer.js', import.meta.url)),
+    caller: forkNode(new URL('peer.js', import.meta.url)),
+  }
   const { b, caller } = processes
   const ports: number[] = []
   for (const [name, child] of Object.entries(processes))

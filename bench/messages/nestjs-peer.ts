@@ -7,8 +7,8 @@ import { type ClientProxy, ClientProxyFactory, MessagePattern, Transport } from 
 import { lastValueFrom } from 'rxjs'
 import { GossipModule, GossipService } from '../../src/integrations/nestjs/index.js'
 import { GossipClient, gossipTransport } from '../../src/integrations/nestjs/microservices/index.js'
+import { serve } from '../lib/commands.js'
 import { allocatedBytes, cpuMs } from '../lib/usage.js'
-import { serve } from './processes.js'
 
 const value = { sku: 'tea-4711', quantity: 3 }
 const encryptionKeys = [Buffer.alloc(32, 1).toString('base64')]

@@ -1,8 +1,9 @@
+import { forkNode, killProcesses } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { paragraphs, type Run, sum } from '../lib/report.js'
 import { startBroker } from './brokers.js'
 import { compare, samplerFor } from './compare.js'
 import type { Commands, System } from './nestjs-peer.js'
-import { callerOf, startProcess, stopProcesses } from './processes.js'
 
 const call = callerOf<Commands>()
 const calls = 10_000
@@ -17,7 +18,7 @@ export const run: Run = async ({ runs, quick }) => {
     "Nest's TCP transport": await startTwo('tcp'),
     'grapevine-rx': await startTwo('ours'),
   })
-  stopProcesses()
+  await killProcesses()
   return paragraphs(
     'Two NestJS processes on loopback. Only grapevine-rx encrypts. Each request and response is an object with two fields. ' +
       `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
@@ -28,8 +29,8 @@ export const run: Run = async ({ runs, quick }) => {
 const startTwo = async (system: System) => {
   // Two services on one broker would both answer each call.
   const broker = system === 'nats' || system === 'tunedNats' ? await startBroker('nats-server') : undefined
-  const service = startProcess('nestjs-peer.js')
-  const caller = startProcess('nestjs-peer.js')
+  const service = forkNode(new URL('nestjs-peer.js', import.meta.url))
+  const caller = forkNode(new URL('nestjs-peer.js', import.meta.url))
   await call(caller, 'startCaller', system, await call(service, 'startService', system, broker?.port ?? 0))
   const sample = samplerFor(
     async () => sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),

@@ -5,9 +5,9 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { filter, firstValueFrom, lastValueFrom, Observable, take } from 'rxjs'
 import { createGossip } from '../../src/index.js'
 import { createMessages, type Messages } from '../../src/messages/index.js'
+import { serve } from '../lib/commands.js'
 import { allocatedBytes, cpuMs } from '../lib/usage.js'
-import { loadClient } from './brokers.js'
-import { serve } from './processes.js'
+import { loadClient } from './broker-clients.js'
 
 const value = { sku: 'tea-4711', quantity: 3 }
 const answerers = ['a', 'b'] as const

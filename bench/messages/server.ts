@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net'
 import { setImmediate, setTimeout } from 'node:timers/promises'
 import { Server } from 'socket.io'
 import { Adapter } from 'socket.io-adapter'
+import { serve } from '../lib/commands.js'
 import { adapters, type Plan, type System } from './adapters.js'
-import { serve } from './processes.js'
 
 /** `perTurn` messages in each turn of the event loop, or every `intervalMs`. */
 export interface Load {

@@ -1,16 +1,17 @@
 import { setTimeout } from 'node:timers/promises'
+import { forkNode } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { sum } from '../lib/report.js'
 import type { System } from './adapters.js'
 import type { Broker } from './brokers.js'
-import { callerOf, startProcess } from './processes.js'
 import type { Commands, Load } from './server.js'
 
 const call = callerOf<Commands>()
 
 /** Starts servers with one client each. The first server sends. */
 export const startServers = async (system: System, redis: Broker, count = 3) => {
-  const clients = startProcess('clients.js')
-  const servers = Array.from({ length: count }, () => startProcess('server.js'))
+  const clients = forkNode(new URL('clients.js', import.meta.url))
+  const servers = Array.from({ length: count }, () => forkNode(new URL('server.js', import.meta.url)))
   const sender = servers[0]!
   const last = servers.at(-1)!
   const redisCpuMs = (): number => (system === 'redis' || system === 'sharded' ? redis.cpuMs() : 0)

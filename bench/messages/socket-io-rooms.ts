@@ -1,6 +1,6 @@
+import { killProcesses } from '../../test/support/processes.js'
 import { digits, markdown, median, paragraphs, progress, ratio, type Run } from '../lib/report.js'
 import { startBroker } from './brokers.js'
-import { stopProcesses } from './processes.js'
 import type { Load } from './server.js'
 import { type Servers, startServers } from './servers.js'
 
@@ -31,7 +31,7 @@ export const run: Run = async ({ runs, quick }) => {
       rows.push([`${places[where]}, ${title}`, ...cells, ratios])
     }
   }
-  stopProcesses()
+  await killProcesses()
   return paragraphs(
     `One of ${serverCount} servers on loopback emits messages of 200 bytes to a room with one client. The figures are the µs of CPU time that one emit adds in all servers and Redis together, with the write to the client. Those in brackets also include what the idle processes use in the same time, which is mostly gossip.`,
     markdown(['', '`routeByRoom`', 'without it', 'Redis sharded', 'no adapter', '`routeByRoom` / Redis sharded'], rows),

@@ -1,6 +1,6 @@
+import { killProcesses } from '../../test/support/processes.js'
 import { markdown, median, medianAndRange, paragraphs, progress, ratio, type Run, seconds } from '../lib/report.js'
 import { startBroker } from './brokers.js'
-import { stopProcesses } from './processes.js'
 import type { Load } from './server.js'
 import { type Servers, startServers } from './servers.js'
 
@@ -24,7 +24,7 @@ export const run: Run = async ({ runs, quick }) => {
     const { tookMs, sockets } = await servers.fetchAfterKill()
     fetched.push(sockets === undefined ? `fails after ${seconds(tookMs)}` : `${sockets} sockets in ${seconds(tookMs)}`)
   }
-  stopProcesses()
+  await killProcesses()
   const growths: [number[], number[]] = [[], []]
   for (let turn = 0; turn < (quick ? 1 : 3 * runs); turn++) {
     server = await startBroker('redis-server')
@@ -32,7 +32,7 @@ export const run: Run = async ({ runs, quick }) => {
     const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
     const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
     grown.forEach((bytes, i) => growths[i]!.push(bytes / 1e6))
-    stopProcesses()
+    await killProcesses()
   }
   const memory = [
     'growth of a sender while a server hangs for 30,000 messages of 1 KB',

@@ -1,8 +1,7 @@
-import { fork } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
+import { forkNode, killProcesses } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import { digits, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
 import { type Broker, startBroker } from '../messages/brokers.js'
-import { callerOf, stopProcesses, track } from '../messages/processes.js'
 import type { Commands, System } from './server.js'
 import { userCount, Users } from './users.js'
 
@@ -52,7 +51,7 @@ export const run: Run = async ({ runs, quick }) => {
     for (const { users, figures } of contenders) figures.singleMs.push(await users.sendSingly(requests / 15, pauseMs))
   }
   for (const { users } of contenders) users.close()
-  stopProcesses()
+  await killProcesses()
 
   return paragraphs(
     `Three Express processes on loopback serve ${userCount.toLocaleString('en')} users, each with a limit of 100. Only grapevine-rx ` +
@@ -62,7 +61,7 @@ export const run: Run = async ({ runs, quick }) => {
 }
 
 const start = async (system: System, redis: Broker): Promise<Contender> => {
-  const servers = Array.from({ length: 3 }, () => track(fork(fileURLToPath(new URL('server.js', import.meta.url)))))
+  const servers = Array.from({ length: 3 }, () => forkNode(new URL('server.js', import.meta.url)))
   const ports: number[] = []
   let seeds: readonly string[] = []
   for (const server of servers) {

@@ -5,9 +5,9 @@ import express from 'express'
 import { MemoryStore, rateLimit, type Store } from 'express-rate-limit'
 import { createGossip } from '../../src/index.js'
 import { createRateLimitStore, type RateLimitOptions } from '../../src/integrations/rate-limit/index.js'
+import { serve } from '../lib/commands.js'
 import { cpuMs } from '../lib/usage.js'
-import { loadClient } from '../messages/brokers.js'
-import { serve } from '../messages/processes.js'
+import { loadClient } from '../messages/broker-clients.js'
 
 export type System = 'redis' | 'exact' | 'tolerant' | 'memory'
 

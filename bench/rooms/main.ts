@@ -4,10 +4,11 @@ import { setTimeout } from 'node:timers/promises'
 import { filter, Subject, take } from 'rxjs'
 import { createEntities, replicatedMemory } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
+import { killProcesses } from '../../test/support/processes.js'
 import { digits, kilobytes, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
 import { cpuMs } from '../lib/usage.js'
-import { loadClient, startBroker } from '../messages/brokers.js'
-import { stopProcesses } from '../messages/processes.js'
+import { loadClient } from '../messages/broker-clients.js'
+import { startBroker } from '../messages/brokers.js'
 
 /** A chat room that keeps its last lines, of 100 bytes each. */
 interface Room {
@@ -70,7 +71,7 @@ export const run: Run = async ({ runs, quick }) => {
     progress(rows.at(-1)!.join(', '))
   }
   await Promise.all(systems.map((system) => system.close()))
-  stopProcesses()
+  await killProcesses()
   return paragraphs(
     'One command changes 100 bytes of a chat room on three nodes with `encryptionKeys`. With Redis, the application does `GET`, ' +
       `\`SET\` and \`PUBLISH\` of one JSON text, which is not atomic and has no replica. Each figure is the median of ${rounds} rounds.`,

@@ -1,7 +1,7 @@
-import { fork } from 'node:child_process'
 import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { forkNode } from '../../test/support/processes.js'
 import { inChildProcess } from '../lib/child.js'
+import { callerOf } from '../lib/commands.js'
 import {
   kilobytes,
   markdown,
@@ -16,7 +16,6 @@ import {
   whole,
 } from '../lib/report.js'
 import { cpuMs, liveHeapBytes } from '../lib/usage.js'
-import { callerOf, track } from '../messages/processes.js'
 import { encryptionKeys, fill, load, type Plan, startNode } from './library.js'
 import type { Commands } from './writer.js'
 
@@ -104,7 +103,7 @@ export const measureSimulated = async (plan: Plan) => {
 
 /** This process gets the entries of a writer, and outlives it. */
 export const measureSurvivor = async (plan: Plan) => {
-  const writer = track(fork(fileURLToPath(new URL('writer.js', import.meta.url))))
+  const writer = forkNode(new URL('writer.js', import.meta.url))
   const name = await call(writer, 'start', plan)
   const { gossip, open } = await startNode(plan, [name])
   const map = open()

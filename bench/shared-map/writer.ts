@@ -1,5 +1,5 @@
 // Writes a large map when it is told to, and runs until it is killed.
-import { serve } from '../messages/processes.js'
+import { serve } from '../lib/commands.js'
 import { fill, type Plan, startNode } from './library.js'
 
 let node: Awaited<ReturnType<typeof startNode>>

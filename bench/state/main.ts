@@ -1,6 +1,6 @@
-import { type ChildProcess, fork, type ForkOptions } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
 import {
   digits,
   markdown,
@@ -15,7 +15,6 @@ import {
 } from '../lib/report.js'
 import type { Variant } from '../lib/systems.js'
 import { startBroker } from '../messages/brokers.js'
-import { callerOf, stopProcesses, track } from '../messages/processes.js'
 import { catchUpMs } from './long-link.js'
 import type { Commands } from './node.js'
 import { type System, systems } from './systems.js'
@@ -41,7 +40,7 @@ export const run: Run = async ({ runs, quick }) => {
     for (const measure of measurements) {
       for (const system of names) {
         const figures = await measure(await startCluster(system))
-        stopProcesses()
+        await killProcesses()
         progress(
           `${system}: ${figures.map(({ title, value, unit }) => `${title}: ${digits(value)} ${unit}`).join('; ')}`,
         )
@@ -75,7 +74,7 @@ export const run: Run = async ({ runs, quick }) => {
 /** The time and the CPU of one burst among three nodes of a checkout. */
 export const measureBurst = async (variant: Variant, keys: number): Promise<Figure[]> => {
   const figures = await burst(keys)(await startCluster('grapevine-rx', variant))
-  stopProcesses()
+  await killProcesses()
   return figures
 }
 
@@ -85,8 +84,8 @@ type Measure = (cluster: Cluster) => Promise<Figure[]>
 const startCluster = async (system: System, variant: Variant = {}) => {
   const redis = system === 'Redis' ? await startBroker('redis-server') : undefined
   const ports: number[] = []
-  const startProcess = () => track(fork(fileURLToPath(new URL('node.js', import.meta.url)), forkOptions))
-  const create = (node: ChildProcess) => call(node, 'create', system, { variant, ports, redisPort: redis?.port ?? 0 })
+  const startProcess = () => forkNode(new URL('node.js', import.meta.url), [], forkOptions)
+  const create = (node: RunningProcess) => call(node, 'create', system, { variant, ports, redisPort: redis?.port ?? 0 })
   const nodes = Array.from({ length: 3 }, startProcess)
   for (const node of nodes) {
     await create(node)
@@ -107,7 +106,7 @@ const startCluster = async (system: System, variant: Variant = {}) => {
   }
 }
 
-const forkOptions = { execArgv: [...process.execArgv, '--expose-gc'] } satisfies ForkOptions
+const forkOptions = { nodeOptions: [...process.execArgv, '--expose-gc'] }
 const count = (value: number): string => value.toLocaleString('en')
 
 /** One node sets new keys in one loop. */

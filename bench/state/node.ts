@@ -1,7 +1,7 @@
 // One node in its own process. `main.ts` calls its commands.
 import { setTimeout } from 'node:timers/promises'
+import { serve } from '../lib/commands.js'
 import { cpuMs } from '../lib/usage.js'
-import { serve } from '../messages/processes.js'
 import { type Place, type Replicator, type System, systems } from './systems.js'
 import { valueOf } from './values.js'
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
 import { loadLibrary, type Variant } from '../lib/systems.js'
-import { loadClient } from '../messages/brokers.js'
+import { loadClient } from '../messages/broker-clients.js'
 import { key, type Value } from './values.js'
 
 const host = '127.0.0.1'

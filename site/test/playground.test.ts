@@ -1,10 +1,9 @@
-import { execFile } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { promisify } from 'node:util'
 import type { Page } from 'playwright-core'
 import { blockWith } from '../../test/docs/support.js'
+import { runNode } from '../../test/support/processes.js'
 import { phone, useSite } from './visitor.js'
 
 const visit = useSite()
@@ -61,7 +60,7 @@ test('a run that is made with the keyboard repeats from its link, and passes as 
     mkdirSync(join(project, 'node_modules'))
     symlinkSync(resolve('.'), join(project, 'node_modules/grapevine-rx'))
     const jest = [resolve('node_modules/jest/bin/jest.js'), '--config', '{"transform":{}}']
-    const { stderr } = await promisify(execFile)(process.execPath, jest, { cwd: project })
+    const { stderr } = await runNode(jest, { cwd: project })
     expect(stderr).toMatch(/Tests: +1 passed/)
   } finally {
     rmSync(project, { recursive: true })

@@ -1,8 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { startBrowser } from '../../test/support/browser.js'
 import { reservePorts } from '../../test/support/ports.js'
+import { type RunningProcess, startProcess } from '../../test/support/processes.js'
 
 type Visit = (path: string, options?: BrowserContextOptions) => Promise<Page>
 
@@ -12,7 +11,7 @@ const isMounted = (): boolean => '__vue_app__' in document.querySelector('#app')
 
 /** Serves the built site to the tests of a file. A test fails if a page throws, misses a file or asks another host. */
 export const useSite = (): Visit => {
-  let server: ChildProcess
+  let server: RunningProcess
   let browser: Browser
   let origin: string
   let complaints: string[] = []
@@ -20,11 +19,8 @@ export const useSite = (): Visit => {
   beforeAll(async () => {
     const port = await reservePorts()
     origin = `http://localhost:${port}`
-    server = spawn('node_modules/.bin/vitepress', ['preview', 'site', '--port', `${port}`], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    })
-    let output = ''
-    while (!output.includes(origin)) output += String(await once(server.stdout!, 'data'))
+    server = startProcess('node_modules/.bin/vitepress', ['preview', 'site', '--port', `${port}`])
+    await server.prints(origin)
     browser = await startBrowser()
   })
 

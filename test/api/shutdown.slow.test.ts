@@ -1,12 +1,11 @@
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { Agent, get, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { createGossip } from '../../src/index.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
+import { startNode } from '../support/processes.js'
 
 const fixture = 'test/api/fixtures/server.ts'
 
@@ -20,14 +19,9 @@ test('a server with event streams, timers and a sink lets its last request use t
   peer.membership$.subscribe(({ kind }) => events.push(kind))
 
   const seed = `${peer.address.host}:${peer.address.port}`
-  const server = spawn(process.execPath, [...sourceFlags, fixture, seed], {
-    cwd: join(__dirname, '../..'),
-    stdio: ['ignore', 'pipe', 'inherit'],
-  })
+  const server = startNode([...sourceFlags, fixture, seed], { cwd: join(__dirname, '../..'), stderr: 'inherit' })
   cleanUp(() => server.kill('SIGKILL'))
-  const exited = once(server, 'exit')
-  const lines = createInterface(server.stdout)[Symbol.asyncIterator]()
-  const port = String((await lines.next()).value)
+  const port = (await server.prints('\n')).trim()
   await next(peer.peers$, ({ size }) => size === 1)
 
   const agent = new Agent({ keepAlive: true })
@@ -43,8 +37,8 @@ test('a server with event streams, timers and a sink lets its last request use t
 
   expect(await text(slow)).toBe('peer')
   expect(await streamEnd).toBe('Error: aborted')
-  expect(await exited).toEqual([0, null])
-  const [, ms] = /^ends (\d+) ms after the last response$/.exec(String((await lines.next()).value)) ?? []
+  expect(await server.exited).toEqual({ exitCode: 0 })
+  const [, ms] = /^ends (\d+) ms after the last response$/m.exec(server.output) ?? []
   expect(Number(ms)).toBeLessThan(1000)
   expect(events).toEqual(['joined', 'left'])
 }, 60_000)

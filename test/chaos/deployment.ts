@@ -1,4 +1,3 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -7,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { reservePorts } from '../support/ports.js'
+import { type RunningProcess, startNode, startProcess, succeeds } from '../support/processes.js'
 import { exampleFolder } from './example.js'
 
 export type Role = 'web' | 'worker'
@@ -18,7 +18,7 @@ export interface Pod {
   /** Its place among the ports, and its name in the load balancer. */
   readonly slot: number
   readonly url: string
-  readonly process: ChildProcess
+  readonly process: RunningProcess
 }
 
 /** A line that a process has printed. */
@@ -30,8 +30,6 @@ export interface Line {
 
 /** Ports for this many processes at a time. New processes take the slots in turn. */
 const slots = 7
-const children = new Set<ChildProcess>()
-process.on('exit', () => children.forEach((child) => child.kill('SIGKILL')))
 
 const newKey = (): string => randomBytes(32).toString('base64')
 
@@ -64,13 +62,13 @@ export class DeployedExample {
   readonly url: string
   readonly #key = newKey()
   readonly #wrongKey = newKey()
-  readonly #balancer: ChildProcess
+  readonly #balancer: RunningProcess
   #started = 0
   #lastSlot = -1
 
   /** @param preload A CommonJS file that each process loads first. */
   static async create(preload?: string): Promise<DeployedExample> {
-    if (spawnSync('haproxy', ['-v']).status !== 0) throw new Error('the chaos test needs HAProxy: apt install haproxy')
+    if (!succeeds('haproxy', '-v')) throw new Error('the chaos test needs HAProxy: apt install haproxy')
     return new DeployedExample(await reservePorts(), await reservePorts(), preload)
   }
 
@@ -84,8 +82,7 @@ export class DeployedExample {
     const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-chaos-'))
     process.on('exit', () => rmSync(folder, { recursive: true, force: true }))
     writeFileSync(join(folder, 'haproxy.cfg'), balancerConfig(httpPort))
-    this.#balancer = spawn('haproxy', ['-q', '-db', '-f', join(folder, 'haproxy.cfg')], { stdio: 'inherit' })
-    children.add(this.#balancer)
+    this.#balancer = startProcess('haproxy', ['-q', '-db', '-f', join(folder, 'haproxy.cfg')], { stdio: 'inherit' })
   }
 
   of(role: Role): Pod[] {
@@ -130,12 +127,11 @@ export class DeployedExample {
       CENSUS_CRON: '* * * * * *',
     }
     const preload = this.preload === undefined ? [] : ['--require', resolve(this.preload)]
-    const child = spawn(process.execPath, [...preload, 'dist/server/main.js'], { cwd: exampleFolder, env })
-    const pod = { name, role, slot, url: `http://127.0.0.1:${port}`, process: child }
-    for (const input of [child.stdout, child.stderr]) {
+    const server = startNode([...preload, 'dist/server/main.js'], { cwd: exampleFolder, env, buffer: false })
+    const pod = { name, role, slot, url: `http://127.0.0.1:${port}`, process: server }
+    for (const input of [server.child.stdout!, server.child.stderr!]) {
       createInterface({ input }).on('line', (text) => this.lines.push({ pod, text, atMs: Date.now() }))
     }
-    children.add(child)
     this.pods.add(pod)
     return pod
   }
@@ -143,7 +139,7 @@ export class DeployedExample {
   /** Resolves when the process has ended. Throws if it had ended before, or does not end by the signal. */
   async end(pod: Pod, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     if (!pod.process.kill(signal)) throw new Error(`${pod.name} has ended by itself`)
-    const [code] = (await once(pod.process, 'close', { signal: AbortSignal.timeout(60_000) })) as [number | null]
+    const [code] = (await once(pod.process.child, 'close', { signal: AbortSignal.timeout(60_000) })) as [number | null]
     if (code !== null) throw new Error(`${pod.name} has ended with the status ${code}`)
     this.pods.delete(pod)
   }
@@ -158,7 +154,7 @@ export class DeployedExample {
 
   async close(): Promise<void> {
     for (const child of [this.#balancer, ...[...this.pods].map((pod) => pod.process)]) {
-      if (child.kill('SIGKILL')) await once(child, 'close')
+      await child.end('SIGKILL')
     }
   }
 }

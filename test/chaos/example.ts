@@ -1,6 +1,6 @@
-import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 
 /** The scripts of the repository run in its root. */
 export const exampleFolder = join(process.cwd(), 'examples/nest-and-angular')
@@ -8,7 +8,7 @@ export const exampleFolder = join(process.cwd(), 'examples/nest-and-angular')
 /** Installs the built package in the example, as its users would. */
 export const installExample = (): void => {
   rmSync(join(exampleFolder, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // npm would keep an outdated copy
-  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
+  execaSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
     cwd: exampleFolder,
     stdio: 'inherit',
   })
@@ -16,7 +16,7 @@ export const installExample = (): void => {
 
 /** Builds the package and the example's server, without its page. */
 export const buildServer = (): void => {
-  execFileSync('npm', ['run', 'build'], { stdio: 'inherit' })
+  execaSync('npm', ['run', 'build'], { stdio: 'inherit' })
   installExample()
-  execFileSync('npx', ['tsc', '--project', 'server'], { cwd: exampleFolder, stdio: 'inherit' })
+  execaSync('npx', ['tsc', '--project', 'server'], { cwd: exampleFolder, stdio: 'inherit' })
 }

@@ -1,22 +1,20 @@
-import { type ChildProcessByStdio, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Readable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { filter, firstValueFrom, Subject } from 'rxjs'
 import type { Auction } from '../../examples/auction/server/auction.js'
 import type { Message } from '../../examples/auction/server/inbox.js'
 import { reservePorts } from '../support/ports.js'
 import { PostgresServer } from '../support/postgres-server.js'
+import { type RunningProcess, startNode } from '../support/processes.js'
 
 const servers = [0, 1, 2]
 
 /** The example as its README starts it, and its users. */
 class Example {
-  readonly #starter: ChildProcessByStdio<null, Readable, null>
+  readonly #starter: RunningProcess
   readonly #pids: number[] = []
   readonly #started = new Subject<number>()
 
@@ -26,8 +24,8 @@ class Example {
   ) {
     const env = { ...process.env, ...database, PORT: String(port), GOSSIP_PORT: String(port + servers.length) }
     const script = join(__dirname, '../../examples/auction/start.mjs')
-    this.#starter = spawn(process.execPath, [script], { env, stdio: ['ignore', 'pipe', 'inherit'] })
-    createInterface({ input: this.#starter.stdout }).on('line', (line) => {
+    this.#starter = startNode([script], { env, stdio: ['ignore', 'pipe', 'inherit'] })
+    createInterface({ input: this.#starter.child.stdout! }).on('line', (line) => {
       const [, number, pid] = /^auction-(\d) \(process (\d+)\)/.exec(line) ?? []
       if (number === undefined) return
       this.#pids[Number(number) - 1] = Number(pid)
@@ -46,9 +44,9 @@ class Example {
   }
 
   /** Resolves with the exit status, once all processes have ended. */
-  async stop(): Promise<number | null> {
-    if (this.#starter.kill()) await once(this.#starter, 'close')
-    return this.#starter.exitCode
+  async stop(): Promise<number | undefined> {
+    const { exitCode } = await this.#starter.end('SIGTERM')
+    return exitCode
   }
 
   async open(item: string, roundMs: number): Promise<string> {

@@ -1,6 +1,6 @@
 // Checks each block of code by its language, and each command in a code span. No command runs here.
-import { execFileSync } from 'node:child_process'
 import { Command } from 'commander'
+import { execaSync } from 'execa'
 import { parseAllDocuments } from 'yaml'
 import { parseFlags } from '../../bench/main.js'
 import { optionsOf } from '../../src/cli/commands/simulate.js'
@@ -57,7 +57,7 @@ const checks: Readonly<Record<string, (block: Block) => void>> = {
   ts: compiledElsewhere,
   js: compiledElsewhere,
   sh: ({ code }) => {
-    execFileSync('sh', ['-n'], { input: code })
+    execaSync('sh', ['-n'], { input: code })
     commandsIn(code).forEach(parseCommand)
   },
   yaml: ({ code }) => expect(parseAllDocuments(code).flatMap(({ errors }) => errors)).toEqual([]),

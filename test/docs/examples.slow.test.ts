@@ -1,27 +1,8 @@
-import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { sourceFlags } from '../support/node-flags.js'
+import { startNode } from '../support/processes.js'
 
 const root = join(__dirname, '../..')
-
-interface Ended {
-  readonly code: number | null
-  readonly output: string
-}
-
-/** Runs a script as a person would, in a process of its own. */
-const run = (script: string): Promise<Ended> =>
-  new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [...sourceFlags, script], { cwd: root, timeout: 150_000 })
-    let output = ''
-    const collect = (text: Buffer): void => {
-      output += text.toString()
-    }
-    child.stdout.on('data', collect)
-    child.stderr.on('data', collect)
-    child.on('error', reject)
-    child.on('close', (code) => resolve({ code, output }))
-  })
 
 /** What each example must have said; the machine may be slow, so nothing here is about time. */
 const said: Record<string, readonly RegExp[]> = {
@@ -61,9 +42,10 @@ const said: Record<string, readonly RegExp[]> = {
 test.concurrent.each(Object.entries(said))(
   'example %s',
   async (name, lines) => {
-    const { code, output } = await run(join('examples', `${name}.ts`))
-    for (const line of lines) expect(output).toMatch(line)
-    expect(code).toBe(0)
+    const example = startNode([...sourceFlags, join('examples', `${name}.ts`)], { cwd: root, timeout: 150_000 })
+    const { exitCode } = await example.exited
+    for (const line of lines) expect(example.output).toMatch(line)
+    expect(exitCode).toBe(0)
   },
   180_000,
 )

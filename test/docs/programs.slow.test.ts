@@ -1,10 +1,9 @@
 // Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
-import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { promisify } from 'node:util'
+import { execa } from 'execa'
 import { filter, firstValueFrom } from 'rxjs'
 import { createGossip, type Peer } from '../../src/index.js'
 import { generateKey } from '../../src/network/security/keyring.js'
@@ -12,6 +11,7 @@ import { closeAll } from '../network/transport/sockets.js'
 import { startLoad } from '../support/http-load.js'
 import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
+import { runNode } from '../support/processes.js'
 import { record } from '../support/virtual-cluster.js'
 import { start } from './program.js'
 import { blockWith, read, root } from './support.js'
@@ -28,7 +28,7 @@ test('two processes of the README see each other and their values, its command l
   await bob.prints('ada set mood to happy')
   const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000-9009', ports).split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
-  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  const { stdout } = await runNode(command, { cwd: root })
   for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
   await bob.end('SIGINT')
   await ada.prints(blockWith('README.md', 'bob: failed'))
@@ -69,7 +69,7 @@ test('the server of the Docker guide becomes ready, names no member in its metri
     bodies: expect.arrayContaining(['pod-ada owns the orders']) as unknown,
     errors: [],
   })
-  expect(await ended).toEqual([0, null])
+  expect(await ended).toEqual({ exitCode: 0 })
   await ada.prints('pod-bob left')
 })
 
@@ -83,7 +83,7 @@ test('the server of the PM2 recipe loses no request in a reload, and its old pro
   writeFileSync(join(folder, 'program.mts'), code)
   writeFileSync(join(folder, 'app.mjs'), "import './program.mts'")
   const env = { ...process.env, PM2_HOME: folder, PM2_DISCRETE_MODE: 'true' }
-  const pm2 = (...args: string[]) => promisify(execFile)(join(root, 'node_modules/.bin/pm2'), args, { cwd: root, env })
+  const pm2 = (...args: string[]) => execa(join(root, 'node_modules/.bin/pm2'), args, { cwd: root, env })
   const peer = createGossip({ cluster: 'shop', port: port + 1, roles: ['tool'] })
   const events = record(peer.membership$, ({ kind }) => kind)
   const areReady = (peers: ReadonlyMap<string, Peer>) =>

@@ -1,6 +1,6 @@
-import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
+import { execa } from 'execa'
 
 const script = fileURLToPath(new URL('node.mjs', import.meta.url))
 
@@ -31,7 +31,7 @@ export class HostProcess {
       ...overrides,
     })
     const command = ['netns', 'exec', host.space, process.execPath, script, options]
-    this.process = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.process = execa('ip', command, { stderr: 'inherit', buffer: false, reject: false, forceKillAfterDelay: false })
     createInterface(this.process.stdout).on('line', (line) => {
       const { problem, state } = JSON.parse(line)
       if (problem !== undefined) this.problems.push(`${this.name}: ${problem}`)

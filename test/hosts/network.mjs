@@ -1,10 +1,10 @@
 // Hosts that are Linux network namespaces, connected by a bridge in a namespace of its own.
-import { execFileSync, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execa, execaSync } from 'execa'
 
-const run = (command, ...parameters) => execFileSync(command, parameters, { stdio: ['ignore', 'pipe', 'pipe'] })
+const run = (command, ...parameters) => execaSync(command, parameters, { stdin: 'ignore' })
 
 /** Throws an error that says what is missing. */
 export const checkRequirements = () => {
@@ -122,7 +122,10 @@ export class Network {
     const timeouts = ['connect', 'client', 'server'].map((side) => `timeout ${side} 3s`)
     const proxy = ['listen node', `bind :${publicPort}`, ...timeouts, 'retries 0', `server node 127.0.0.1:${innerPort}`]
     writeFileSync(file, ['global', 'maxconn 200', 'nbthread 1', ...proxy, ''].join('\n'))
-    const sidecar = spawn('ip', ['netns', 'exec', space, 'haproxy', '-db', '-f', file], { stdio: 'inherit' })
+    const sidecar = execa('ip', ['netns', 'exec', space, 'haproxy', '-db', '-f', file], {
+      stdio: 'inherit',
+      reject: false,
+    })
     this.#programs.push(sidecar)
     return sidecar
   }
@@ -136,7 +139,7 @@ export class Network {
     ])
     const flags = ['--no-daemon', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--local=/test/', ...records]
     run('ip', 'netns', 'exec', space, 'nft', 'flush', 'ruleset')
-    this.#programs.push(spawn('ip', ['netns', 'exec', space, 'dnsmasq', ...flags], { stdio: 'ignore' }))
+    this.#programs.push(execa('ip', ['netns', 'exec', space, 'dnsmasq', ...flags], { stdio: 'ignore', reject: false }))
   }
 
   heal() {

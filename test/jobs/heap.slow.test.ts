@@ -1,5 +1,5 @@
 import { buildSync } from 'esbuild'
-import { execFileSync } from 'node:child_process'
+import { execaSync } from 'execa'
 
 // In a process of its own, because the heap of Jest holds other tests.
 const scriptFor = (expressions: number): string => `
@@ -20,6 +20,6 @@ const scriptFor = (expressions: number): string => `
 test.each([1, 1000])('each of 1,000 schedules with %i expressions takes less than 10 kB of heap', (expressions) => {
   const stdin = { contents: scriptFor(expressions), resolveDir: '.' }
   const [bundle] = buildSync({ stdin, bundle: true, write: false, platform: 'node', logLevel: 'error' }).outputFiles
-  const bytes = execFileSync(process.execPath, ['--expose-gc'], { input: bundle!.text, encoding: 'utf8' })
+  const { stdout: bytes } = execaSync(process.execPath, ['--expose-gc'], { input: bundle!.text })
   expect(parseFloat(bytes)).toBeLessThan(10_000)
 })

@@ -1,8 +1,8 @@
 /** The files and commands of the Docker and Kubernetes guides. The chaos test has no copy of them. */
-import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { transformSync } from 'esbuild'
+import { execaSync } from 'execa'
 import { blocksOf, blockWith, read, root } from '../docs/support.js'
 import { tools } from './tools.js'
 
@@ -37,7 +37,7 @@ export const packPackages = (folder: string): void => {
   const manifest = { name: 'application', version: '1.0.0', type: 'module', exports: './index.js' }
   writeFileSync(join(application, 'package.json'), JSON.stringify(manifest))
   writeFileSync(join(application, 'index.js'), compile(read('test/kubernetes/application.ts')))
-  execFileSync('npm', ['pack', '--ignore-scripts', '--silent', root, application], { cwd: packages })
+  execaSync('npm', ['pack', '--ignore-scripts', '--silent', root, application], { cwd: packages })
 }
 
 /** Follows the Docker guide in an empty folder. Only its request handler and its start-up work are those of application.ts. */
@@ -56,5 +56,5 @@ export const createProject = (folder: string, source: SeedSource): void => {
   writeFileSync(join(cwd, 'Dockerfile'), blockWith(dockerGuide, '# Dockerfile'))
   // The build of the image has no network. So `npm ci` runs here first, and leaves all that it needs in the cache.
   const npmSettings = { npm_config_cache: tools.npmCache, npm_config_prefer_offline: 'true', npm_config_audit: 'false' }
-  execFileSync('bash', ['-ec', `${commands}npm ci --omit=dev`], { cwd, env: { ...process.env, ...npmSettings } })
+  execaSync('bash', ['-ec', `${commands}npm ci --omit=dev`], { cwd, env: { ...process.env, ...npmSettings } })
 }

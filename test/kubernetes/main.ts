@@ -1,10 +1,10 @@
 // npm run test:kubernetes: fetches all that needs a network, runs chaos-test.ts in a sandbox, and removes what that has made.
 // It runs without the command tsx, which kills a process that does not take a Ctrl-C within milliseconds.
-import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { execaSync } from 'execa'
 import { progress } from '../../bench/lib/report.js'
 import { events } from './events.js'
 import { parseFlags } from './flags.js'
@@ -23,7 +23,7 @@ if (missing.length > 0) {
 installTools()
 if (build) {
   progress('building the package')
-  execFileSync(process.execPath, ['scripts/build.mjs'])
+  execaSync(process.execPath, ['scripts/build.mjs'])
 }
 
 const interruption = new AbortController()

@@ -1,7 +1,6 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { execa } from 'execa'
 import { until } from '../chaos/deployment.js'
 import { searchPath } from './tools.js'
 
@@ -43,15 +42,20 @@ export const runInSandbox = async (
       ...namespaces,
     ]
     const sandbox = ['bash', join(import.meta.dirname, 'sandbox.sh'), folder]
-    const child = spawn('sh', ['-c', `${enterCgroups} && exec "$@"`, 'sh', ...unshare, ...sandbox, ...command], {
-      env: { ...process.env, ...variables, PATH: searchPath, CGROUP_CONTROLLERS: controllers.join(' ') },
-      stdio: ['ignore', 'inherit', 'inherit'],
-      detached: true, // so that Ctrl-C reaches only this process
-      signal,
-      killSignal: 'SIGKILL',
-    })
-    const [code] = (await once(child, 'exit')) as [number | null]
-    return code ?? 1
+    const { exitCode } = await execa(
+      'sh',
+      ['-c', `${enterCgroups} && exec "$@"`, 'sh', ...unshare, ...sandbox, ...command],
+      {
+        env: { ...process.env, ...variables, PATH: searchPath, CGROUP_CONTROLLERS: controllers.join(' ') },
+        stdio: ['ignore', 'inherit', 'inherit'],
+        detached: true, // so that Ctrl-C reaches only this process
+        cancelSignal: signal,
+        reject: false,
+        killSignal: 'SIGKILL',
+      },
+    )
+    signal.throwIfAborted()
+    return exitCode ?? 1
   } finally {
     await until('the processes of the cluster have ended', () => cgroups.filter(existsSync).every(removeCgroup))
   }

@@ -1,10 +1,11 @@
 /** Fetches the programs of a Kubernetes node into a cache folder. Nothing is installed on the machine itself. */
-import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 import { progress } from '../../bench/lib/report.js'
+import { succeeds } from '../support/processes.js'
 
 const fromCondaForge = [
   ...['kubernetes-server', 'kubernetes-node', 'kubernetes-client'].map((name) => `${name}=1.34`),
@@ -33,9 +34,9 @@ export const searchPath = [
 ].join(':')
 
 const run = (program: string, ...args: string[]): string =>
-  execFileSync(program, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'inherit'] })
+  execaSync(program, args, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout
 
-const lacks = (program: string): boolean => spawnSync('sh', ['-c', `command -v ${program}`]).status !== 0
+const lacks = (program: string): boolean => !succeeds('sh', '-c', `command -v ${program}`)
 
 /** What this machine lacks, as sentences with advice. */
 export const missingRequirements = (): string[] => {

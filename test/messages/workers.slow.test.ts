@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { sourceFlags } from '../support/node-flags.js'
+import { runNode } from '../support/processes.js'
 
 test('workers of node:cluster find each other in a port range, also after one was killed', async () => {
   const script = join(__dirname, 'fixtures/workers.ts')
-  const { stdout } = await promisify(execFile)(process.execPath, [...sourceFlags, script], { timeout: 100_000 })
+  const { stdout } = await runNode([...sourceFlags, script], { timeout: 100_000 })
   expect(stdout.trim().split('\n').sort()).toEqual([
     'worker 1 reaches 2 and 3',
     'worker 2 reaches 1 and 3',

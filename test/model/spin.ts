@@ -1,7 +1,7 @@
 /** Runs Spin on one variant of the model. */
-import { execFile, spawnSync } from 'node:child_process'
 import { cp } from 'node:fs/promises'
-import { promisify } from 'node:util'
+import { execa, execaSync } from 'execa'
+import { succeeds } from '../support/processes.js'
 import type { Variant } from './variants.js'
 
 export type Outcome =
@@ -12,8 +12,6 @@ export type Outcome =
 const debianPackages = ['spin', 'gcc', 'libc6-dev']
 const maxMemoryMegabytes = 4000
 
-const succeeds = (program: string, ...args: string[]): boolean =>
-  spawnSync(program, args, { stdio: 'ignore' }).status === 0
 const isInstalled = (): boolean => succeeds('spin', '-V') && succeeds('gcc', '--version')
 
 /** Installs Spin and the C compiler that it needs, unless they exist. Throws if that is not possible. */
@@ -21,8 +19,11 @@ export const installSpin = (): void => {
   if (isInstalled()) return
   if (process.getuid?.() === 0 && succeeds('apt-get', '--version')) {
     console.log(`Installing ${debianPackages.join(', ')} with apt-get.`)
-    spawnSync('apt-get', ['update', '-qq'], { stdio: 'inherit' })
-    spawnSync('apt-get', ['install', '-yqq', '--no-install-recommends', ...debianPackages], { stdio: 'inherit' })
+    execaSync('apt-get', ['update', '-qq'], { stdio: 'inherit', reject: false })
+    execaSync('apt-get', ['install', '-yqq', '--no-install-recommends', ...debianPackages], {
+      stdio: 'inherit',
+      reject: false,
+    })
   }
   if (isInstalled()) return
   throw new Error(`The model needs Spin and gcc. On Debian or Ubuntu: sudo apt install ${debianPackages.join(' ')}`)
@@ -53,7 +54,7 @@ const stepsOf = (replay: string): string[] =>
 /** Explores all states of a variant, or stops at the first one that breaks a property. It writes only to `folder`. */
 export const check = async (variant: Variant, folder: string, signal: AbortSignal): Promise<Outcome> => {
   const run = async (program: string, ...args: string[]): Promise<string> => {
-    const { stdout } = await promisify(execFile)(program, args, { cwd: folder, signal })
+    const { stdout } = await execa(program, args, { cwd: folder, cancelSignal: signal })
     return stdout
   }
   const spin = (...args: string[]): Promise<string> => run('spin', ...constantsOf(variant), ...args, 'shard.pml')

@@ -1,8 +1,9 @@
 // Bundles one application with the sources of a release. All builds take their dependencies from today's node_modules.
-import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, type Plugin } from 'esbuild'
+import { execaSync } from 'execa'
+import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
 export const previousRelease = '88f828dd582a627ea6c6fa8e8296fbd55470daad'
@@ -16,15 +17,16 @@ export interface Edit {
   readonly after: string
 }
 
-const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: root, maxBuffer: Infinity })
+const git = (...args: string[]): Uint8Array =>
+  execaSync('git', args, { cwd: root, encoding: 'buffer', stripFinalNewline: false }).stdout
 
 /** Writes the `src` of the previous release into a new folder. */
 export const extractPreviousRelease = (folder: string): void => {
-  const isInClone = spawnSync('git', ['cat-file', '-e', previousRelease], { cwd: root }).status === 0
+  const isInClone = succeeds('git', '-C', root, 'cat-file', '-e', previousRelease)
   if (!isInClone) git('fetch', '--quiet', '--no-tags', 'origin', previousRelease)
   const archive = git('archive', isInClone ? previousRelease : 'FETCH_HEAD', 'src')
   mkdirSync(folder)
-  execFileSync('tar', ['-x', '-C', folder], { input: archive })
+  execaSync('tar', ['-x', '-C', folder], { input: archive })
 }
 
 /** @param folder Contains the `src` of the library. */

@@ -1,6 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { join } from 'node:path'
 import { nssocketFlags } from '../support/node-flags.js'
+import { forkNode, type RunningProcess } from '../support/processes.js'
 import type { Actions } from './application/main.js'
 import type { Call, FromProcess, Note, Setting } from './application/setting.js'
 import { root } from './builds.js'
@@ -12,30 +12,22 @@ interface Waiting {
 
 /** A process of the application, as the test sees it. */
 export class Replica {
-  readonly #child: ChildProcess
+  readonly #process: RunningProcess
   readonly #notes: Note[] = []
   readonly #waiting = new Map<number, Waiting>()
-  readonly #ended: Promise<unknown>
   #lastId = 0
-  #stderr = ''
 
   /** @param bundle A result of `buildApplication`. */
   constructor(
     bundle: string,
     readonly setting: Setting,
   ) {
-    this.#child = fork(bundle, [JSON.stringify(setting)], {
-      execArgv: [...nssocketFlags, '--single-threaded-gc', '--no-turbo-inlining'],
+    this.#process = forkNode(bundle, [JSON.stringify(setting)], {
+      nodeOptions: [...nssocketFlags, '--single-threaded-gc', '--no-turbo-inlining'],
       env: { ...process.env, NODE_PATH: join(root, 'node_modules') },
-      silent: true,
+      stdio: 'pipe',
     })
-    this.#child.stderr!.on('data', (text: Buffer) => {
-      this.#stderr += String(text)
-    })
-    this.#child.on('message', (message: FromProcess) => this.#receive(message))
-    this.#ended = new Promise((resolve) => this.#child.on('close', resolve))
-    // A call to a process that has ended fails through `#ended`.
-    this.#child.on('error', () => undefined)
+    this.#process.child.on('message', (message: FromProcess) => this.#receive(message))
   }
 
   get name(): string {
@@ -48,8 +40,8 @@ export class Replica {
     const call: Call = { id: this.#lastId, action, args }
     return new Promise((resolve, reject) => {
       this.#waiting.set(call.id, { resolve, reject })
-      this.#child.send(call)
-      void this.#ended.then(() => reject(new Error(`${this.name} has ended: ${this.#stderr}`)))
+      this.#process.send(call)
+      void this.#process.exited.then(() => reject(new Error(`${this.name} has ended: ${this.#process.output}`)))
     })
   }
 
@@ -59,8 +51,7 @@ export class Replica {
   }
 
   async kill(): Promise<void> {
-    this.#child.kill('SIGKILL')
-    await this.#ended
+    await this.#process.end('SIGKILL')
   }
 
   #receive(message: FromProcess): void {

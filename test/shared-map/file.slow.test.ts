@@ -1,5 +1,3 @@
-import { spawn, spawnSync } from 'node:child_process'
-import { once } from 'node:events'
 import {
   appendFileSync,
   chmodSync,
@@ -17,9 +15,11 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
 import { build } from 'esbuild'
+import { execaSync } from 'execa'
 import { ConfigError } from '../../src/index.js'
 import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
 import { sourceFlags } from '../support/node-flags.js'
+import { startNode, startProcess } from '../support/processes.js'
 import { contentOf, MapCluster } from './support.js'
 
 let folder: string
@@ -174,8 +174,8 @@ describe('a shared map with a file', () => {
       bundle: true,
       platform: 'node',
     })
-    const { status, stdout } = spawnSync(process.execPath, [outfile, fileOf('a').file], { encoding: 'utf8' })
-    expect([status, stdout]).toEqual([0, 'LifecycleError\n'])
+    const { exitCode, stdout } = execaSync(process.execPath, [outfile, fileOf('a').file])
+    expect([exitCode, stdout]).toEqual([0, 'LifecycleError'])
   })
 })
 
@@ -185,11 +185,10 @@ describe('a real process', () => {
   it('finds each confirmed write in an intact file after a SIGKILL during a save', async () => {
     let safe = 0
     for (let kills = 0; kills < 5; kills++) {
-      const child = spawn(process.execPath, writer(), { stdio: ['ignore', 'pipe', 'inherit'] })
-      const exit = once(child, 'exit')
+      const { child, exited } = startNode(writer(), { stdio: ['ignore', 'pipe', 'inherit'] })
       let watcher: ReturnType<typeof watch> | undefined
       let events = 0
-      for await (const line of createInterface(child.stdout)) {
+      for await (const line of createInterface(child.stdout!)) {
         const [word, count, size] = line.split(' ')
         if (word === 'found') {
           expect([safe, safe + 1]).toContain(Number(count))
@@ -202,7 +201,7 @@ describe('a real process', () => {
         }
       }
       watcher?.close()
-      expect(await exit).toEqual([null, 'SIGKILL'])
+      expect(await exited).toEqual({ signal: 'SIGKILL' })
     }
   })
 
@@ -222,15 +221,9 @@ describe('a real process', () => {
       known('--permission') ? '--permission' : '--experimental-permission',
       ...['--allow-net'].filter(known),
     ]
-    const child = spawn(process.execPath, [
-      ...flags,
-      '--allow-fs-read=*',
-      `--allow-fs-write=${folder}`,
-      script,
-      fileOf('a').file,
-    ])
+    const { child } = startNode([...flags, '--allow-fs-read=*', `--allow-fs-write=${folder}`, script, fileOf('a').file])
     const lines: string[] = []
-    for await (const line of createInterface(child.stdout)) if (lines.push(line) === 3) child.kill()
+    for await (const line of createInterface(child.stdout!)) if (lines.push(line) === 3) child.kill()
     expect(lines.slice(0, 3)).toEqual(['found 0 0', 'safe 1', 'safe 2'])
   })
 
@@ -238,9 +231,11 @@ describe('a real process', () => {
     cluster.join('a', fileOf('a')).set('count', 7)
     await retire('a')
     const env = { ...process.env, TSX_DISABLE_CACHE: '1' }
-    const child = spawn('sh', ['-c', 'ulimit -f 100; exec "$@" 2>&1', 'sh', process.execPath, ...writer()], { env })
+    const { child } = startProcess('sh', ['-c', 'ulimit -f 100; exec "$@" 2>&1', 'sh', process.execPath, ...writer()], {
+      env,
+    })
     const lines: string[] = []
-    for await (const line of createInterface(child.stdout))
+    for await (const line of createInterface(child.stdout!))
       if (lines.push(line) && line.startsWith('safe')) child.kill()
     expect(lines.slice(0, 2)).toEqual(['found 7 1', expect.stringMatching(/^problem .*EFBIG/)])
     expect(cluster.join('a', fileOf('a')).get('count')).toBe(7)

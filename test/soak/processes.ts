@@ -115,7 +115,7 @@ class Soak {
     const from = lines.length
     const pods = [...this.deployment.pods]
     const lineOf = (pod: Pod) => lines.slice(from).find((line) => line.pod === pod && line.text.startsWith('probe '))
-    for (const pod of pods) pod.process.stdin!.write('\n')
+    for (const pod of pods) pod.process.child.stdin!.write('\n')
     await until('all pods have printed their figures', () => pods.every(lineOf))
     return new Map(pods.map((pod) => [pod, JSON.parse(lineOf(pod)!.text.slice('probe '.length)) as Reading]))
   }

@@ -1,8 +1,8 @@
 // Tests the store for SQLite on a Node that has node:sqlite. With the argument `create FILE`, it only creates the table when told to.
+import { execaNode } from 'execa'
 import { NotSavedError, sqliteStore } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import assert from 'node:assert/strict'
-import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { DatabaseSync } from 'node:sqlite'
 
@@ -26,11 +26,10 @@ async function createWhenTold() {
 
 const checks = {
   async 'several processes create the table at once'() {
-    const children = Array.from({ length: 4 }, () => fork(process.argv[1], ['create', file]))
-    await Promise.all(children.map((child) => once(child, 'message')))
-    const exits = children.map((child) => once(child, 'exit'))
-    for (const child of children) child.send('go')
-    for (const [code] of await Promise.all(exits)) assert.equal(code, 0)
+    const children = Array.from({ length: 4 }, () => execaNode(process.argv[1], ['create', file]))
+    await Promise.all(children.map((child) => child.getOneMessage()))
+    await Promise.all(children.map((child) => child.sendMessage('go')))
+    await Promise.all(children) // rejects if one of them fails
   },
 
   'the store keeps the rules of a store': (store) => checkStore(store),

@@ -1,7 +1,7 @@
-import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-sqlite-'))
 
@@ -10,8 +10,8 @@ afterAll(() => rmSync(folder, { recursive: true }))
 // Node 20 has no node:sqlite.
 test('the store for SQLite passes its checks on Node 22', () => {
   const program = ['--import=tsx', 'test/storage/sqlite-program.mjs', 'check', join(folder, 'entities.db')]
-  const output = execFileSync('npx', ['--yes', '--package', 'node@22', 'node', '--no-warnings', ...program])
-  expect(String(output).trim().split('\n')).toEqual([
+  const { stdout: output } = execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--no-warnings', ...program])
+  expect(output.split('\n')).toEqual([
     'several processes create the table at once',
     'the store keeps the rules of a store',
     'a manual UPDATE raises the version',

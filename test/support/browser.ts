@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execaSync } from 'execa'
 import { type Browser, chromium } from 'playwright-core'
 
 /** Starts the Chromium that is on the PATH. */
@@ -9,10 +9,4 @@ export const startBrowser = (): Promise<Browser> => {
   return chromium.launch({ executablePath })
 }
 
-const findProgram = (name: string): string => {
-  try {
-    return execFileSync('which', [name], { encoding: 'utf8' }).trim()
-  } catch {
-    return ''
-  }
-}
+const findProgram = (name: string): string => execaSync('which', [name], { reject: false }).stdout

@@ -1,10 +1,10 @@
-import { execFileSync } from 'node:child_process'
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 
 /** Installs the packages of a folder of test/projects into a temporary folder, from its lock file. */
 export const install = (project: string, folder: string): void => {
   cpSync(join(__dirname, '../projects', project), folder, { recursive: true })
   const flags = ['--no-audit', '--no-fund', '--ignore-scripts', '--prefer-offline', '--engine-strict=false']
-  execFileSync('npm', ['ci', ...flags], { cwd: folder, stdio: 'pipe' })
+  execaSync('npm', ['ci', ...flags], { cwd: folder })
 }

@@ -1,8 +1,8 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
+import { RunningProcess } from './processes.js'
 
 /** PostgreSQL refuses to run as root. */
 const user = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
@@ -15,7 +15,7 @@ export class PostgresServer {
   readonly connectionString: string
   readonly #folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-postgres-'))
   readonly #flags: readonly string[]
-  #process: ChildProcess | undefined
+  #process: RunningProcess | undefined
 
   /** Without a port on loopback, it listens on a Unix socket. Only a benchmark needs `fsync`. */
   constructor({ port, fsync = false }: { readonly port?: number; readonly fsync?: boolean } = {}) {
@@ -30,21 +30,14 @@ export class PostgresServer {
   /** Resolves when it accepts connections. After a `stop`, it has its rows again. */
   async start(): Promise<void> {
     if (this.#process === undefined) this.#createDatabase()
-    const child = spawn(program('postgres'), this.#flags, { cwd: this.#folder, ...user })
-    this.#process = child
-    await new Promise((resolve, reject) => {
-      let log = ''
-      child.stderr.on('data', (text: Buffer) => {
-        log += String(text)
-        if (log.includes('ready to accept connections')) resolve(log)
-      })
-      child.on('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)))
-    })
+    // `killProcesses` must not end the server, because it outlives the processes that use it.
+    this.#process = new RunningProcess(program('postgres'), this.#flags, { cwd: this.#folder, ...user })
+    await this.#process.prints('ready to accept connections')
   }
 
   /** Ends the server as a crash would: without a checkpoint, and without waiting for its clients. */
   async stop(): Promise<void> {
-    if (this.#process?.kill('SIGQUIT') === true) await once(this.#process, 'exit')
+    await this.#process?.end('SIGQUIT')
   }
 
   async remove(): Promise<void> {
@@ -55,6 +48,6 @@ export class PostgresServer {
   #createDatabase(): void {
     if (user !== undefined) chownSync(this.#folder, user.uid, user.gid)
     const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync', '--no-locale']
-    execFileSync(program('initdb'), flags, { cwd: this.#folder, ...user })
+    execaSync(program('initdb'), flags, { cwd: this.#folder, ...user })
   }
 }

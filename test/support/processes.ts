@@ -11,6 +11,8 @@ export interface Exit {
   readonly signal: string | undefined
 }
 
+type Message = object | string | number
+
 /** A process that runs beside a test. Unlike a subprocess of execa, it is not a promise, so an async function can return it. */
 export class RunningProcess {
   /** The streams, events and process id. */
@@ -46,7 +48,7 @@ export class RunningProcess {
   }
 
   /** Sends an IPC message. If the process has ended, the message is dropped and `nextMessage` rejects. */
-  send(message: object | string): void {
+  send(message: Message): void {
     this.child.send(message, () => undefined)
   }
 
@@ -59,7 +61,7 @@ export class RunningProcess {
   }
 
   /** Sends an IPC message, and resolves like `nextMessage`. */
-  request<T>(message: object | string, signal?: AbortSignal): Promise<T> {
+  request<T>(message: Message, signal?: AbortSignal): Promise<T> {
     this.send(message)
     return this.nextMessage(signal)
   }

@@ -1,17 +1,15 @@
 // Real nodes, and dnsmasq as their name server. `npm run test:hosts` also covers the name servers of the system.
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createInterface } from 'node:readline'
 import { filter, firstValueFrom } from 'rxjs'
 import { runProgram } from '../../../src/cli/program.js'
 import { createGossip, type Gossip, type GossipOptions } from '../../../src/index.js'
 import { lookUpSrv } from '../../../src/api/seed-lookup.js'
 import { reservePorts } from '../../support/ports.js'
+import { type RunningProcess, startProcess } from '../../support/processes.js'
 
 let dnsPort: number
 let ports: [number, number, number]
 let seeds: string
-let dnsmasq: ChildProcess | undefined
+let dnsmasq: RunningProcess | undefined
 const nodes: Gossip[] = []
 
 beforeEach(async () => {
@@ -22,7 +20,7 @@ beforeEach(async () => {
 afterEach(() => Promise.all([stopDnsmasq(), ...nodes.splice(0).map((node) => node.stop())]))
 
 const stopDnsmasq = async (): Promise<void> => {
-  if (dnsmasq?.kill('SIGKILL') === true) await once(dnsmasq, 'exit')
+  await dnsmasq?.end('SIGKILL')
   dnsmasq = undefined
 }
 
@@ -32,12 +30,10 @@ const serve = async (records: readonly string[]): Promise<void> => {
   const place = [`port=${dnsPort}`, 'listen-address=127.0.0.1', 'bind-interfaces', 'local=/test/']
   const alone = ['no-daemon', 'conf-file=/dev/null', 'no-resolv', 'no-hosts']
   const flags = [...place, ...alone, 'host-record=host.test,127.0.0.1', ...records].map((flag) => `--${flag}`)
-  const child = spawn('dnsmasq', flags, { env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin` } })
-  await once(child, 'spawn').catch(() => {
-    throw new Error('this test needs dnsmasq (Debian: apt install dnsmasq-base)')
+  dnsmasq = startProcess('dnsmasq', flags, { env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin` } })
+  await dnsmasq.prints('started').catch((cause: unknown) => {
+    throw new Error('this test needs dnsmasq (Debian: apt install dnsmasq-base)', { cause })
   })
-  dnsmasq = child
-  expect(String(await once(createInterface(child.stderr), 'line'))).toContain('started')
 }
 
 const srv = (port: number, host = 'host.test'): string => `srv-host=orders.test,${host},${port}`

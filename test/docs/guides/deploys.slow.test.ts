@@ -23,15 +23,15 @@ test('the users of the deploys guide see no error while a worker is replaced, an
   await users.prints('invoice from worker-old\n')
 
   const newWorker = await startApp('worker', 'worker-new', port + 12)
-  expect(newWorker.output()).toContain(blockWith(page, 'worker-new is ready'))
+  expect(newWorker.output).toContain(blockWith(page, 'worker-new is ready'))
   expect((await fetch(`http://127.0.0.1:${port + 12}/ready`)).status).toBe(200)
-  expect(await oldWorker.end('SIGINT')).toEqual([0, null])
+  expect(await oldWorker.end('SIGINT')).toEqual({ exitCode: 0 })
   await oldWorker.prints('worker-old is stopped\n')
-  expect(withoutDiagnostics(oldWorker.output())).toContain(blockWith(page, 'worker-old is draining'))
+  expect(withoutDiagnostics(oldWorker.output)).toContain(blockWith(page, 'worker-old is draining'))
   // This request takes as long as any that the users began before it, so they have printed each error of the deploy.
   expect(await (await fetch(`http://127.0.0.1:${port + 10}`)).text()).toBe('invoice from worker-new')
   await users.prints('invoice from worker-new\n')
-  expect(users.output()).toBe(blockWith(page, 'invoice from worker-old'))
+  expect(users.output).toBe(blockWith(page, 'invoice from worker-old'))
 
   await newWorker.end('SIGKILL')
   await users.prints('RequestError')

@@ -1,8 +1,7 @@
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { closeAll } from '../../network/transport/sockets.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
+import { runNode } from '../../support/processes.js'
 import { start } from '../program.js'
 import { blockWith, root } from '../support.js'
 
@@ -26,7 +25,7 @@ test('the servers of the entities guide sell each seat once, although the owner 
   }
 
   const ada = await startServer('ada')
-  expect(ada.output()).toContain(blockWith(page, 'ada is ready'))
+  expect(ada.output).toContain(blockWith(page, 'ada is ready'))
   const bob = await startServer('bob')
   const cem = await startServer('cem')
   expect(await buyFrom('ada')).toBe(blockWith(page, 'seat 1'))
@@ -35,7 +34,7 @@ test('the servers of the entities guide sell each seat once, although the owner 
 
   const [, , ...args] = onOwnPorts('npx grapevine-rx entity').trim().split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
-  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  const { stdout } = await runNode(command, { cwd: root })
   expect(stdout).toContain(blockWith(page, 'Owner'))
 
   await cem.end('SIGKILL')
@@ -43,5 +42,5 @@ test('the servers of the entities guide sell each seat once, although the owner 
   expect(answers.sort().join('')).toBe(blockWith(page, 'seat 3'))
 
   const restarted = await startServer('cem')
-  for (const server of [ada, bob, restarted]) expect(await server.end('SIGINT')).toEqual([0, null])
+  for (const server of [ada, bob, restarted]) expect(await server.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)

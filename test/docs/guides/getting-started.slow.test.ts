@@ -1,8 +1,7 @@
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { closeAll } from '../../network/transport/sockets.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
+import { runNode } from '../../support/processes.js'
 import { start, withoutDiagnostics } from '../program.js'
 import { blockWith, root } from '../support.js'
 
@@ -21,26 +20,26 @@ test('the nodes of the first cluster share their values, and tell a leave from a
   const run = async (line = '') => {
     const [, , ...args] = line.split(' ')
     const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
-    return (await promisify(execFile)(process.execPath, command, { cwd: root })).stdout
+    return (await runNode(command, { cwd: root })).stdout
   }
 
   const ada = await startNode('ada')
   const bob = await startNode('bob')
-  expect(withoutDiagnostics(bob.output())).toBe(blockWith(page, 'bob is ready'))
+  expect(withoutDiagnostics(bob.output)).toBe(blockWith(page, 'bob is ready'))
   await ada.prints('bob set mood to fine\n')
-  bob.type('hungry\n')
+  bob.child.stdin!.write('hungry\n')
   await ada.prints('bob set mood to hungry\n')
 
   const [members, get] = onOwnPorts('npx grapevine-rx members').split('\n')
   expect(await run(members)).toMatch(/^ada .*\nbob /m)
   expect(await run(get)).toBe(blockWith(page, '"hungry"'))
 
-  expect(await bob.end('SIGINT')).toEqual([0, null])
+  expect(await bob.end('SIGINT')).toEqual({ exitCode: 0 })
   await ada.prints('bob left\n')
   const restarted = await startNode('bob')
   await ada.prints(/bob restarted\n[^]*bob set mood to fine\n/)
   await restarted.end('SIGKILL')
   await ada.prints('bob failed\n')
-  expect(withoutDiagnostics(ada.output())).toBe(blockWith(page, 'ada is ready') + blockWith(page, 'bob left'))
-  expect(await ada.end('SIGINT')).toEqual([0, null])
+  expect(withoutDiagnostics(ada.output)).toBe(blockWith(page, 'ada is ready') + blockWith(page, 'bob left'))
+  expect(await ada.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)

@@ -21,14 +21,14 @@ test('the replicas of the NestJS guide share a banner that outlives its writer, 
   const startReplica = async (name: string, httpPort: number) => {
     const replica = start(code, [name, `${httpPort}`])
     await replica.prints(`${name} is ready\n`)
-    return { ...replica, url: `http://127.0.0.1:${httpPort}/banner` }
+    return Object.assign(replica, { url: `http://127.0.0.1:${httpPort}/banner` })
   }
   const bannerAt = async (url: string) => `${await (await fetch(url)).text()}\n`
   const banner = blockWith(page, '{"banner"')
 
   const ada = await startReplica('ada', port + 10)
   const bob = await startReplica('bob', port + 11)
-  const withoutWarnings = bob.output().replace(/^\[Nest\].* WARN .*\n/gm, '') // a busy machine may cause some
+  const withoutWarnings = bob.output.replace(/^\[Nest\].* WARN .*\n/gm, '') // a busy machine may cause some
   expect(withoutWarnings).toBe(blockWith(page, 'bob is ready'))
   await fetch(ada.url, { method: 'PUT', body: new URLSearchParams({ text: 'Back at noon' }) })
   expect(await bannerAt(bob.url)).toBe(banner)

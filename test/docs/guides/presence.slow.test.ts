@@ -57,14 +57,14 @@ test('a user of the presence guide goes offline when his server crashes, and sta
   const beforeDeploy = afterCrash + event('online', 'bob')
   await ada.receives(beforeDeploy)
   const [exit] = await Promise.all([leaving.end('SIGINT'), bob.closed.then(() => connect(firstHttpPort, '/?user=bob'))])
-  expect(exit).toEqual([0, null])
+  expect(exit).toEqual({ exitCode: 0 })
 
   // The grace period of this visitor ends after that of Bob's old entry.
   const visitor = await connect(firstHttpPort, '/?user=cem')
   visitor.close()
   const visit = event('online', 'cem') + event('offline', 'cem')
   expect(await ada.receives(event('offline', 'cem'))).toBe(beforeDeploy + visit)
-  expect(await first.end('SIGINT')).toEqual([0, null])
+  expect(await first.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)
 
 test('the server of the presence guide refuses long names, survives odd URLs, and lets no name forge an event', async () => {

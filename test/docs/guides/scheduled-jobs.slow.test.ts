@@ -25,19 +25,19 @@ test('one process of the jobs guide sends the report, and the other repeats it a
 
   const bob = await startProcess('bob')
   const ada = await startProcess('ada')
-  expect(ada.output()).toContain(blockWith(page, 'ada is ready'))
+  expect(ada.output).toContain(blockWith(page, 'ada is ready'))
 
   // The crash needs a run that has only just begun, after one that has ended.
-  const sentCount = bob.output().match(/^sent /gm)?.length ?? 0
+  const sentCount = bob.output.match(/^sent /gm)?.length ?? 0
   await bob.prints(new RegExp(`(^sent [^]*){${sentCount + 1}}^sending .*\n`, 'm'))
-  expect(ada.output()).not.toContain('sending')
+  expect(ada.output).not.toContain('sending')
   await bob.end('SIGKILL')
-  const runIds = runIdsIn(bob.output())
-  expect(bob.output()).toContain(printed('attempt 1', runIds[0]))
+  const runIds = runIdsIn(bob.output)
+  expect(bob.output).toContain(printed('attempt 1', runIds[0]))
 
   const interruptedId = runIds.at(-1)
   await ada.prints(printed('job-repeated', interruptedId))
-  expect(ada.output()).not.toContain('sent ')
-  expect(await ada.end('SIGINT')).toEqual([0, null])
+  expect(ada.output).not.toContain('sent ')
+  expect(await ada.end('SIGINT')).toEqual({ exitCode: 0 })
   await ada.prints(printed('sent report@2027-01-05T09:30:10', interruptedId))
 }, 120_000)

@@ -22,11 +22,7 @@ test('the gateway of the services guide balances over its workers, and answers e
   }
 
   const gateway = start(onOwnPorts('// gateway.mjs'), [], {}, { 'balancer.mjs': blockWith(page, '// balancer.mjs') })
-  const lists = () =>
-    gateway
-      .output()
-      .match(/^workers: .*\n/gm)
-      ?.join('') // a busy machine may cause warnings
+  const lists = () => gateway.output.match(/^workers: .*\n/gm)?.join('') // a busy machine may cause warnings
   await gateway.prints('workers: none\n')
   const ada = start(onOwnPorts('// worker.mjs'), ['ada', `${port + 11}`])
   await gateway.prints('workers: ada\n')
@@ -38,11 +34,11 @@ test('the gateway of the services guide balances over its workers, and answers e
   expect(await order(5, 6, 7, 8)).toBe(blockWith(page, 'serves /orders/5'))
   await gateway.prints('workers: bob\n')
 
-  expect(await bob.end('SIGINT')).toEqual([0, null])
+  expect(await bob.end('SIGINT')).toEqual({ exitCode: 0 })
   await gateway.prints(/workers: bob\n[^]*workers: none\n/)
   expect(lists()).toBe(blockWith(page, 'workers: ada') + blockWith(page, 'workers: bob'))
   expect(await order(9)).toBe('Error: no worker answers\n')
-  expect(await gateway.end('SIGINT')).toEqual([0, null])
+  expect(await gateway.end('SIGINT')).toEqual({ exitCode: 0 })
 }, 120_000)
 
 test('the gateway of the services guide passes on the status of a worker', async () => {

@@ -1,8 +1,7 @@
-import { execFile } from 'node:child_process'
-import { promisify } from 'node:util'
 import { closeAll } from '../../network/transport/sockets.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
+import { runNode } from '../../support/processes.js'
 import { start } from '../program.js'
 import { blockWith, root } from '../support.js'
 
@@ -25,20 +24,20 @@ test('the flag of the shared map guide reaches both services, outlives their rep
   const first = await startShop(off)
   const second = await startShop(off)
   const script = start(onOwnPorts('// switch.mjs'), ['on'])
-  expect(await script.exited).toEqual([0, null])
+  expect(await script.exited).toEqual({ exitCode: 0 })
   expect(await script.prints('\n')).toBe('saved\n')
   await Promise.all([first.prints(on), second.prints(on)])
 
   const [, , ...args] = onOwnPorts('npx grapevine-rx map').trim().split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
-  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  const { stdout } = await runNode(command, { cwd: root })
   expect(stdout).toMatch(/newCheckout.*true/)
 
-  expect(await first.end('SIGINT')).toEqual([0, null])
+  expect(await first.end('SIGINT')).toEqual({ exitCode: 0 })
   const third = await startShop(on)
   await second.end('SIGKILL')
   const fourth = await startShop(on)
 
-  for (const shop of [third, fourth]) expect(await shop.end('SIGINT')).toEqual([0, null])
+  for (const shop of [third, fourth]) expect(await shop.end('SIGINT')).toEqual({ exitCode: 0 })
   await startShop(off)
 }, 120_000)

@@ -1,8 +1,8 @@
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
+import { execaSync } from 'execa'
 import { sourceFlags } from '../../support/node-flags.js'
 import { blockWith, root } from '../support.js'
 
@@ -18,21 +18,21 @@ const run = (code: string) => {
   writeFileSync(join(folder, 'prices.mts'), blockWith(page, '// prices.mjs'))
   writeFileSync(file, code)
   const [, ...flags] = blockWith(page, 'node --test').trim().split(' ')
-  const options = { cwd: root, encoding: 'utf8', timeout: 100_000 } as const
-  const { status, stdout } = spawnSync(process.execPath, [...sourceFlags, ...flags, file], options)
-  return { status, output: stripVTControlCharacters(stdout) }
+  const options = { cwd: root, reject: false, timeout: 100_000 } as const
+  const { exitCode, stdout } = execaSync(process.execPath, [...sourceFlags, ...flags, file], options)
+  return { exitCode, output: stripVTControlCharacters(stdout) }
 }
 
 const withoutDuration = (output: string): string => output.replace(/ \([\d.]+ms\)/, '')
 
 test('the test of the testing guide passes, and ends by itself', () => {
-  const { status, output } = run(testFile)
+  const { exitCode, output } = run(testFile)
   expect(withoutDuration(output)).toContain(withoutDuration(blockWith(page, 'pass 1')))
-  expect(status).toBe(0)
+  expect(exitCode).toBe(0)
 }, 120_000)
 
 test('with a partition in place of the crash, the test of the testing guide finds the repeated reports', () => {
-  const { status, output } = run(testFile.replace("cluster.crash('ada')", blockWith(page, 'partition(')))
+  const { exitCode, output } = run(testFile.replace("cluster.crash('ada')", blockWith(page, 'partition(')))
   expect(output).toContain(blockWith(page, '!=='))
-  expect(status).toBe(1)
+  expect(exitCode).toBe(1)
 }, 120_000)

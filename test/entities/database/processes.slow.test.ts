@@ -1,5 +1,4 @@
 // Real processes on a real PostgreSQL. The tests share them, and each leaves them running.
-import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -9,6 +8,7 @@ import { read } from '../../docs/support.js'
 import { sourceFlags } from '../../support/node-flags.js'
 import { reservePorts } from '../../support/ports.js'
 import { PostgresServer } from '../../support/postgres-server.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../support/processes.js'
 import type { Notice, Order } from './ledger-process.js'
 
 jest.setTimeout(120_000)
@@ -17,7 +17,7 @@ const ids = ['a', 'b', 'c', 'd', 'e', 'f']
 const notices = new ReplaySubject<Notice>(Infinity)
 let ports: { readonly database: number; readonly proxy: number; readonly firstNode: number }
 let server: PostgresServer
-let processes: ChildProcess[] = []
+let processes: RunningProcess[] = []
 let lastToken = 0
 /** The proxy cuts the connection of the next save that holds this text, when the server has answered it. */
 let cutAfter: string | undefined
@@ -43,23 +43,18 @@ const proxy = createServer((client) => {
 
 const startAll = async (): Promise<void> => {
   const database = `postgresql://postgres@127.0.0.1:${ports.proxy}/postgres`
-  const start = (port: number): ChildProcess =>
-    fork(join(__dirname, 'ledger-process.ts'), [String(port), String(ports.firstNode), database], {
-      execArgv: sourceFlags,
+  const start = (port: number): RunningProcess =>
+    forkNode(join(__dirname, 'ledger-process.ts'), [String(port), String(ports.firstNode), database], {
+      nodeOptions: sourceFlags,
     })
-  processes = [0, 1].map((i) => start(ports.firstNode + i).on('message', (notice: Notice) => notices.next(notice)))
-  await Promise.all(processes.map((child) => once(child, 'message')))
-}
-
-const killAll = async (): Promise<void> => {
-  const exits = processes.map((child) => once(child, 'exit'))
-  for (const child of processes) child.kill('SIGKILL')
-  await Promise.all(exits)
+  processes = [0, 1].map((i) => start(ports.firstNode + i))
+  for (const { child } of processes) child.on('message', (notice: Notice) => notices.next(notice))
+  await Promise.all(processes.map((child) => child.nextMessage()))
 }
 
 const send = (order: Omit<Order, 'token'>): number => {
   lastToken += 1
-  processes[lastToken % processes.length]!.send({ ...order, token: lastToken }, () => undefined)
+  processes[lastToken % processes.length]!.send({ ...order, token: lastToken })
   return lastToken
 }
 
@@ -89,7 +84,7 @@ beforeAll(async () => {
 })
 
 afterAll(async () => {
-  await killAll()
+  await killProcesses()
   proxy.close()
   await server.remove()
 })
@@ -106,7 +101,7 @@ test('kill -9 of all processes under load loses no committed command, and no tim
   for (let i = 0; i < 20; i++) sendNext()
   await outcomes$.pipe(take(300)).forEach(() => undefined)
   expect(await append('timed', 1000)).toBe(1)
-  await killAll()
+  await killProcesses()
   load.unsubscribe()
   recording.unsubscribe()
   await startAll()

@@ -1,11 +1,11 @@
 import { buildSync } from 'esbuild'
-import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 import type { Browser, Route } from 'playwright-core'
 import { EMPTY, type Observable, ReplaySubject } from 'rxjs'
 import { clusterFeed, createGossip } from '../../../src/index.js'
@@ -49,7 +49,7 @@ const buildSite = (version: string, hasZone: boolean): Site => {
   const external = ['@angular/*', 'rxjs']
   buildSync({ ...options, external, entryPoints: [join(__dirname, 'page.ts')], outfile: join(cwd, 'page.mjs') })
   const input = (hasZone ? `import 'zone.js/node'` : '') + onServer
-  const html = execFileSync(process.execPath, ['--input-type=module'], { cwd, input, encoding: 'utf8' })
+  const { stdout: html } = execaSync(process.execPath, ['--input-type=module'], { cwd, input })
   const contents = (hasZone ? `import 'zone.js'` : '') + inBrowser
   const { outputFiles } = buildSync({ ...options, write: false, stdin: { contents, resolveDir: cwd } })
   return { html, script: outputFiles[0]!.text }

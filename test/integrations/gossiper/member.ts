@@ -1,6 +1,6 @@
-import { type ChildProcess, fork } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import { join } from 'node:path'
+import { forkNode, type RunningProcess } from '../../support/processes.js'
 
 interface Told {
   readonly id?: number
@@ -17,7 +17,7 @@ interface Answered {
 /** A process with a Gossiper, of the old package or of this library. Forwards the events of that Gossiper. */
 export class Member extends EventEmitter {
   readonly name: string
-  readonly #process: ChildProcess
+  readonly #process: RunningProcess
   readonly #loaded: Promise<unknown>
   readonly #waiting = new Map<number, Answered>()
   #calls = 0
@@ -29,13 +29,13 @@ export class Member extends EventEmitter {
     super()
     this.name = `127.0.0.1:${options.port}`
     const script = join(__dirname, 'fixtures/process.cjs')
-    this.#process = fork(script, [kind, JSON.stringify(options)], { execArgv: ['--no-deprecation'] })
+    this.#process = forkNode(script, [kind, JSON.stringify(options)], { nodeOptions: ['--no-deprecation'] })
     this.#loaded = once(this, 'loaded')
-    this.#process.on('message', ({ id, result, event, args = [] }: Told) => {
+    this.#process.child.on('message', ({ id, result, event, args = [] }: Told) => {
       if (event !== undefined) this.emit(event, ...args)
       else this.#waiting.get(id!)?.resolve(result)
     })
-    this.#process.on('exit', () => {
+    this.#process.child.on('exit', () => {
       for (const { reject } of this.#waiting.values()) reject(new Error(`${this.name} (${kind}) has ended`))
     })
   }
@@ -54,9 +54,6 @@ export class Member extends EventEmitter {
   }
 
   async kill(): Promise<void> {
-    if (this.#process.exitCode !== null || this.#process.signalCode !== null) return
-    const exited = once(this.#process, 'exit')
-    this.#process.kill('SIGKILL')
-    await exited
+    await this.#process.end('SIGKILL')
   }
 }

@@ -1,5 +1,5 @@
-import { spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
 /** Gives scripts of the old package the Gossiper of this library. */
@@ -9,7 +9,7 @@ const preload = join(__dirname, 'fixtures/instead-of-old.cjs')
 export const oldPackage = join(root, 'node_modules/grapevine')
 
 export interface Ended {
-  readonly code: number | null
+  readonly code: number | undefined
   readonly output: string
 }
 
@@ -19,20 +19,17 @@ export interface Ended {
  * @param args What `node` is called with.
  * @param timeoutMs The script is ended after this time; what it said until then tells what was missing.
  */
-export const runOld = (
+export const runOld = async (
   args: readonly string[],
   timeoutMs: number,
   isEnough: (output: string) => boolean = () => false,
-): Promise<Ended> =>
-  new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, ['--require', preload, ...args], { cwd: root, timeout: timeoutMs })
-    let output = ''
-    const collect = (text: Buffer): void => {
-      output += text.toString()
-      if (isEnough(output)) child.kill()
-    }
-    child.stdout.on('data', collect)
-    child.stderr.on('data', collect)
-    child.on('error', reject)
-    child.on('close', (code) => resolve({ code, output }))
-  })
+): Promise<Ended> => {
+  const script = startNode(['--require', preload, ...args], { cwd: root, timeout: timeoutMs })
+  for (const stream of [script.child.stdout!, script.child.stderr!]) {
+    stream.on('data', () => {
+      if (isEnough(script.output)) script.kill()
+    })
+  }
+  const { exitCode } = await script.exited
+  return { code: exitCode, output: script.output }
+}

@@ -1,10 +1,9 @@
-import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { buildSync } from 'esbuild'
 import { install } from '../../support/install.js'
+import { runNode } from '../../support/processes.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-graphql-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -20,7 +19,7 @@ test('with @nestjs/graphql, the clients of three servers get a Date, and a gap a
     format: 'esm',
     external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'ws', 'graphql*'],
   })
-  const { stdout } = await promisify(execFile)(process.execPath, [outfile])
+  const { stdout } = await runNode([outfile])
   const seen = [{ createdAt: '1970-01-01T00:00:00.000Z' }, { code: 'MISSED_EVENTS' }]
   expect(JSON.parse(stdout)).toEqual(
     ['graphql-ws', 'graphql-sse', 'Yoga'].flatMap((server) =>

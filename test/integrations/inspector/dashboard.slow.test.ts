@@ -1,5 +1,5 @@
-import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
@@ -9,7 +9,7 @@ import { afterIncident } from './incident.js'
 
 let browser: Browser
 beforeAll(async () => {
-  execFileSync(process.execPath, [join(__dirname, '../../../scripts/build-dashboard.mjs')], { stdio: 'pipe' })
+  execaSync(process.execPath, [join(__dirname, '../../../scripts/build-dashboard.mjs')])
   browser = await startBrowser()
 }, 300_000)
 afterAll(() => browser.close(), 60_000)

@@ -1,7 +1,7 @@
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 import type { Diagnostic, Gossip } from '../../../src/index.js'
 import { prometheusName } from '../../../src/integrations/inspector/inspect.js'
 import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
@@ -19,10 +19,10 @@ export const promtool = (args: readonly (string | object)[], input = ''): void =
     return join(folder, 'input.yml')
   }
   const texts = args.map((arg) => (typeof arg === 'string' ? arg : fileOf(arg)))
-  const { status, error, stdout, stderr } = spawnSync('promtool', texts, { input, encoding: 'utf8' })
+  const { failed, code, stdout, stderr } = execaSync('promtool', texts, { input, reject: false })
   rmSync(folder, { recursive: true })
-  if (error !== undefined) throw new Error('this test needs promtool on the PATH (Debian: apt install prometheus)')
-  if (status !== 0) throw new Error(stdout + stderr)
+  if (code === 'ENOENT') throw new Error('this test needs promtool on the PATH (Debian: apt install prometheus)')
+  if (failed) throw new Error(stdout + stderr)
 }
 
 /** Prometheus scrapes each target every 15 s, and different targets at different moments. */

@@ -1,41 +1,29 @@
 import { buildSync } from 'esbuild'
-import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process'
-import { on, once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { execaSync } from 'execa'
 import type { ClusterFeedMessage } from '../../../src/index.js'
 import { install } from '../../support/install.js'
 import { nssocketFlags } from '../../support/node-flags.js'
+import { forkNode, killProcesses, type RunningProcess, startNode } from '../../support/processes.js'
 import type { Scenarios } from './scenarios/main.js'
 
 interface App {
-  readonly process: ChildProcess
+  readonly process: RunningProcess
   readonly url: string
   readonly port: number
-  readonly output: () => string
 }
-
-const running: ChildProcess[] = []
 
 /** Starts the application in `app.ts` and waits until it listens. */
 const startApp = async (folder: string, name: string, seedPort: number): Promise<App> => {
   const script = join(folder, 'app.mjs')
-  const child = spawn(process.execPath, [...nssocketFlags, script, name, String(seedPort)], { stdio: 'pipe' })
-  running.push(child)
-  let output = ''
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (text: Buffer) => {
-      output += text.toString()
-    })
-  const ready = /^ready (.*)$/m
-  while (!ready.test(output)) {
-    if (child.exitCode !== null) throw new Error(`${name} ended with ${child.exitCode}:\n${output}`)
-    await delay(20)
-  }
+  const child = startNode([...nssocketFlags, script, name, String(seedPort)])
+  const ready = /^ready (.*)\n/m
+  const output = await child.prints(ready)
   const { url, port } = JSON.parse(ready.exec(output)?.[1] ?? '') as { url: string; port: number }
-  return { process: child, url, port, output: () => output }
+  return { process: child, url, port }
 }
 
 const getJson = async (url: string): Promise<unknown> => (await fetch(url)).json()
@@ -49,7 +37,7 @@ const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Pr
   }
 }
 
-afterAll(() => running.forEach((child) => child.kill('SIGKILL')))
+afterAll(killProcesses)
 
 describe.each([11, 12])('NestJS %i', (major) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
@@ -68,17 +56,15 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   }, 240_000)
 
-  let runner: ChildProcess | undefined
+  let runner: RunningProcess | undefined
   const observe = async <K extends keyof Scenarios>(
     name: K,
     ...parameters: Parameters<Scenarios[K]>
   ): Promise<unknown> => {
-    if (runner?.connected !== true) runner = fork(join(folder, 'scenarios/main.mjs'), { execArgv: nssocketFlags })
-    running.push(runner)
-    runner.send([name, ...parameters])
-    // The first message answers. If the process ends before, the iteration ends without one.
-    for await (const [answer] of on(runner, 'message', { close: ['exit'] })) return (answer as unknown[])[0]
-    throw new Error(`the scenario ${name} has ended its process`)
+    if (runner?.child.connected !== true)
+      runner = forkNode(join(folder, 'scenarios/main.mjs'), [], { nodeOptions: nssocketFlags })
+    const [answer] = await runner.request<unknown[]>([name, ...parameters])
+    return answer
   }
 
   it('lets factories and hooks wait for the cluster, and gives their handlers all that arrived meanwhile', async () => {
@@ -221,7 +207,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
   })
 
   it('a simulated application is healthy only while its node is ready, survives a handler that throws, and can await a request', () => {
-    const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
+    const { stdout: output } = execaSync(process.execPath, [join(folder, 'simulated.mjs')])
     const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']
     expect(output.trim().split('\n')).toEqual([...lines, ...lines, 'the price is 42', 'the peer sees left'])
   })
@@ -239,7 +225,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
     const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>
     expect(await until(journal, (lines) => lines.length === 2)).toEqual(['bob joined', 'bob load 13'])
-    while (!ada.output().includes('the handler Recorder.onLoad failed')) await delay(20)
+    while (!ada.process.output.includes('the handler Recorder.onLoad failed')) await delay(20)
     await fetch(`${bob.url}/load/0.5`, { method: 'PUT' })
     expect(await until(journal, (lines) => lines.length === 3)).toContain('bob load 0.5')
 
@@ -253,9 +239,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       { name: 'bob', set: [['load', 0.5]] },
     ])
 
-    const ended = once(bob.process, 'exit')
-    bob.process.kill('SIGTERM')
-    expect(await ended).toEqual([null, 'SIGTERM']) // Nest sends the signal again once everything is closed
+    expect(await bob.process.end('SIGTERM')).toEqual({ signal: 'SIGTERM' }) // Nest sends the signal again once everything is closed
     expect(await until(journal, (lines) => lines.length === 4)).toContain('bob left')
   }, 120_000)
 })

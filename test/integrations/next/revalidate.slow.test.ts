@@ -1,14 +1,13 @@
 // Two production builds of one application, with and without `cacheComponents`. Each page caches a random price.
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { promisify } from 'node:util'
+import { execa } from 'execa'
 import { createGossip } from '../../../src/index.js'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
 import { reservePorts } from '../../support/ports.js'
+import { type RunningProcess, startNode } from '../../support/processes.js'
 
 const root = join(__dirname, '../../..')
 /** Next.js is installed here and not by `npm ci`, which it would make much slower. It builds no application inside of `node_modules`. */
@@ -20,7 +19,6 @@ type Variant = (typeof variants)[number]
 const buildOf = (variant: Variant): string => join(folder, '.builds', variant)
 
 const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' as const }
-const run = promisify(execFile)
 
 /** Stands for the instances of an earlier deploy: a cluster that is older than a build knows all revalidations since that build. */
 const seed = createGossip({ cluster: 'shop' })
@@ -32,18 +30,18 @@ beforeAll(async () => {
   mkdirSync(folder, { recursive: true })
   for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
   // `prepack` would also generate the reference, which this test does not need.
-  await run('npm', ['run', 'build'], { cwd: root })
-  await run('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: root })
+  await execa('npm', ['run', 'build'], { cwd: root })
+  await execa('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: root })
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
   writeFileSync(join(folder, 'package.json'), '{"private":true}\n')
   rmSync(join(folder, 'node_modules/grapevine-rx'), { recursive: true, force: true })
   const flags = ['--no-audit', '--no-fund', '--prefer-offline']
-  await run('npm', ['install', ...flags, `./${tarball}`, ...packages], { cwd: folder })
+  await execa('npm', ['install', ...flags, `./${tarball}`, ...packages], { cwd: folder })
   cpSync(join(__dirname, 'app'), folder, { recursive: true })
   mkdirSync(join(folder, '.builds'))
   await clockMargin
   for (const variant of variants) {
-    await run('npx', ['next', 'build'], { cwd: folder, env: { ...env, VARIANT: variant } })
+    await execa('npx', ['next', 'build'], { cwd: folder, env: { ...env, VARIANT: variant } })
     renameSync(join(folder, '.next/standalone'), buildOf(variant))
     rmSync(join(folder, '.next'), { recursive: true })
   }
@@ -52,16 +50,12 @@ beforeAll(async () => {
 interface Instance {
   readonly url: string
   readonly gossipPort: number
-  readonly child: ChildProcess
+  readonly child: RunningProcess
 }
 
 const instances: Instance[] = []
 
-const stop = async ({ child }: Instance): Promise<void> => {
-  if (child.exitCode !== null || child.signalCode !== null) return
-  child.kill()
-  await once(child, 'exit')
-}
+const stop = ({ child }: Instance): Promise<unknown> => child.end('SIGTERM')
 
 afterAll(() => Promise.all([seed.stop(), ...instances.map(stop)]))
 
@@ -76,14 +70,10 @@ const start = async (variant: Variant, seedPort?: number): Promise<Instance> => 
   symlinkSync(modules, join(cwd, 'node_modules'))
   const gossip = { GOSSIP_PORT: String(gossipPort), ...(seedPort && { GOSSIP_SEED: `127.0.0.1:${seedPort}` }) }
   const address = { HOSTNAME: '127.0.0.1', PORT: String(port) }
-  const child = spawn(process.execPath, ['server.js'], { cwd, env: { ...env, ...gossip, ...address } })
+  const child = startNode(['server.js'], { cwd, env: { ...env, ...gossip, ...address } })
   const instance = { url: `http://127.0.0.1:${port}`, gossipPort, child }
   instances.push(instance)
-  child.stderr.resume()
-  await new Promise((resolve, reject) => {
-    child.stdout.on('data', (text: Buffer) => text.includes('Ready') && resolve(undefined))
-    child.on('exit', () => reject(new Error('the server of the build has ended')))
-  })
+  await child.prints('Ready')
   return instance
 }
 

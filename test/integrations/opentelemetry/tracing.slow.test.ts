@@ -1,26 +1,24 @@
 import { buildSync } from 'esbuild'
-import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { filter, firstValueFrom, map, Subject } from 'rxjs'
 import { nssocketFlags } from '../../support/node-flags.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../support/processes.js'
 import type { Action, FinishedSpan } from './traced-process.js'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-tracing-'))
-const running: ChildProcess[] = []
 const spans: FinishedSpan[] = []
 const arrivals = new Subject<void>()
-let caller: ChildProcess
+let caller: RunningProcess
 
 /** Resolves to the port of the process's node. */
-const start = (...args: string[]): Promise<{ child: ChildProcess; port: number }> =>
+const start = (...args: string[]): Promise<{ child: RunningProcess; port: number }> =>
   new Promise((resolve, reject) => {
-    const child = fork(join(folder, 'process.mjs'), args, { execArgv: nssocketFlags })
-    running.push(child)
-    child.on('exit', () => reject(new Error(`the ${args[0]} has ended`)))
-    child.on('message', (message: { span: FinishedSpan } | { port: number }) => {
-      if ('port' in message) return resolve({ child, port: message.port })
+    const started = forkNode(join(folder, 'process.mjs'), args, { nodeOptions: nssocketFlags })
+    started.child.on('exit', () => reject(new Error(`the ${args[0]} has ended`)))
+    started.child.on('message', (message: { span: FinishedSpan } | { port: number }) => {
+      if ('port' in message) return resolve({ child: started, port: message.port })
       spans.push(message.span)
       arrivals.next()
     })
@@ -40,8 +38,8 @@ beforeAll(async () => {
   caller = (await start('caller', String(port))).child
 })
 
-afterAll(() => {
-  for (const child of running) child.kill('SIGKILL')
+afterAll(async () => {
+  await killProcesses()
   rmSync(folder, { recursive: true })
 })
 

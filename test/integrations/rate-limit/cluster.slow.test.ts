@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { ConfigError, type Diagnostic, type Gossip, LifecycleError } from 'grapevine-rx'
 import { createRateLimitStore, createThrottlerStorage, type RateLimitOptions } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { sourceFlags } from '../../support/node-flags.js'
+import { runNode } from '../../support/processes.js'
 
 type IsAllowed = (client: string) => Promise<boolean>
 
@@ -154,7 +153,7 @@ test('a missing name, a second store of one name and an invalid option are refus
 
 test('real Express servers with two limiters allow exactly 10 requests while one of them replaces another', async () => {
   const program = join(__dirname, 'express-servers.ts')
-  const { stdout, stderr } = await promisify(execFile)(process.execPath, [...sourceFlags, program])
+  const { stdout, stderr } = await runNode([...sourceFlags, program])
   // The library logs what it finds wrong with a store.
   expect([JSON.parse(stdout), stderr]).toEqual([{ allowed: 10, refused: 14, retryAfterMinutes: 10 }, ''])
 })

@@ -1,6 +1,4 @@
-import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { connect } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { from, lastValueFrom, mergeMap, reduce } from 'rxjs'
@@ -8,6 +6,7 @@ import type { Encoded } from '../../../src/core/state/messages/codec.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
 import { toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
+import { forkNode } from '../../support/processes.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll } from '../transport/sockets.js'
 import { sourceFlags } from '../../support/node-flags.js'
@@ -46,19 +45,13 @@ const attack = (port: number, connections: readonly (readonly Encoded[])[]): Pro
 describe('processes with a key', () => {
   const start = async (options: object) => {
     const args = [JSON.stringify({ ...common, ...options })]
-    const child = fork('test/network/security/target-process.ts', args, { execArgv: sourceFlags })
+    const child = forkNode('test/network/security/target-process.ts', args, { nodeOptions: sourceFlags })
     cleanUp(() => child.kill('SIGKILL'))
-    const report = async (): Promise<Report> => {
-      child.send('report')
-      return (await once(child, 'message'))[0] as Report
-    }
+    const report = (): Promise<Report> => child.request('report')
     const knows = async (...peers: string[]): Promise<void> => {
       while ((await report()).peers.join() !== peers.join()) await delay(20)
     }
-    const kill = async (): Promise<void> => {
-      child.kill('SIGKILL')
-      await once(child, 'exit')
-    }
+    const kill = () => child.end('SIGKILL')
     return { port: (await report()).port, report, knows, kill }
   }
 

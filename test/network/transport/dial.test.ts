@@ -1,5 +1,4 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { startNode } from '../../support/processes.js'
 import { lineOf, message } from './messages.js'
 import { cleanUp, closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'
 
@@ -14,10 +13,10 @@ const acceptNothing = `
 
 /** A port on which every handshake is swallowed, at any address of loopback. */
 const silentPort = async (): Promise<number> => {
-  const stopped = spawn(process.execPath, ['-e', acceptNothing], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const stopped = startNode(['-e', acceptNothing], { stdio: ['ignore', 'pipe', 'inherit'] })
   cleanUp(() => stopped.kill('SIGKILL'))
-  const [printed] = (await once(stopped.stdout, 'data')) as [Buffer]
-  const address = { host: '127.0.0.1', port: Number(printed.toString()) }
+  const printed = await stopped.prints(/\d/)
+  const address = { host: '127.0.0.1', port: Number(printed) }
   await rawClient(address)
   for (let i = 0; i < 8; i++) rawClient(address).catch(() => undefined)
   return address.port

@@ -1,6 +1,6 @@
+import { execaSync } from 'execa'
 import fc from 'fast-check'
 import { right } from 'fp-ts/lib/Either.js'
-import { execFileSync } from 'node:child_process'
 import nssocket from 'nssocket'
 import { binaryFrame, FrameReader } from '../../../src/network/transport/tcp/frame.js'
 import { fromLine, toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
@@ -68,7 +68,7 @@ test('the tests load nssocket with the patches of the package', () => {
 
 test('the child processes of the tests load nssocket with the same patches [slow]', () => {
   const script = "import('nssocket').then(({ default: { NsSocket } }) => console.log(String(NsSocket.prototype.send)))"
-  const printed = execFileSync(process.execPath, [...sourceFlags, '--eval', script], { encoding: 'utf8' })
+  const { stdout: printed } = execaSync(process.execPath, [...sourceFlags, '--eval', script])
   expect(printed).toContain('message = Buffer.from(')
 })
 

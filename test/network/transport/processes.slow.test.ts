@@ -1,21 +1,16 @@
-import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
-import { promisify } from 'node:util'
+import { execa } from 'execa'
 import { sourceFlags } from '../../support/node-flags.js'
 
 /** What a script prints. It has to end by itself. */
-const printedBy = async (script: string, prelude = 'true'): Promise<string> => {
-  const node = [process.execPath, ...sourceFlags, resolve(__dirname, 'fixtures', script)]
-  const cwd = resolve(__dirname, '../../..')
-  const { stdout } = await promisify(execFile)('/bin/sh', ['-c', `${prelude} && exec "$@"`, 'sh', ...node], {
-    cwd,
-    timeout: 150_000,
-  })
+const printedBy = async (script: string, launcher: readonly string[] = []): Promise<string> => {
+  const command = [...launcher, process.execPath, ...sourceFlags, resolve(__dirname, 'fixtures', script)]
+  const { stdout } = await execa({ cwd: resolve(__dirname, '../../..'), timeout: 150_000 })`${command}`
   return stdout
 }
 
 test('a process exits once its transports are closed', async () => {
-  expect(await printedBy('exits.ts')).toBe('closed\n')
+  expect(await printedBy('exits.ts')).toBe('closed')
 })
 
 test('a worker of node:cluster shares its port with no other worker', async () => {
@@ -25,7 +20,7 @@ test('a worker of node:cluster shares its port with no other worker', async () =
 })
 
 test('a process without a free file descriptor sends nothing, and does not blame the peer', async () => {
-  const printed = await printedBy('out-of-descriptors.ts', 'ulimit -n 128')
+  const printed = await printedBy('out-of-descriptors.ts', ['sh', '-c', 'ulimit -n 128 && exec "$@"', 'sh'])
   expect(JSON.parse(printed)).toMatchObject({ kind: 'not-sent', outbound: true })
   expect(printed).toContain('EMFILE')
 })

@@ -1,9 +1,9 @@
 // Runs the tests of a user under the three usual test runners.
 import { buildSync } from 'esbuild'
-import { spawnSync } from 'node:child_process'
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 
 const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-runners-'))
 
@@ -59,9 +59,9 @@ test.each(Object.entries(runners))(
   'under %s, a test can await a request, and each wrong expectation fails',
   (_, { file, code, command, read }) => {
     writeFileSync(join(folder, file), code)
-    const { stdout } = spawnSync(process.execPath, [...command, file], {
+    const { stdout } = execaSync(process.execPath, [...command, file], {
       cwd: folder,
-      encoding: 'utf8',
+      reject: false,
       timeout: 120_000,
     })
     const results = read(stdout)
