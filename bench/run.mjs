@@ -15,14 +15,7 @@ process.on('exit', () => rmSync(outdir, { recursive: true, force: true }))
 
 writeFileSync(join(outdir, 'package.json'), '{"type":"module"}\n')
 buildSync({
-  entryPoints: [
-    'bench/**/*.ts',
-    'src/**/*.ts',
-    'test/**/certificates.ts',
-    'test/support/ports.ts',
-    'test/support/processes.ts',
-    'test/support/postgres-server.ts',
-  ],
+  entryPoints: ['bench/**/*.ts', 'src/**/*.ts', 'test/**/certificates.ts', 'test/support/*.ts'],
   outdir,
   target: 'node20',
 })

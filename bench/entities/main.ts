@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import { createEntities, replicatedMemory } from '../../src/entities/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
 import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { SimulatedDeployment } from '../../test/support/simulated-deployment.js'
 import { callerOf } from '../lib/commands.js'
 import {
   digits,
@@ -134,25 +134,24 @@ const move = async (
 const simulate = async (seeds: number): Promise<Row[]> => {
   const waitsMs = { deploy: [] as number[], crash: [] as number[] }
   for (let seed = 1; seed <= seeds; seed++) {
-    const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1 } })
-    const start = (host: string) =>
-      createEntities(cluster.start(host, { seeds: cluster.names }), 'counter', {
-        store: replicatedMemory(),
-        initial: 0,
-        commands: { add: (n) => ({ state: n + 1 }) },
-      })
-    const [counters] = ['a', 'b', 'c'].map(start)
-    cluster.advanceBy(5000)
+    const commands = { add: (count: number) => ({ state: count + 1 }) }
+    const deployment = new SimulatedDeployment(
+      ({ gossip }) => createEntities(gossip, 'counter', { store: replicatedMemory(), initial: 0, commands }),
+      { seed, link: { latencyMs: 1 } },
+    )
+    deployment.startAll(['a', 'b', 'c'], 5000)
+    const { cluster } = deployment
+    const counters = deployment.on('a')
     const longestWaitMs = async (forMs: number): Promise<number> => {
       let longestMs = 0
       for (const endMs = cluster.scheduler.now() + forMs; cluster.scheduler.now() < endMs;) {
         const fromMs = cluster.scheduler.now()
-        await cluster.settle(Promise.all(Array.from({ length: 200 }, (_, i) => counters!.dispatch(`key-${i}`, 'add'))))
+        await cluster.settle(Promise.all(Array.from({ length: 200 }, (_, i) => counters.dispatch(`key-${i}`, 'add'))))
         longestMs = Math.max(longestMs, cluster.scheduler.now() - fromMs)
       }
       return longestMs
     }
-    start('d')
+    deployment.start('d')
     const joinMs = await longestWaitMs(150)
     cluster.leave('b')
     waitsMs.deploy.push(Math.max(joinMs, await longestWaitMs(150)))

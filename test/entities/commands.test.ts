@@ -38,15 +38,13 @@ test('a command that no process can take names the role, and says that it was no
 
 test('owner names the node that runs the commands', async () => {
   const cluster = new SimulatedCluster()
-  const types = cluster
-    .startMany(['a', 'b', 'c'])
-    .map((gossip) =>
-      createEntities(gossip, 'x', {
-        store: replicatedMemory(),
-        initial: 0,
-        commands: { add: () => ({ reply: gossip.name }) },
-      }),
-    )
+  const types = cluster.startMany(['a', 'b', 'c']).map((gossip) =>
+    createEntities(gossip, 'x', {
+      store: replicatedMemory(),
+      initial: 0,
+      commands: { add: () => ({ reply: gossip.name }) },
+    }),
+  )
   const [entities] = types as [(typeof types)[number]]
   const some = ids.slice(0, 20)
   cluster.advanceBy(2000)
@@ -56,7 +54,7 @@ test('owner names the node that runs the commands', async () => {
 
 test('a node without the role holds nothing, and can dispatch', async () => {
   const fleet = new CounterFleet([], { role: 'store' })
-  fleet.start('a', ['store'])
+  fleet.start('a', undefined, { options: { roles: ['store'] } })
   fleet.start('gateway')
   expect(await fleet.addToAll('gateway')).toEqual([1])
   fleet.cluster.advanceBy(3000)

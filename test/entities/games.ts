@@ -1,4 +1,3 @@
-import type { Diagnostic } from 'grapevine-rx'
 import {
   type Commands,
   createEntities,
@@ -6,7 +5,8 @@ import {
   type EntitiesOptions,
   replicatedMemory,
 } from 'grapevine-rx/entities'
-import { memoryStore, type NodeOptions, SimulatedCluster } from 'grapevine-rx/testing'
+import { memoryStore } from 'grapevine-rx/testing'
+import { SimulatedDeployment } from '../support/simulated-deployment.js'
 
 /** The options that select each backend of entities. Each call begins with nothing stored. */
 export const backends = [
@@ -32,44 +32,12 @@ export const commands = {
 export type GameOptions = Partial<EntitiesOptions<Game, typeof commands>>
 
 /** Three simulated nodes with games. `finish` is a timer. */
-export class Games {
-  readonly cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
-  readonly diagnostics: Diagnostic[] = []
-  readonly #games = new Map<string, Entities<Game, typeof commands>>()
-
-  constructor(
-    private readonly options: GameOptions,
-    hosts = ['a', 'b', 'c'],
-  ) {
-    for (const host of hosts) this.start(host)
-    this.cluster.advanceBy(2000)
-  }
-
-  /** @param release What this process does differently. */
-  start(host: string, release: GameOptions = {}, node: NodeOptions = {}): void {
-    const gossip = this.cluster.start(host, { seeds: this.cluster.names, ...node })
-    gossip.diagnostics$.subscribe((diagnostic) => this.diagnostics.push(diagnostic))
+export class Games extends SimulatedDeployment<Entities<Game, typeof commands>, GameOptions> {
+  constructor(options: GameOptions, hosts = ['a', 'b', 'c']) {
     const timers = { finish: ({ endsAtMs }: Game) => endsAtMs }
-    this.#games.set(
-      host,
-      createEntities(gossip, 'game', {
-        store: replicatedMemory(),
-        initial,
-        commands,
-        timers,
-        ...this.options,
-        ...release,
-      }),
-    )
-  }
-
-  on(host: string): Entities<Game, typeof commands> {
-    return this.#games.get(host)!
-  }
-
-  /** The entities of the process that has started last among those that run. */
-  get latest(): Entities<Game, typeof commands> {
-    return this.on(this.cluster.names.at(-1)!)
+    const common = { store: replicatedMemory(), initial, commands, timers, ...options }
+    super(({ gossip, config }) => createEntities(gossip, 'game', { ...common, ...config }), { link: { latencyMs: 1 } })
+    this.startAll(hosts, 2000)
   }
 
   /** Advances the time until the call has its result or its error, and returns that. */
@@ -96,20 +64,5 @@ export class Games {
   hostOfOwner(id: string): string {
     const owner = this.latest.owner(id)
     return this.cluster.names.find((host) => this.cluster.gossip(host).name === owner)!
-  }
-
-  messagesOf(kind: Diagnostic['kind']): string[] {
-    return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind).map(({ message }) => message)
-  }
-
-  /** Replaces each process by one of another release. `during` runs after each step. */
-  async deploy(prefix: string, release: GameOptions, during?: () => Promise<unknown>): Promise<void> {
-    for (const [i, old] of [...this.cluster.names].entries()) {
-      this.start(`${prefix}${i}`, release)
-      await this.cluster.advanceByAsync(500)
-      await during?.()
-      this.cluster.leave(old)
-      await this.cluster.runUntilAsync(() => !this.cluster.names.includes(old), 30_000, 10)
-    }
   }
 }

@@ -107,10 +107,10 @@ test('a process that is cut off and gets no command begins no branch [slow]', as
 test('a caller reports the shard whose holders have all restarted, because no holder can know', async () => {
   const fleet = new CounterFleet([], { role: 'store' })
   fleet.start('gateway')
-  fleet.start('a', ['store'])
+  fleet.start('a', undefined, { options: { roles: ['store'] } })
   await fleet.settle([fleet.on('gateway').dispatch('x', 'add', 1)])
   fleet.crash('a')
-  fleet.start('a', ['store'])
+  fleet.start('a', undefined, { options: { roles: ['store'] } })
   await fleet.cluster.advanceByAsync(3000)
   expect(await fleet.settle([fleet.on('gateway').dispatch('x', 'add', 1)])).toEqual([1])
   await fleet.cluster.advanceByAsync(10)

@@ -1,12 +1,8 @@
-import type { Diagnostic, Gossip } from 'grapevine-rx'
+import type { Gossip } from 'grapevine-rx'
 import { createJobs, type JobEvent, type JobRun, type Jobs, type ScheduleOptions } from 'grapevine-rx/jobs'
-import {
-  type NodeOptions,
-  SimulatedCluster,
-  type SimulatedClusterOptions,
-  simulationEpochMs,
-} from 'grapevine-rx/testing'
+import { type NodeOptions, type SimulatedClusterOptions, simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, timer } from 'rxjs'
+import { SimulatedDeployment } from '../support/simulated-deployment.js'
 
 /** A call of the work. Times are those of the simulation, whatever the clock of the node says. */
 export interface Call {
@@ -27,21 +23,15 @@ export interface Member {
 }
 
 /** Simulated processes that run the same code at their start, and all that their jobs did. */
-export class JobFleet {
-  readonly cluster: SimulatedCluster
+export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
   readonly calls: Call[] = []
   readonly events: (JobEvent & { readonly node: string })[] = []
-  readonly diagnostics: Diagnostic[] = []
 
   constructor(
     private readonly main: (member: Member) => unknown,
     options: SimulatedClusterOptions = {},
   ) {
-    this.cluster = new SimulatedCluster(options)
-  }
-
-  get nowMs(): number {
-    return this.cluster.scheduler.now()
+    super(({ host, gossip }) => this.#createMember(host, gossip), { ...options, diagnosticKinds: /^job-/ })
   }
 
   /** The scheduled times of the calls, in seconds. */
@@ -49,11 +39,14 @@ export class JobFleet {
     return this.calls.map(({ scheduledMs }) => scheduledMs / 1000)
   }
 
-  start(name: string, options?: NodeOptions): Member {
-    const gossip = this.cluster.start(name, options)
+  /** By default, the oldest running node is the only seed. */
+  override start(name: string, options?: NodeOptions): Member {
+    return super.start(name, options, { seeds: this.cluster.names.slice(0, 1), ...options })
+  }
+
+  #createMember(name: string, gossip: Gossip): Member {
     const jobs = createJobs(gossip)
     jobs.runs$.subscribe((event) => this.events.push({ ...event, node: name }))
-    gossip.diagnostics$.subscribe((one) => one.kind.startsWith('job-') && this.diagnostics.push(one))
     const member: Member = {
       name,
       gossip,

@@ -16,13 +16,12 @@ export class StoredGames extends Games {
       this.calls.push(call)
       return this.fateOf(call)
     }
-    for (const host of hosts) this.start(host)
-    this.cluster.advanceBy(2000)
+    this.startAll(hosts, 2000)
   }
 
-  override start(host: string, release: GameOptions = {}, node: NodeOptions = {}): void {
+  override start(host: string, release: GameOptions = {}, node: NodeOptions = {}) {
     const store = this.database.storeFor(host, () => this.cluster.time(host))
-    super.start(host, { store, ...release }, node)
+    return super.start(host, { store, ...release }, node)
   }
 
   get saves(): StoreCall[] {
@@ -61,8 +60,8 @@ export class StoredGames extends Games {
 
   /** The result of a call, and the virtual time that it took in whole seconds. */
   async timed<T>(call: Promise<T>): Promise<{ readonly result: T | Error; readonly seconds: number }> {
-    const fromMs = this.cluster.scheduler.now()
+    const fromMs = this.nowMs
     const result = await this.settle(call)
-    return { result, seconds: Math.floor((this.cluster.scheduler.now() - fromMs) / 1000) }
+    return { result, seconds: Math.floor((this.nowMs - fromMs) / 1000) }
   }
 }

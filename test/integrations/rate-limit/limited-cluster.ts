@@ -1,6 +1,6 @@
 import type { Gossip } from 'grapevine-rx'
 import { createRateLimitStore, createThrottlerStorage, type RateLimitOptions } from 'grapevine-rx/rate-limit'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface Limit extends RateLimitOptions {
   readonly limit: number
@@ -41,23 +41,20 @@ interface Request extends Answer {
 }
 
 /** The processes a, b and c with one store each, and the requests that they have answered. */
-export class LimitedCluster {
-  readonly cluster: SimulatedCluster
+export class LimitedCluster extends SimulatedDeployment<Limiter> {
   readonly requests: Request[] = []
-  /** The kinds of the diagnostics of rate limits and entities. */
-  readonly reports: string[] = []
-  readonly #limiters = new Map<string, Limiter>()
 
   constructor(kind: (typeof kinds)[number], limit: Limit, latencyMs = 5) {
-    this.cluster = new SimulatedCluster({ link: { latencyMs } })
-    for (const name of 'abc') {
-      const gossip = this.cluster.start(name, { seeds: this.cluster.names })
-      gossip.diagnostics$.subscribe((report) => {
-        if (/^(rate-limit|entities)/.test(report.kind)) this.reports.push(report.kind)
-      })
-      this.#limiters.set(name, limiters[kind](gossip, limit))
-    }
-    this.cluster.advanceBy(5000)
+    super(({ gossip }) => limiters[kind](gossip, limit), {
+      link: { latencyMs },
+      diagnosticKinds: /^(rate-limit|entities)/,
+    })
+    this.startAll('abc', 5000)
+  }
+
+  /** The kinds of the diagnostics of rate limits and entities. */
+  get reports(): string[] {
+    return this.diagnostics.map(({ kind }) => kind)
   }
 
   get allowed(): readonly Request[] {
@@ -66,11 +63,10 @@ export class LimitedCluster {
 
   /** Sends one request to each of the hosts, which are single letters, and then lets time pass. */
   async send(hosts: string, key: string, thenMs = 0): Promise<void> {
-    const { scheduler } = this.cluster
-    const sentMs = scheduler.now()
+    const sentMs = this.nowMs
     for (const host of hosts) {
-      void this.#limiters.get(host)!(key).then((answer) => {
-        this.requests.push({ ...answer, key, sentMs, waitedMs: scheduler.now() - sentMs })
+      void this.on(host)(key).then((answer) => {
+        this.requests.push({ ...answer, key, sentMs, waitedMs: this.nowMs - sentMs })
       })
     }
     await this.cluster.advanceByAsync(thenMs)

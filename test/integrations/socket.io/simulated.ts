@@ -1,39 +1,44 @@
 /** Real Socket.IO servers and clients in virtual time. Only the connection between the two, Engine.IO's transport, is simulated. */
 import { EventEmitter } from 'node:events'
 import { Transport } from 'engine.io-client'
-import type { Diagnostic } from 'grapevine-rx'
+import type { Gossip } from 'grapevine-rx'
 import { type AdapterOptions, createAdapter } from 'grapevine-rx/socket.io'
-import { type NodeTime, SimulatedCluster } from 'grapevine-rx/testing'
+import type { NodeTime, SimulatedCluster } from 'grapevine-rx/testing'
 import { Server, type ServerOptions } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
+import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface SiteOptions extends AdapterOptions {
   readonly seed?: number
   readonly recovery?: ServerOptions['connectionStateRecovery'] | undefined
 }
 
+/** The server greets each client, because a client can recover only after its first event. */
+const createServer = (name: string, gossip: Gossip, { recovery, seed: _, ...options }: SiteOptions) => {
+  const adapter = createAdapter(gossip, options)
+  const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
+  if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
+  return Object.assign(io, { name, gossip, gossipAdapter: adapter })
+}
+
+export type Node = ReturnType<typeof createServer>
+
 /** A cluster of servers, and their clients. */
-export class Site {
-  readonly cluster: SimulatedCluster
-  readonly diagnostics: Diagnostic[] = []
+export class Site extends SimulatedDeployment<Node, SiteOptions> {
   readonly #clients: Client[] = []
 
-  constructor(private readonly options: SiteOptions = {}) {
-    this.cluster = new SimulatedCluster({ seed: options.seed ?? 1 })
+  constructor(options: SiteOptions = {}) {
+    super(({ host, gossip, config }) => createServer(host, gossip, { ...options, ...config }), {
+      seed: options.seed ?? 1,
+      diagnosticKinds: /^(messages|handler|leave|stopped)/,
+    })
   }
 
-  /** Starts a server, and its node unless that runs. It greets each client, because a client can recover only after its first event. */
-  start(name: string, overrides: SiteOptions = {}) {
-    const { recovery, seed: _, ...options } = { ...this.options, ...overrides }
+  /** Starts a server, and its node unless that already runs. A draining node is not used as a seed. */
+  override start(name: string, overrides?: SiteOptions): Node {
+    if (this.cluster.names.includes(name)) return this.create(name, overrides)
     const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status !== 'draining')
-    const gossip = this.cluster.names.includes(name) ? this.cluster.gossip(name) : this.cluster.start(name, { seeds })
-    gossip.diagnostics$.subscribe(
-      (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),
-    )
-    const adapter = createAdapter(gossip, options)
-    const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
-    if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
-    return Object.assign(io, { name, gossip, gossipAdapter: adapter })
+    return super.start(name, overrides, { seeds })
   }
 
   async startThree() {
@@ -76,9 +81,8 @@ export class Site {
     return this.cluster.advanceByAsync(ms)
   }
 
-  async until(condition: () => boolean): Promise<void> {
-    if ((await this.cluster.runUntilAsync(condition, 30_000, 2)) === undefined)
-      throw new Error(`never: ${String(condition)}`)
+  override until(condition: () => boolean, stepMs = 2): Promise<void> {
+    return super.until(condition, stepMs)
   }
 
   /** Advances until the promise has settled. */
@@ -99,8 +103,6 @@ export class Site {
     await this.advance(10)
   }
 }
-
-export type Node = ReturnType<Site['start']>
 
 /** A paused server reads its connections only when it runs again. */
 const timesByServer = new WeakMap<Server, NodeTime>()
