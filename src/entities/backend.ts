@@ -7,8 +7,8 @@ import type { Deregistration } from './cluster/registration.js'
 import type { IdsPage } from './cluster/rpcs.js'
 
 /**
- * What differs between entities with a backup and entities with a store: where a call goes, and how a change is committed. Both backends
- * share the caller's queue, the running of commands and timers, the delivery of events, and the subscribers of states.
+ * The part of entities that depends on their durable storage: how a call reaches an owner, and how a change is
+ * committed. The database backend and the replicated backend share everything else.
  */
 export interface Backend {
   /** The queue of this process for the commands of an entity. */
@@ -18,7 +18,7 @@ export interface Backend {
    * the subscription. The stream follows the entity from owner to owner, never goes back, and never ends.
    */
   states$(id: string): Observable<string | null>
-  /** Together, these lists have each id once. */
+  /** Each id is in exactly one of these lists. */
   readonly idLists: readonly IdList[]
   /** Why calls fail at present, if the backend knows a cause other than a missing owner. */
   readonly outage?: (Failure & { readonly cause: string }) | undefined
@@ -26,15 +26,15 @@ export interface Backend {
   held$(id: string): Observable<HeldEntity>
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
   work$(): Observable<unknown>
-  /** Whether this process may end without harm to the entities that it has served. */
+  /** Whether this process can exit without losing or delaying the entities that it has served. */
   readonly hasHandedOver: boolean
   /** Emits when `hasHandedOver` may have changed. */
   readonly changed$: Observable<unknown>
-  /** The process serves no more. Its own calls go on. Idempotent. */
+  /** Stops serving entities. The process can still call other owners. Idempotent. */
   retire(): void
-  /** What the process tells its peers when it has retired. */
+  /** The value that replaces this process's registration after `retire`. */
   readonly deregistration: Deregistration
-  /** The entities of this node end, with or without a handover. */
+  /** Called last, whether or not the handover has completed. */
   end(): void
 }
 
@@ -48,6 +48,6 @@ export interface HeldEntity {
 
 /** Some of the ids, such as those of a shard. */
 export interface IdList {
-  /** Emits the ids that follow one, or the first of them, and completes. It tries until it succeeds. The first page follows `''`. */
+  /** Emits one page of the ids after `afterId`, and completes. It retries until it succeeds. Pass `''` for the first page. */
   ids$(afterId: string): Observable<IdsPage>
 }

@@ -5,12 +5,12 @@ import type { TypeMessages } from './cluster/type-messages.js'
 import type { Reports } from './reports.js'
 import type { Settings } from './settings.js'
 
-/** What all parts of one type of entities on one node share. */
+/** The settings and services that all components of one entity type share on one node. */
 export interface EntitiesContext extends Settings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {
   readonly messages: TypeMessages
   readonly rpcs: RpcBatcher
   readonly placement: Placement
   readonly reports: Reports
-  /** The key of a new event. No other event has it, on any process. */
+  /** Returns a globally unique key for a new event. */
   readonly newKey: () => string
 }

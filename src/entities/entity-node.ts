@@ -32,14 +32,14 @@ import type { Settings } from './settings.js'
 import { answerWithinMsOf } from './database/database.js'
 import { DatabaseBackend } from './database/database-backend.js'
 
-/** Builds the parts of one type of entities on one node, and starts and ends them with that node. */
+/** Assembles the components of one entity type on one node, and ties their lifecycle to that node. */
 export class EntityNode {
   readonly context: EntitiesContext
   readonly dispatcher: Dispatcher
   readonly reader: Reader
   readonly #backend: Backend
   readonly #keys: Namespace
-  /** All that ends with the entities. */
+  /** Unsubscribed when the entities close. */
   readonly #subscriptions = new Subscription()
   readonly #closed = new AsyncSubject<void>()
   /** Why these entities have not joined those of the cluster. */
@@ -111,7 +111,10 @@ export class EntityNode {
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
   }
 
-  /** A process that starts among incompatible peers ends its entities, which stops the deploy. One that meets them later waits until they have gone. */
+  /**
+   * A process that finds incompatible peers at its start closes its entities, which stops the deploy. If it meets them
+   * later, it waits until they are gone.
+   */
   #watchForIncompatiblePeers$(): Observable<never> {
     const { placement, reports } = this.context
     let isStarting = true
@@ -140,7 +143,10 @@ export class EntityNode {
     )
   }
 
-  /** The node may wait for other handovers after this one. A shard that it took meanwhile would end with it. */
+  /**
+   * Stops accepting entities. The node may keep draining for other work, and a shard that it accepted meanwhile would
+   * be lost.
+   */
   #retire(): void {
     this.#backend.retire()
     if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#backend.deregistration)

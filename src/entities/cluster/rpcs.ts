@@ -1,7 +1,7 @@
 /** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
 import type { PeerName } from '../../index.js'
 import type { EntityStatus } from '../inspection/entity-status.js'
-import type { EntityRecord } from '../runtime/record.js'
+import type { EncodedRecord, RecordDiff } from '../runtime/record.js'
 import type { StateUpdate } from '../runtime/patches.js'
 import type { DatabaseRpcs, DatabaseTopics } from '../database/rpcs.js'
 import type { Process, ReplicaSet } from './replica-set.js'
@@ -44,12 +44,8 @@ export interface DeduplicationRecord {
 }
 
 /** The new parts of an entity. The others stay as they are. */
-export interface Written<State = string | null> {
+export interface Written<State = string | null> extends RecordDiff<State> {
   readonly id: string
-  /** `null` deletes the entity. */
-  readonly state?: State | undefined
-  readonly timers?: EntityRecord['timers'] | undefined
-  readonly addedEvents?: EntityRecord['events'] | undefined
 }
 
 /** What an owner does to its replica in one step, and its backup after it. */
@@ -160,11 +156,8 @@ export const inDoubt: Answer<never> = { kind: 'inDoubt' }
 // Other requests and streams
 
 /** An entity on its way to a new replica. Its times of change and use are durations, so the clocks of the two machines do not matter. */
-export interface EntityRow {
+export interface EntityRow extends EncodedRecord {
   readonly id: string
-  readonly state: EntityRecord['state']
-  readonly timers?: EntityRecord['timers'] | undefined
-  readonly events?: EntityRecord['events'] | undefined
   readonly branch: Branch
   readonly epoch: number
   readonly version: number

@@ -1,16 +1,19 @@
 import type { StoreFailure, Submission, SubmitResponse } from './rpcs.js'
 import type { Row } from './row.js'
 
-/** What a process keeps of an entity that it serves. It is only a cache and a queue: the row in the store is the truth. */
+/** The cached row and the request queue of one entity on this process. The row in the store is authoritative. */
 export interface CacheEntry {
   readonly id: string
   /** The row as this process has last seen it. Another process may have changed it since. */
   row: Row | undefined
   /** The requests for the next turn. */
   requests: TurnRequest[]
-  /** The method of the store that has failed for it, and has not succeeded since. Its row may be the cause, so it gets turns of its own. */
+  /**
+   * The method of the store that has failed for this entity and has not succeeded since. The row may be the cause, so
+   * the entity is kept apart from healthy ones.
+   */
   suspectIn: 'load' | 'save' | undefined
-  /** Whether it has had a command. Only then is its row worth caching, because each look loads it anyway. */
+  /** Whether the entity has had a command. Only commands profit from the cache, because each read checks the store. */
   hasHadCommand: boolean
   /** The key of the last event that this process has delivered, until the row has lost that event. */
   deliveredKey: string | undefined
@@ -31,12 +34,12 @@ export const newCacheEntry = (id: string): CacheEntry => ({
   usedMs: 0,
 })
 
-/** A request for a turn. Without a batch it is a look: the turn confirms the row, after its due timers. */
+/** A request for a turn. Without a batch it is a read, which runs the due timers and checks that the row is current. */
 export interface TurnRequest {
   readonly batch: Submission | undefined
   /** Is called once. */
   readonly respond: (response: TurnResponse) => void
-  /** By the scheduler. */
+  /** When the request arrived, in the time of the scheduler. */
   readonly sinceMs: number
   conflicts: number
 }

@@ -10,7 +10,10 @@ import { Server } from './server.js'
 import { StoreCaller } from './store-caller.js'
 import type { Store } from '../../storage/store.js'
 
-/** Entities with a store: the database is the second copy, and compare-and-set on the version of a row decides between owners. */
+/**
+ * The backend that commits each change to a database. Compare-and-set on the version of a row serializes concurrent
+ * owners.
+ */
 export class DatabaseBackend implements Backend {
   /** These entities have no shards. */
   readonly deregistration = { sharedShards: [] }
@@ -20,7 +23,7 @@ export class DatabaseBackend implements Backend {
   readonly #server: Server
   readonly #caller: StoreCaller
   readonly #poller: Poller
-  /** Of the entities for which this process has commands. */
+  /** The command queues by entity id. A queue exists only while it has commands. */
   readonly #queues = new Map<string, CommandQueue>()
 
   constructor(
@@ -37,7 +40,7 @@ export class DatabaseBackend implements Backend {
     this.idLists = [this.#caller]
   }
 
-  /** The store has all that is committed, so there is nothing to hand over. */
+  /** The store has all committed data, so this process only has to finish its turns. */
   get hasHandedOver(): boolean {
     return this.#server.isIdle
   }

@@ -15,8 +15,9 @@ const minTimeoutMs = 1000
 const callTimeoutMsOf = (timeoutMs: number): number => Math.max(minTimeoutMs, Math.round(timeoutShare * timeoutMs))
 
 /**
- * A process answers within this time, whatever its store does: it gives up the wait for a turn, the load and the save. A caller that has
- * no answer by then cannot reach that process, even if gossip has not noticed it yet.
+ * The longest time in which a reachable process answers a batch. The wait for a turn, the load and the save each have a
+ * timeout. A caller without an answer by then treats the process as unreachable, even if gossip still lists it as
+ * alive.
  */
 export const answerWithinMsOf = (timeoutMs: number): number => 3 * callTimeoutMsOf(timeoutMs)
 

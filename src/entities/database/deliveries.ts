@@ -27,7 +27,7 @@ export class Deliveries {
   /** Whether this process has events in hand whose rows are not due yet. If it ended now, they would be late or repeated. */
   get hasRecentEvents(): boolean {
     const sinceMs = this.context.clock().wallMs - deliveryMs
-    return [...this.#entries.values()].some(({ row }) => (row?.events.at(-1)?.atMs ?? -Infinity) > sinceMs)
+    return [...this.#entries.values()].some(({ row }) => (row?.record.events.at(-1)?.atMs ?? -Infinity) > sinceMs)
   }
 
   has(id: string): boolean {
@@ -35,7 +35,7 @@ export class Deliveries {
   }
 
   /** Follows a committed row. */
-  take(entry: CacheEntry, { events }: Row, { hasEffect, wasDue }: Transaction): void {
+  take(entry: CacheEntry, { record: { events } }: Row, { hasEffect, wasDue }: Transaction): void {
     const { id, deliveredKey } = entry
     if (events.length === 0) return this.drop(entry)
     const undelivered = deliveredKey === undefined ? events : eventsAfter(events, deliveredKey)

@@ -1,4 +1,5 @@
 import { map, type Observable, of, switchMap, take, timer } from 'rxjs'
+import { backoffMs } from '../../core/lib/backoff.js'
 import { filterMap } from '../../core/lib/operators.js'
 import type { BatchResponse, OpenBatch, Route } from '../client/command-queue.js'
 import type { EntitiesContext } from '../context.js'
@@ -9,26 +10,28 @@ import type { StoreFailure } from './rpcs.js'
 import { ownerIn, type Process, shardOf } from '../cluster/replica-set.js'
 import type { StoreCaller } from './store-caller.js'
 
-const firstRetryMs = 4
-const maxRetryMs = 1024
-/** A command that has waited for another reason must not end at a single failure. The store has to fail for this share of the timeout. */
+const retryBackoff = { firstMs: 16, maxMs: 1024 }
+/**
+ * A command fails with `STORE_FAILED` only after the store has been failing for this fraction of `timeoutMs`. Otherwise
+ * one failure would end a command that was late for another reason.
+ */
 const minOutageShare = 1 / 6
 
-const forgotten: Failure = {
+const outcomeUnknown: Failure = {
   code: 'OUTCOME_UNKNOWN',
   cause: 'its row no longer knows whether an earlier attempt was applied',
 }
 
 /**
- * How the commands of this process reach one entity with a store. The attempts go to the owner and to its substitute in turn. An owner
- * that is only slow keeps the batch, because two processes on one row cause conflicts.
+ * Routes this process's commands for one entity. After a failure, the attempts alternate between the owner and a
+ * substitute. A slow owner is not replaced, because two processes that write one row cause conflicts.
  */
 export class EntityRoute implements Route {
-  /** Even a first attempt waits for the end of this turn of the event loop, so that the commands of that turn share a save. */
+  /** Always `undefined`, so that even a first attempt waits for the next tick. The commands of one tick then share a save. */
   readonly owner = undefined
-  /** The attempts that have failed since the last results. */
+  /** The number of consecutive failed attempts. */
   #failures = 0
-  /** The process of the last of them. */
+  /** The process that received the last failed attempt. */
   #failedAt: Process | undefined
   /** When the store first failed since the last results, by the scheduler. */
   #storeFailsSinceMs = Infinity
@@ -44,7 +47,8 @@ export class EntityRoute implements Route {
     const { placement, scheduler, random } = this.context
     const failures = this.#failures
     const shard = shardOf(this.id)
-    const pauseMs = failures < 2 ? 0 : Math.ceil(random() * Math.min(maxRetryMs, firstRetryMs * 2 ** failures))
+    // The first retry goes to another process, so it need not wait.
+    const pauseMs = failures < 2 ? 0 : backoffMs(failures - 1, retryBackoff, random)
     const owner$ = (): Observable<Process | undefined> => {
       const known = ownerIn(placement.replicaSetOf(shard))
       return known === undefined ? placement.ownerOf$(shard) : of(known)
@@ -65,7 +69,7 @@ export class EntityRoute implements Route {
     const { id } = this
     const { placement, rpcs } = this.context
     const isSuspect = this.#isSuspect
-    const step = {
+    const submission = {
       id,
       caller: placement.self,
       number: batch.number,
@@ -75,10 +79,13 @@ export class EntityRoute implements Route {
       isSuspect,
     }
     const packing = { length: batch.length, group: isSuspect ? id : undefined }
-    rpcs.ask(process, 'submit', step, (answer) => respond(this.#take(answer, batch, process)), packing)
+    rpcs.ask(process, 'submit', submission, (answer) => respond(this.#handleAnswer(answer, batch, process)), packing)
   }
 
-  /** After a failure elsewhere, this process comes first if it can serve. A new owner may have failed with the old one. */
+  /**
+   * Chooses the process for the next attempt. After a remote failure it prefers this process, because the next owner
+   * may have failed together with the previous one.
+   */
   #processAfter(owner: Process): Process {
     const { self, isSelfLive } = this.context.placement
     if (this.#failedAt === undefined) return owner
@@ -86,7 +93,7 @@ export class EntityRoute implements Route {
     return owner === this.#failedAt ? this.caller.substituteFor(owner, this.id) : owner
   }
 
-  #take(answer: AnswerTo<'submit'>, batch: OpenBatch, process: Process): BatchResponse {
+  #handleAnswer(answer: AnswerTo<'submit'>, batch: OpenBatch, process: Process): BatchResponse {
     if (answer.kind !== 'done') return this.#fail(process, answer)
     const { response } = answer
     switch (response.kind) {
@@ -100,7 +107,7 @@ export class EntityRoute implements Route {
         this.caller.passWatermark(response.watermark)
         // A batch that has certainly not been applied gets a new number.
         return batch.isInDoubt
-          ? { kind: 'done', response: JSON.stringify(batch.commands.map(() => forgotten)) }
+          ? { kind: 'done', response: JSON.stringify(batch.commands.map(() => outcomeUnknown)) }
           : refused
       case 'suspect':
         this.#isSuspect = true
@@ -108,11 +115,11 @@ export class EntityRoute implements Route {
       case 'unknown-command':
         return this.#fail(process, refused)
       case 'store-failed':
-        return this.#fail(process, this.#takeStoreFailure(response))
+        return this.#fail(process, this.#handleStoreFailure(response))
     }
   }
 
-  #takeStoreFailure({ reason, isInDoubt, isSuspect }: StoreFailure): BatchResponse {
+  #handleStoreFailure({ reason, isInDoubt, isSuspect }: StoreFailure): BatchResponse {
     const { scheduler, timeoutMs } = this.context
     const nowMs = scheduler.now()
     this.#isSuspect ||= isSuspect

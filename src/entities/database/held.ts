@@ -32,7 +32,7 @@ export const heldInStore$ = (id: string, database: Database, context: EntitiesCo
 }
 
 const recordOf = (stored: StoreRow | undefined): HeldEntity['record'] => {
-  if (stored === undefined) return noRow
+  if (stored === undefined) return noRow.record
   const decoded = decodeRow(stored)
-  return decoded.kind === 'row' ? decoded.row : undefined
+  return decoded.kind === 'row' ? decoded.row.record : undefined
 }

@@ -1,8 +1,11 @@
-/** What the processes ask each other for entities with a store. docs/internals/how-a-store-commits.md explains the steps. */
+/** The RPCs of the database backend. docs/internals/how-a-store-commits.md explains them. */
 import type { StateUpdate } from '../runtime/patches.js'
 import type { Process } from '../cluster/replica-set.js'
 
-/** The commands of one caller for one entity. The caller repeats a batch until it has the results, and only then sends the next. */
+/**
+ * A batch of one caller's commands for one entity. The caller retries it until it has the results, and only then sends
+ * the next.
+ */
 export interface Submission {
   readonly id: string
   readonly caller: Process
@@ -23,7 +26,7 @@ export interface StoreFailure {
   readonly kind: 'store-failed'
   readonly reason: string
   readonly isInDoubt: boolean
-  /** Whether a call has failed, which this row may have caused. A wait for a turn, or a conflict, is no such failure. */
+  /** Whether this row may have caused the failure. That is false for a timeout in the queue, and for a conflict. */
   readonly isSuspect: boolean
 }
 
@@ -32,13 +35,13 @@ export type SubmitResponse =
   | { readonly kind: 'results'; readonly results: string }
   /** The row no longer knows whether it has applied a batch with a number up to `watermark`. This attempt has not been applied. */
   | { readonly kind: 'too-old'; readonly watermark: number }
-  /** This release lacks a command of the batch, and leaves all of it to the caller. */
+  /** The receiver's release lacks a command of the batch. Nothing was applied, and the caller should run the batch itself. */
   | { readonly kind: 'unknown-command' }
   /** The store has failed for this entity before. The caller must send the batch again, with `isSuspect`. */
   | { readonly kind: 'suspect' }
   | StoreFailure
 
-/** The requests that travel in bundles. */
+/** The RPCs that `RpcBatcher` sends. */
 export interface DatabaseRpcs {
   submit: { request: Submission; response: SubmitResponse }
   /** Asks for a turn of the entity with this id, whose row the sender has found due. */

@@ -36,8 +36,9 @@ const tickMs = 1000
 const maxSweepIntervalMs = 30_000
 
 /**
- * The serving side of a process. It serves any entity that it is asked for, because the store decides between processes. Being the owner
- * only means that the callers try this process first, so its cached rows are usually current.
+ * Runs commands, reads and timers against the rows of the store. It serves any entity that it is asked for, because
+ * compare-and-set makes that safe. Ownership only means that callers try this process first, so its cached rows are
+ * usually current.
  */
 export class Server implements TurnListener {
   readonly #entries = new Map<string, CacheEntry>()
@@ -98,9 +99,9 @@ export class Server implements TurnListener {
 
   committed(entry: CacheEntry, row: Row, transaction: Transaction): void {
     const { id, publishedState } = entry
-    entry.publishedState = row.state
-    if (this.#notifications.isObserved(id) && row.state !== publishedState)
-      this.#notifications.next(id, { kind: 'state', update: updateBetween(publishedState, row.state) })
+    entry.publishedState = row.record.state
+    if (this.#notifications.isObserved(id) && row.record.state !== publishedState)
+      this.#notifications.next(id, { kind: 'state', update: updateBetween(publishedState, row.record.state) })
     if (!this.#isRetired) this.#deliveries.take(entry, row, transaction)
     this.#alarms.set(id, row.dueMs ?? Infinity)
   }
@@ -119,7 +120,7 @@ export class Server implements TurnListener {
   #submit(batch: Submission, respond: Respond<'submit'>): void {
     if (!this.#canServe) return respond(refused)
     const entry = this.#use(batch.id)
-    // A bundle is answered as a whole, so this batch would delay the others of its bundle.
+    // Batched RPCs share one response, so a row that hangs would delay the other entities in it.
     if (entry.suspectIn !== undefined && !batch.isSuspect)
       return respond({ kind: 'done', response: { kind: 'suspect' } })
     if (batch.isSuspect) entry.suspectIn ??= 'load'
@@ -175,7 +176,7 @@ export class Server implements TurnListener {
     queue.add(entry)
   }
 
-  /** The owner fires a timer on time. Without it, the timer waits for the next poll. */
+  /** Alarms make the timers of cached rows punctual. All other timers wait for the next poll. */
   #wakeDue(): void {
     for (let id = this.#alarms.takeDue(); id !== undefined; id = this.#alarms.takeDue())
       if (this.#canServe && this.#isOwnerOf(id)) this.#read(this.#use(id))
@@ -189,7 +190,10 @@ export class Server implements TurnListener {
     this.#changed.next()
   }
 
-  /** Another process may have changed a watched row. If this process cannot tell, the subscribers must turn to another. */
+  /**
+   * Reloads a watched row, which another process may have changed. After a failure, the subscribers switch to a
+   * substitute.
+   */
   #refresh(entry: CacheEntry): void {
     this.#read(entry, (response) => {
       if (response.kind === 'store-failed') this.#notifications.next(entry.id, response)
@@ -208,7 +212,7 @@ export class Server implements TurnListener {
     }
   }
 
-  /** Otherwise a read of each entity would leave the whole table in memory. */
+  /** Evicts an entry that no command has used. Otherwise a scan of all entities would leave the whole table in memory. */
   #forgetIfUseless(entry: CacheEntry): void {
     const { id, row, hasHadCommand, suspectIn } = entry
     if (this.#entries.get(id) !== entry || this.#busy.has(entry) || suspectIn !== undefined) return

@@ -25,7 +25,10 @@ const retryMs = 1000
 /** A substitute sees the owner's changes up to a second late, so a subscriber tries the owner again after this time. */
 const substituteMs = 10_000
 
-/** What the calls of this process for all entities share: the choice of a process, the numbers of batches, and the reads. */
+/**
+ * The client side of the database backend. It numbers batches, chooses substitutes for failed owners, and reads states
+ * and ids.
+ */
 export class StoreCaller implements IdList {
   #lastNumber = 0
   #lastFailure: { readonly reason: string; readonly atMs: number } | undefined
@@ -47,7 +50,7 @@ export class StoreCaller implements IdList {
     this.#lastFailure = { reason, atMs: this.context.scheduler.now() }
   }
 
-  /** A row compares the numbers of all callers with one watermark. By the clock, a new batch is nearly always above it. */
+  /** The number of a new batch. All callers share the watermark of a row, so the numbers follow the clock to stay above it. */
   nextNumber(): number {
     this.#lastNumber = Math.max(this.#lastNumber + 1, Math.floor(this.context.clock().wallMs) * 1000)
     return this.#lastNumber
@@ -58,7 +61,7 @@ export class StoreCaller implements IdList {
     this.#lastNumber = Math.max(this.#lastNumber, watermark)
   }
 
-  /** Where a call goes if the owner has failed: to this process if it can serve, and otherwise to the next of the replica set. */
+  /** The process that serves an entity if its owner fails: this process if it can, or else the next one in the replica set. */
   substituteFor(owner: Process, id: string): Process {
     const { placement } = this.context
     if (placement.isSelfLive && owner !== placement.self) return placement.self
@@ -78,7 +81,7 @@ export class StoreCaller implements IdList {
       .pipe(switchMap((owner) => (owner === undefined ? EMPTY : inTurn$(owner).pipe(repeat(pause)))))
   }
 
-  /** Each page has a turn of the event loop, because a store may answer at once. */
+  /** Yields to the event loop before each page, because a store may answer synchronously. */
   ids$(afterId: string): Observable<IdsPage> {
     return this.database.list$(afterId).pipe(
       subscribeOn(this.context.scheduler),

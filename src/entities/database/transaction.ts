@@ -1,6 +1,6 @@
 import type { EntitiesContext } from '../context.js'
 import { Activation, retryMsOf } from '../runtime/activation.js'
-import { eventsAfter } from '../runtime/record.js'
+import { diffRecords, eventsAfter, hasEffect, isEmptyDiff } from '../runtime/record.js'
 import { type Call, decodeCall } from '../runtime/commands.js'
 import type { Submission, SubmitResponse } from './rpcs.js'
 import type { Row, RowDeduplicationRecord } from './row.js'
@@ -8,20 +8,22 @@ import type { Row, RowDeduplicationRecord } from './row.js'
 /** A process has at least this long to deliver an event, before the row is due and another process may begin, too. */
 export const deliveryMs = 5000
 
-/** A row keeps the results of a batch, so the rest of the batch waits for the next one when they have this many characters. */
+/**
+ * The row stores the results of a batch, so a batch is cut off when they reach this many characters. The caller resends
+ * the rest.
+ */
 const maxResultsLength = 64 * 1024
-/** The same for the states that the commands of a batch have produced, which bounds their time. */
+/** A batch is also cut off when its commands have produced this many characters of state, which bounds its CPU time. */
 const maxOutputLength = 1024 * 1024
 
 /**
- * What one turn makes of one row. It runs the due timers, and then each batch that it is given. It does not wait and leaves the row as it
- * is, so after a conflict the turn can begin again with another transaction.
+ * Computes the next version of one row: it runs the due timers, and then the given batches. It is synchronous and does
+ * not mutate the row, so after a conflict the turn can discard it and start a new one.
  */
 export class Transaction {
   readonly #activation: Activation
   readonly #nowMs: number
-  /** The events of the row that this process has not delivered. */
-  readonly #undelivered: Row['events']
+
   #deduplicationRecords: Row['deduplicationRecords']
 
   /** @param deliveredKey Names the last event that this process has delivered. The next row lacks the events up to it. */
@@ -32,15 +34,15 @@ export class Transaction {
     private readonly context: EntitiesContext,
   ) {
     this.#nowMs = Math.floor(context.clock().wallMs)
-    this.#undelivered = deliveredKey === undefined ? row.events : eventsAfter(row.events, deliveredKey)
+    const record = { ...row.record, events: eventsAfter(row.record.events, deliveredKey) }
     this.#deduplicationRecords = row.deduplicationRecords
-    this.#activation = new Activation({ ...row, events: this.#undelivered }, { id, nowMs: this.#nowMs }, context)
+    this.#activation = new Activation(record, { id, nowMs: this.#nowMs }, context)
     this.#activation.fireTimers()
   }
 
   /** Whether a command or a timer has changed the entity. */
   get hasEffect(): boolean {
-    return this.#activation.state !== this.row.state || this.#activation.events !== this.#undelivered
+    return hasEffect(diffRecords(this.row.record, this.#activation.record))
   }
 
   /** What its timers have cost: see `maxTimerWork`. */
@@ -62,41 +64,41 @@ export class Transaction {
     const { caller, number } = batch
     const last = this.#deduplicationRecords.find((deduplicationRecord) => deduplicationRecord.caller === caller)
     if (last?.number === number) return { kind: 'results', results: last.results }
-    // A caller's deduplication record is newer than all that the row has dropped for this caller, so the watermark matters only without one.
+    // A caller's own record is newer than all its expired ones, so the row's watermark applies only to callers without
+    // a record.
     const watermark = last?.number ?? this.row.watermark
     if (number <= watermark) return { kind: 'too-old', watermark }
     const calls = batch.calls.map(decodeCall)
     if (batch.canServe && calls.some(({ name }) => !this.context.commands.has(name))) return { kind: 'unknown-command' }
-    const { state, events } = this.#activation
+    const before = this.#activation.record
     const results = this.#resultsOf(calls)
-    const hasEffect = this.#activation.state !== state || this.#activation.events !== events
-    // The original of a repeated batch may still be on its way, and could have an effect on a later state.
-    if (hasEffect || batch.isRetry) this.#addDeduplicationRecord({ caller, number, results })
+    const diff = diffRecords(before, this.#activation.record)
+    // A retry is recorded even without an effect: the original may still arrive, and could have an effect on a later
+    // state.
+    if (hasEffect(diff) || batch.isRetry) this.#addDeduplicationRecord({ caller, number, results })
     return { kind: 'results', results }
   }
 
   /** The row to be saved, or `row` itself if nothing has to be written. */
   finish(): Row {
     const { row } = this
-    const { state, timers, events } = this.#activation
+    const { record } = this.#activation
     const isExpired = ({ untilMs }: RowDeduplicationRecord): boolean => untilMs <= this.#nowMs
     const deduplicationRecords = this.#deduplicationRecords.filter(
       (deduplicationRecord) => !isExpired(deduplicationRecord),
     )
     const dueMs = this.#dueMsWith(deduplicationRecords)
-    const isMisdated = this.wasDue ? dueMs !== row.dueMs : dueMs < (row.dueMs ?? Infinity)
-    const hasNews =
-      this.#deduplicationRecords !== row.deduplicationRecords ||
-      timers !== row.timers ||
-      events.length !== row.events.length
-    if (!this.hasEffect && !hasNews && !isMisdated) return row
+    const needsNewDueTime = this.wasDue ? dueMs !== row.dueMs : dueMs < (row.dueMs ?? Infinity)
+    const isUnchanged =
+      this.#deduplicationRecords === row.deduplicationRecords && isEmptyDiff(diffRecords(row.record, record))
+    if (isUnchanged && !needsNewDueTime) return row
     const watermark = Math.max(
       row.watermark,
       ...this.#deduplicationRecords.filter(isExpired).map(({ number }) => number),
     )
-    // By the clock, the versions of a purged row do not come again, and a tombstone shows its age.
+    // Versions follow the clock, so a row that is purged and created again reuses none, and a tombstone shows its age.
     const version = Math.max(row.version + 1, this.#nowMs * 1000)
-    return { version, state, timers, events, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
+    return { version, record, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
   }
 
   #resultsOf(calls: readonly Call[]): string {
@@ -113,7 +115,10 @@ export class Transaction {
     return `[${results.join()}]`
   }
 
-  /** The number of a batch is the time of its caller in microseconds. A deduplication record outlasts that time, so one fast caller raises no watermark above the others. */
+  /**
+   * A batch number is the caller's clock in microseconds. The record expires only after that time, so a caller whose
+   * clock is ahead cannot raise the watermark above the numbers of other callers.
+   */
   #addDeduplicationRecord(deduplicationRecord: Omit<RowDeduplicationRecord, 'untilMs'>): void {
     const untilMs = Math.ceil(Math.max(this.#nowMs, deduplicationRecord.number / 1000) + 2 * this.context.timeoutMs)
     this.#deduplicationRecords = [
@@ -124,10 +129,11 @@ export class Transaction {
 
   /** When the row next needs a process, or `Infinity`. */
   #dueMsWith(deduplicationRecords: Row['deduplicationRecords']): number {
-    const { state, events, dueMs: timerMs } = this.#activation
+    const { state, events } = this.#activation.record
+    const timerMs = this.#activation.dueMs
     const [firstEvent] = events
     if (firstEvent !== undefined) return Math.min(timerMs, retryMsOf(firstEvent.atMs, this.#nowMs, deliveryMs))
-    // The replies in the deduplication records are data of the entity, so a tombstone is written once more without them.
+    // Deduplication records contain replies, which are user data. So a tombstone is rewritten once they have expired.
     const isTombstoneWithReplies = state === null && deduplicationRecords.length > 0
     return isTombstoneWithReplies ? Math.max(...deduplicationRecords.map(({ untilMs }) => untilMs)) : timerMs
   }

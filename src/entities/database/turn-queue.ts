@@ -11,10 +11,10 @@ export interface TurnLimits {
   readonly maxEntities: number
 }
 
-/** While these turns wait for the store, requests collect for the next. That is the group commit: the busier, the larger the saves. */
+/** Group commit: while these turns wait for the store, requests accumulate for the next one, so saves grow with the load. */
 export const sharedTurns: TurnLimits = { maxTurns: 2, maxEntities: pageSize }
 
-/** These leave some connections of a pool of 10 to polls and to other types. */
+/** Turns for single rows that may make the store fail. The limit leaves part of a pool of 10 connections to other work. */
 export const loneTurns: TurnLimits = { maxTurns: 4, maxEntities: 1 }
 
 /** The entities that wait for a turn, in the order of their arrival. */
@@ -41,7 +41,7 @@ export class TurnQueue {
     return this.#waiting.delete(entry)
   }
 
-  /** Gives up the requests that have waited for longer than a call of the store may take. They would only delay later ones. */
+  /** Fails the requests that have waited for longer than the timeout of the store. They would only delay later ones. */
   expire(): void {
     const { timeoutMs } = this.database
     const sinceMs = this.context.scheduler.now() - timeoutMs
@@ -58,7 +58,10 @@ export class TurnQueue {
     }
   }
 
-  /** Runs turns while it has a subscriber. Each begins at the end of a turn of the event loop, with all requests that this has brought. */
+  /**
+   * Runs turns while it has a subscriber. A turn starts in the next tick, so that it includes all requests of the
+   * current one.
+   */
   work$(): Observable<never> {
     return this.#changed.pipe(
       auditTime(0, this.context.scheduler),

@@ -10,12 +10,12 @@ import { Transaction } from './transaction.js'
 import { decodeRow, encodeRow, noRow, type Row, rowFormat } from './row.js'
 import type { TurnRequest, TurnResponse, CacheEntry } from './cache-entry.js'
 
-/** A request is given back to its caller after this many conflicts. */
+/** A request fails after this many conflicts, and its caller decides whether to retry. */
 const maxConflicts = 8
 /** A turn runs no further entity when its states have this many characters. */
 const maxLength = 4 * 1024 * 1024
 
-/** Takes the entities of a turn back. */
+/** Receives the result of a turn for each of its entities. */
 export interface TurnListener {
   /** The store holds this row, or has held it during the turn. The requests get their responses afterwards. */
   committed(entry: CacheEntry, row: Row, transaction: Transaction): void
@@ -23,7 +23,7 @@ export interface TurnListener {
   turnEnded(entry: CacheEntry): void
 }
 
-/** The requests of one entity in a turn, and what they make of a row. */
+/** The requests of one entity in a turn, with their responses and the resulting row. */
 interface Work {
   readonly entry: CacheEntry
   readonly requests: readonly TurnRequest[]
@@ -33,8 +33,9 @@ interface Work {
 }
 
 /**
- * Runs the waiting requests of some entities, with at most one load and one save for all of them. No request is answered from the cache alone: a
- * save proves by its expected version that the cached row was current, and what writes nothing is loaded.
+ * One group commit: it runs the waiting requests of several entities, with at most one load and one save. No request is
+ * answered from the cache alone. A successful compare-and-set proves that the cached row was current, and a row that
+ * needs no write is loaded.
  */
 export class Turn {
   readonly #requests = new Map<CacheEntry, readonly TurnRequest[]>()
@@ -55,7 +56,7 @@ export class Turn {
     }
   }
 
-  /** Completes when it has released all its entities. Subscribe once. */
+  /** Completes when the turn has ended for all its entities. Subscribe once. */
   run$(): Observable<never> {
     return concat(
       defer(() => this.#load$()),
@@ -63,7 +64,10 @@ export class Turn {
     )
   }
 
-  /** Large states, and timers that catch up, take long. The other entities then wait for the next turn, so the process stays responsive. */
+  /**
+   * Whether the turn has used up its CPU budget. The remaining entities wait for the next turn, so the process stays
+   * responsive.
+   */
   get #isFull(): boolean {
     return this.#timerWork >= maxTimerWork || this.#length >= maxLength
   }
@@ -84,13 +88,13 @@ export class Turn {
     return this.database.load$(entries.map(({ id }) => id)).pipe(
       perform((reply) => {
         if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
-        else for (const [entry, work] of toLoad) this.#takeLoaded(entry, reply.value.get(entry.id), work)
+        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value.get(entry.id), work)
       }),
     )
   }
 
   /** @param cached The work on the cached row, if there is one. It writes nothing. */
-  #takeLoaded(entry: CacheEntry, stored: StoreRow | undefined, cached: Work | undefined): void {
+  #handleLoaded(entry: CacheEntry, stored: StoreRow | undefined, cached: Work | undefined): void {
     if (cached?.next.version === (stored?.version ?? noRow.version)) return this.#complete(cached)
     const decoded = stored === undefined ? ({ kind: 'row', row: noRow } as const) : decodeRow(stored)
     if (decoded.kind === 'unreadable') return this.#refuseUnreadable(entry, decoded.format)
@@ -108,10 +112,10 @@ export class Turn {
       ...encodeRow(entry.id, next),
       expectedVersion: transaction.row.version,
     }))
-    return this.database.save$(writes).pipe(perform((reply) => this.#takeSaved(reply)))
+    return this.database.save$(writes).pipe(perform((reply) => this.#handleSaved(reply)))
   }
 
-  #takeSaved(reply: Reply<ReadonlySet<string>>): void {
+  #handleSaved(reply: Reply<ReadonlySet<string>>): void {
     const entries = this.#toSave.map(({ entry }) => entry)
     if (reply.kind === 'store-failed') return this.#fail(entries, 'save', reply)
     for (const work of this.#toSave) {

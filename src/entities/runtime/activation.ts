@@ -6,6 +6,8 @@ import { toJsonString } from './json-string.js'
 import type { CommandContext } from '../types.js'
 import {
   absent,
+  applyDiff,
+  type RecordDiff,
   type EntityRecord,
   lengthOfEvents,
   maxEventsLength,
@@ -31,10 +33,9 @@ export const retryMsOf = (dueMs: number, nowMs: number, minWaitMs: number): numb
  * One entity during one turn of its owner: it runs commands and timers, each with all of its effect or none. It does not wait, and it
  * knows neither a backup nor a store. Its properties stay the objects of the given record until they change.
  */
-export class Activation implements EntityRecord {
-  state: EntityRecord['state']
-  timers: EntityRecord['timers']
-  events: EntityRecord['events']
+export class Activation {
+  /** The record with all changes of this turn. */
+  record: EntityRecord
   /** What the timers have cost in this turn: see `maxTimerWork`. */
   timerWork = 0
   /** The timers that have failed in this turn. Commands pass them. */
@@ -49,24 +50,23 @@ export class Activation implements EntityRecord {
     private readonly about: CommandContext,
     private readonly context: EntitiesContext,
   ) {
-    this.state = record.state
-    this.events = record.events
-    this.timers = record.timers
+    this.record = record
     // Another release may have written the record, without the timers of this one.
-    this.timers = this.#timersFor(record.state)
+    const timers = this.#timersFor(record.state)
+    if (timers !== record.timers) this.#change({ timers })
   }
 
   /** The characters of the state, and of the events if this turn has added any. */
   get length(): number {
-    return (this.state?.length ?? 0) + (this.#eventsLength ?? 0)
+    return (this.record.state?.length ?? 0) + (this.#eventsLength ?? 0)
   }
 
   /** When the timers next need a turn, in Unix ms, or `Infinity`. */
   get dueMs(): number {
-    if (this.timers === absent.timers) return Infinity
+    if (this.record.timers === absent.timers) return Infinity
     const { nowMs } = this.about
     let first = Infinity
-    for (const [name, dueMs] of Object.entries(this.timers)) {
+    for (const [name, dueMs] of Object.entries(this.record.timers)) {
       const mustPause = dueMs <= nowMs && (this.#isStalled || this.#failedTimers.includes(name))
       first = Math.min(first, mustPause ? retryMsOf(dueMs, nowMs, minTimerRetryMs) : dueMs)
     }
@@ -81,7 +81,7 @@ export class Activation implements EntityRecord {
       const passesTimers = this.#isStalled && call.mayExceedEventLimit
       if (this.#dueTimer() !== undefined && !passesTimers)
         throw new CommandFailure('OVERLOADED', 'its timers are catching up; it was not applied')
-      const effect = effectOf(call, this.state, this.about, this.context)
+      const effect = effectOf(call, this.record.state, this.about, this.context)
       if (!this.#hasRoomFor(effect, call.mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength))
         throw new CommandFailure('OVERLOADED', 'too many of its events wait for their handler; it was not applied')
       this.#apply(effect, this.#timersAfter(effect))
@@ -96,7 +96,7 @@ export class Activation implements EntityRecord {
     while (this.timerWork < maxTimerWork && !this.#isStalled) {
       const name = this.#dueTimer()
       if (name === undefined) return
-      this.timerWork += Math.max(minRunWork, this.state?.length ?? 0)
+      this.timerWork += Math.max(minRunWork, this.record.state?.length ?? 0)
       try {
         this.#fire(name)
       } catch (thrown) {
@@ -107,16 +107,17 @@ export class Activation implements EntityRecord {
   }
 
   #dueTimer(): string | undefined {
-    if (this.timers === absent.timers) return undefined
+    if (this.record.timers === absent.timers) return undefined
     const isDue = ([name, dueMs]: [string, number]): boolean =>
       dueMs <= this.about.nowMs && !this.#failedTimers.includes(name)
-    const due = Object.entries(this.timers).filter(isDue)
+    const due = Object.entries(this.record.timers).filter(isDue)
     return due.sort(([, a], [, b]) => a - b)[0]?.[0]
   }
 
   /** The timer ends in the same change that holds its effect, so it cannot fire twice. */
   #fire(name: string): void {
-    const { state, about, context } = this
+    const { about, context } = this
+    const { state } = this.record
     const firedMs = dueMsOf(name, JSON.parse(migrated(state as string, context)), context)
     const effect = effectOf({ name, input: undefined }, state, about, context)
     const timers = this.#timersAfter(effect)
@@ -129,26 +130,30 @@ export class Activation implements EntityRecord {
   /** The last command that fits may exceed the limit. */
   #hasRoomFor({ events }: Effect, maxLength: number): boolean {
     if (events.length === 0) return true
-    this.#eventsLength ??= lengthOfEvents(this.events)
+    this.#eventsLength ??= lengthOfEvents(this.record.events)
     return this.#eventsLength < maxLength
   }
 
   #apply({ state, events }: Effect, timers: EntityRecord['timers']): void {
-    this.state = state
-    this.timers = timers
+    this.#change({ state, timers })
     if (events.length === 0) return
     const added = events.map((json): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, json }))
-    this.events = [...this.events, ...added]
+    this.#change({ events: { removedCount: 0, added } })
     this.#eventsLength = (this.#eventsLength ?? 0) + lengthOfEvents(added)
   }
 
+  #change(diff: RecordDiff): void {
+    this.record = applyDiff(this.record, diff)
+  }
+
   #timersAfter({ state }: Effect): EntityRecord['timers'] {
-    return state === this.state ? this.timers : this.#timersFor(state)
+    return state === this.record.state ? this.record.timers : this.#timersFor(state)
   }
 
   /** The timers that this release lacks stay as they are. So do all timers of a state that it cannot migrate. */
   #timersFor(state: string | null): EntityRecord['timers'] {
-    const { timers: before, about, context } = this
+    const { about, context } = this
+    const before = this.record.timers
     if (state === null) return absent.timers
     if (context.timers.size === 0) return before
     let value: unknown

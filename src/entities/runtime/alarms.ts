@@ -8,10 +8,10 @@ interface Alarm {
   readonly dueMs: number
 }
 
-/** Timers follow the wall clock, which may jump during a wait. */
+/** Timers follow the wall clock, which may jump, so a long wait checks the clock again at this interval. */
 const maxWaitMs = 10_000
 
-/** When entities next need a turn for their timers. One wait serves all of them, and nothing is scanned. */
+/** A priority queue of the times at which entities need their next turn. One timeout serves all entities. */
 export class Alarms {
   readonly #byId = new Map<string, Alarm>()
   readonly #heap = new LazyDeletionHeap<Alarm>(

@@ -1,11 +1,11 @@
-/** A command on its way to the owner, and its result on the way back. Both travel as JSON strings. */
+/** The wire format of a command and of its result. Both are JSON strings. */
 import type { Json } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { RemoteError } from '../../messages/index.js'
 import { EntityError, type Refusal } from '../errors.js'
 import { toJsonString } from './json-string.js'
 
-/** What a caller asks of an entity. */
+/** One command for one entity. */
 export interface Call {
   readonly id: string
   readonly name: string
@@ -14,7 +14,7 @@ export interface Call {
   readonly input: unknown
 }
 
-/** The compact form of a `Call`. It lacks the last item if the command has no input. */
+/** The compact encoding of a `Call`. A command without an input omits the last item. */
 type CallOnWire = [id: string, name: string, mayExceedEventLimit: 0 | 1, input?: Json]
 
 /** Throws if the input is not JSON, or is too large. */
@@ -45,7 +45,7 @@ export const errorOf = ({ code, cause }: Failure, call: string, id: string | und
     : new EntityError(`${subject} failed: ${cause.message}`, { code, id }, cause)
 }
 
-/** In UTF-8. A key of PostgreSQL holds fewer bytes than 1,000 characters can have. */
+/** In UTF-8. An index of PostgreSQL cannot hold 1,000 characters of three bytes each, so the bytes have their own limit. */
 const maxIdBytes = 2000
 const maxIdLength = 1000
 /** A database cannot store these characters. */

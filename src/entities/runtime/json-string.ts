@@ -4,7 +4,10 @@ const maxBytes = 1024 * 1024
 const maxDepth = 100
 const maxBytesPerCharacter = 3
 
-/** The JSON string of a state, a command or a result. Throws if the value would change on its way, or is too large. */
+/**
+ * Serializes a state, an input or a result. Throws if the value would not survive a round trip through JSON, or is too
+ * large.
+ */
 export const toJsonString = (value: unknown): string => {
   const json = JSON.stringify(copyJson(value, maxDepth))
   if (json.length * maxBytesPerCharacter <= maxBytes || Buffer.byteLength(json) <= maxBytes) return json

@@ -1,27 +1,27 @@
 /**
- * A change of a large state travels as a patch of its JSON string. That needs no knowledge of commands, so the sender and the receiver
- * may run different releases.
+ * Delta encoding for large states. A patch describes the new JSON string in terms of the previous one. It needs no
+ * knowledge of commands, so the sender and the receiver may run different releases.
  */
 import { createHash } from 'node:crypto'
 
 /** A part of the earlier string: where it begins, and its length. */
 type Span = readonly [from: number, length: number]
 
-/** A string as parts of an earlier one, with new string between them. */
+/** A string as a sequence of literal strings and of spans that are copied from the previous string. */
 export interface Patch {
   readonly parts: readonly (string | Span)[]
-  /** Of the new string. A receiver that has another earlier string notices it by this. */
+  /** A hash of the new string. It lets the receiver detect that it has applied the patch to the wrong string. */
   readonly digest: string
 }
 
 /** A whole string, a patch of the one before, or `null` for an entity that does not exist. */
 export type StateUpdate = string | Patch | null
 
-/** A shorter string travels whole. */
+/** A state with fewer characters is sent in full. */
 const minPatchedLength = 1024
-/** A part that both strings have is found by its first characters. */
+/** The search for a common span looks for this many of its first characters. */
 const probeLength = 48
-/** Each miss searches the whole earlier string. After this many, the rest of the new string travels as it is. */
+/** Each miss scans the whole previous string. After this many misses, the rest of the new string is sent as a literal. */
 const maxMisses = 64
 
 export const updateBetween = (before: string | null, after: string | null): StateUpdate => {
@@ -33,9 +33,9 @@ export const updateBetween = (before: string | null, after: string | null): Stat
 /** Returns the new state, or `undefined` if the update is a patch that does not fit `before`. */
 export const applyUpdate = (before: string | null, update: StateUpdate): string | null | undefined => {
   if (typeof update === 'string' || update === null) return update
-  const textOf = (part: string | Span): string =>
+  const contentOf = (part: string | Span): string =>
     typeof part === 'string' ? part : (before ?? '').slice(part[0], part[0] + part[1])
-  const after = update.parts.map(textOf).join('')
+  const after = update.parts.map(contentOf).join('')
   return digestOf(after) === update.digest ? after : undefined
 }
 

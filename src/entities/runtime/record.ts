@@ -1,34 +1,117 @@
-/** All that an entity consists of, with and without a store. */
+/**
+ * The durable data of an entity, with its one encoding and its one diff. Both backends use only these functions to store, copy and
+ * compare records. Each function lists all fields, so the compiler names every place that must handle a new one.
+ */
+import * as t from 'io-ts'
+
+/** Records are immutable. A field that has not changed keeps its identity, so `===` compares fields. */
 export interface EntityRecord {
-  /** The state, as JSON. `null` if the entity does not exist. */
+  /** The state as JSON, or `null` if the entity does not exist. */
   readonly state: string | null
-  /** When each timer is due, in Unix ms, by its name. It may have timers of other releases. */
+  /** When each timer is due, in Unix ms, by its name. It may include timers that only other releases define. */
   readonly timers: Readonly<Record<string, number>>
-  /** The events that no handler has taken yet, the oldest first. They outlive a deletion. */
+  /** The outbox: the events whose handlers have not succeeded yet, the oldest first. A deletion keeps them. */
   readonly events: readonly WaitingEvent[]
 }
 
-export interface WaitingEvent {
-  readonly key: string
-  /** When its command ran, in Unix ms. */
-  readonly atMs: number
-  /** The event, as JSON. */
-  readonly json: string
-}
+const waitingEvent = t.type({
+  key: t.string,
+  /** When the command emitted the event, in Unix ms. */
+  atMs: t.number,
+  json: t.string,
+})
+export type WaitingEvent = Readonly<t.TypeOf<typeof waitingEvent>>
 
+/** The record of an id that has never been written. */
 export const absent: EntityRecord = { state: null, timers: {}, events: [] }
 
-/** An entity takes no further event beyond this length, in characters. With a store, each write carries all waiting events. */
+type ForEachField<T = unknown> = Record<keyof EntityRecord, T>
+type Optional<T> = { readonly [Field in keyof T]?: T[Field] | undefined }
+
+const fieldCodecs = {
+  state: t.union([t.string, t.null]),
+  timers: t.record(t.string, t.number),
+  events: t.readonlyArray(waitingEvent),
+} satisfies { [Field in keyof EntityRecord]: t.Type<EntityRecord[Field]> }
+
+/** A record in a row of the store, or on its way to a new replica. Empty fields are left out. */
+export type EncodedRecord = Optional<EntityRecord>
+export const encodedRecord = t.partial(fieldCodecs) as t.Type<EncodedRecord>
+
+export const encodeRecord = (record: EntityRecord): EncodedRecord =>
+  ({
+    state: record.state,
+    timers: hasTimers(record) ? record.timers : undefined,
+    events: record.events.length > 0 ? record.events : undefined,
+  }) satisfies ForEachField
+
+export const decodeRecord = (encoded: EncodedRecord): EntityRecord => ({
+  state: encoded.state ?? absent.state,
+  timers: encoded.timers ?? absent.timers,
+  events: encoded.events ?? absent.events,
+})
+
+/** An outbox loses events only at its head, and gains them only at its tail. */
+const eventsDiff = t.type({ removedCount: t.number, added: fieldCodecs.events })
+type EventsDiff = t.TypeOf<typeof eventsDiff>
+
+/** The fields in which a record differs from its previous version. On the wire, `State` may be a patch. */
+export type RecordDiff<State = EntityRecord['state']> = Optional<
+  Omit<EntityRecord, 'state' | 'events'> & { state: State; events: EventsDiff }
+>
+export const recordDiff = <State>(state: t.Type<State>) =>
+  t.partial({ ...fieldCodecs, state, events: eventsDiff }) as t.Type<RecordDiff<State>>
+
+export const diffRecords = (before: EntityRecord, after: EntityRecord): RecordDiff =>
+  ({
+    state: ifChanged(before.state, after.state),
+    timers: ifChanged(before.timers, after.timers),
+    events: before.events === after.events ? undefined : diffEvents(before.events, after.events),
+  }) satisfies ForEachField
+
+export const applyDiff = (before: EntityRecord, diff: RecordDiff): EntityRecord => ({
+  state: diff.state === undefined ? before.state : diff.state,
+  timers: diff.timers ?? before.timers,
+  events: diff.events ? [...before.events.slice(diff.events.removedCount), ...diff.events.added] : before.events,
+})
+
+export const isEmptyDiff = (diff: RecordDiff): boolean => fields.every((field) => diff[field] === undefined)
+
+/** Whether a diff holds the result of a command, which must be neither repeated nor lost. All other changes are bookkeeping. */
+export const hasEffect = (diff: RecordDiff): boolean => fields.some((field) => isEffect[field](diff))
+
+const isEffect: ForEachField<(diff: RecordDiff) => boolean> = {
+  state: ({ state }) => state !== undefined,
+  timers: () => false,
+  events: ({ events }) => events !== undefined && events.added.length > 0,
+}
+
+const fields = Object.keys(absent) as (keyof EntityRecord)[]
+
+const ifChanged = <T>(before: T, after: T): T | undefined => (before === after ? undefined : after)
+
+const diffEvents = (before: readonly WaitingEvent[], after: readonly WaitingEvent[]): EventsDiff => {
+  const firstKept = before.findIndex((event) => event === after[0])
+  const removedCount = firstKept === -1 ? before.length : firstKept
+  return { removedCount, added: after.slice(before.length - removedCount) }
+}
+
+/** An outbox of this many characters accepts no further event. The limit is low because each write of a row carries its outbox. */
 export const maxEventsLength = 256 * 1024
-/** The same for the commands of a handler. Only a handler that adds more events than it takes can reach this. */
+/** The limit for commands that handlers dispatch. Only a handler that adds more events than it consumes can reach it. */
 export const maxEventsLengthForHandlers = 8 * maxEventsLength
 
 export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
   events.reduce((sum, { key, json }) => sum + key.length + json.length, 0)
 
+export const hasTimers = ({ timers }: EntityRecord): boolean =>
+  timers !== absent.timers && Object.keys(timers).length > 0
+
 /** When the first timer is due, in Unix ms, or `Infinity`. */
 export const firstTimerMs = ({ timers }: Pick<EntityRecord, 'timers'>): number => Math.min(...Object.values(timers))
 
-/** The events that follow the one with this key. If none has the key, that is all of them. */
-export const eventsAfter = (events: readonly WaitingEvent[], key: string): readonly WaitingEvent[] =>
-  events.slice(events.findIndex((event) => event.key === key) + 1)
+/** The events after the one with this key, or the same list if no event has the key. */
+export const eventsAfter = (events: readonly WaitingEvent[], key: string | undefined): readonly WaitingEvent[] => {
+  const index = events.findIndex((event) => event.key === key)
+  return index === -1 ? events : events.slice(index + 1)
+}

@@ -1,6 +1,6 @@
 /**
- * Calls the synchronous functions of the application, and checks what they return. All states are JSON strings here, so a function that
- * changes its argument and then throws has changed nothing.
+ * Calls the application's commands, timer functions and `migrate`, and validates their results. Each call gets a
+ * freshly parsed state, so a function that mutates its argument and then throws has changed nothing.
  */
 import type { Json } from '../../index.js'
 import { isThenable } from '../../lib/arguments.js'
@@ -12,7 +12,7 @@ import { toJsonString } from './json-string.js'
 import type { Settings } from '../settings.js'
 import type { CommandContext, Outcome } from '../types.js'
 
-/** Ends a command with a `Failure`. Its `cause` is what the application has thrown, if it has. */
+/** Thrown to end a command with a `Failure`. If user code has thrown an error, that error is the `cause`. */
 export class CommandFailure extends Error {
   constructor(
     readonly code: Failure['code'],
@@ -32,33 +32,33 @@ export class CommandFailure extends Error {
     try {
       return { code, cause: JSON.parse(toJsonString(remoteErrorOf(cause))) as Failure['cause'] }
     } catch {
-      // The data of the error cannot travel.
+      // The error has data that cannot be serialized.
       return { code, cause: message.slice(0, 1000) }
     }
   }
 }
 
-/** What a command wants, as JSON strings. */
+/** The validated outcome of a command, as JSON strings. It has not been applied yet. */
 export interface Effect {
-  /** The given state itself, unless the command has changed it. A migration alone is no change. */
+  /** The previous state, unless the command has changed it. A migration alone does not count as a change. */
   readonly state: string | null
   readonly events: readonly string[]
   /** A `Result`. */
   readonly result: string
 }
 
-/** The state as this release sees it. Throws a `Stop`. */
+/** Applies `migrate` to a stored state. Throws a `CommandFailure`. */
 export const migrated = (state: string, { migrate }: Pick<Settings, 'migrate'>): string => {
   if (migrate === undefined) return state
   try {
-    // As a string, the result shares nothing with the defaults that `migrate` may have put into it.
-    return toJsonString(atOnce(migrate(JSON.parse(state))))
+    // Serializing the result ensures that no command can mutate a default value that `migrate` has inserted.
+    return toJsonString(requireSynchronous(migrate(JSON.parse(state))))
   } catch (thrown) {
     throw CommandFailure.because('MIGRATION_FAILED', thrown)
   }
 }
 
-/** Runs one command. Throws its `Refusal`, or a `Stop`. */
+/** Runs one command. Throws its `Refusal`, or a `CommandFailure`. */
 export const effectOf = (
   { name, input }: { readonly name: string; readonly input: unknown },
   state: string | null,
@@ -76,8 +76,8 @@ export const effectOf = (
   const givenJson = state === null ? settings.initialJson : migrated(state, settings)
   const given: unknown = JSON.parse(givenJson)
   try {
-    const outcome = checkOutcome(atOnce(command.run(given, decoded, about)))
-    const result = outcome.reply === undefined ? '{}' : `{"reply":${toJsonString(atOnce(outcome.reply))}}`
+    const outcome = checkOutcome(requireSynchronous(command.run(given, decoded, about)))
+    const result = outcome.reply === undefined ? '{}' : `{"reply":${toJsonString(requireSynchronous(outcome.reply))}}`
     const events = encodeEvents(outcome)
     if (outcome.delete === true) return { state: null, events, result }
     const json = toJsonString(outcome.state === undefined ? given : outcome.state)
@@ -93,8 +93,8 @@ export const effectOf = (
   }
 }
 
-/** Throws for a promise. Its rejection would otherwise end the process. */
-const atOnce = <T>(result: T): T => {
+/** Throws if user code has returned a promise. It also handles the rejection of that promise, which would end the process. */
+const requireSynchronous = <T>(result: T): T => {
   if (!isThenable(result)) return result
   result.then(undefined, () => undefined)
   throw new Error('it must be synchronous, but has given a promise')
@@ -102,7 +102,7 @@ const atOnce = <T>(result: T): T => {
 
 const outcomeKeys = new Set(['state', 'delete', 'reply', 'events'])
 
-/** A command that returns the bare state would otherwise change nothing in silence. */
+/** Without this check, a command that returns `state` instead of `{ state }` would silently do nothing. */
 const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
   const isObject = Object.prototype.toString.call(outcome) === '[object Object]'
   const hasKnownKeys = isObject && Object.keys(outcome).every((key) => outcomeKeys.has(key))
@@ -127,7 +127,7 @@ const encodeEvents = ({ events }: Outcome<unknown>): readonly string[] => {
 export const dueMsOf = (name: string, state: unknown, { timers }: Settings): number => {
   const timer = timers.get(name)
   if (timer === undefined) throw new Error('this release has no such timer')
-  const dueMs: unknown = atOnce(timer(state)) ?? Infinity
+  const dueMs: unknown = requireSynchronous(timer(state)) ?? Infinity
   if (typeof dueMs !== 'number' || Number.isNaN(dueMs))
     throw new Error(`a timer must return a time in Unix ms or null, not ${show(dueMs)}`)
   return dueMs > Number.MAX_SAFE_INTEGER ? Infinity : Math.max(0, Math.ceil(dueMs))

@@ -107,7 +107,7 @@ export class Auctions {
       } catch (error) {
         if (error instanceof Refusal || (isLate(error) && error.code !== 'OUTCOME_UNKNOWN'))
           this.#refusedTokens.add(token)
-        else if (!isLate(error)) this.history.violate('each command is confirmed', `bid ${token}: ${String(error)}`)
+        else if (!isLate(error)) this.history.violate('each command is committed', `bid ${token}: ${String(error)}`)
       }
     }
     return () => {

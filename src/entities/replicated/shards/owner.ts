@@ -123,7 +123,7 @@ export class Owner {
     const updates$ = defer(() => {
       const turn = new Turn(replica, context)
       turn.fireTimers(id)
-      const state = turn.activations.get(id)?.state ?? null
+      const state = turn.activations.get(id)?.record.state ?? null
       this.#setAlarms(turn)
       // A read does not count as a use, or a list of all entities would keep the idle ones.
       const { written } = turn.change
@@ -189,9 +189,9 @@ export class Owner {
 
   /** Passes a committed change to subscribers and handlers. After a stop, the next owner delivers its events. */
   #publish({ written = [] }: Change<StateUpdate>): void {
-    for (const { id, state, addedEvents } of written) {
+    for (const { id, state, events } of written) {
       if (state !== undefined) this.#committed.next(id, state)
-      if (addedEvents !== undefined && !this.#isStopped) this.#outbox.add(id, addedEvents)
+      if (events !== undefined && !this.#isStopped) this.#outbox.add(id, events.added)
     }
   }
 
@@ -223,7 +223,7 @@ export class Owner {
 
 const lengthOf = ({ written = [], deduplicationRecord }: Change): number => {
   let length = deduplicationRecord?.results.length ?? 0
-  for (const { id, state, addedEvents = [] } of written)
-    length += id.length + (state?.length ?? 0) + lengthOfEvents(addedEvents)
+  for (const { id, state, events } of written)
+    length += id.length + (state?.length ?? 0) + lengthOfEvents(events?.added ?? [])
   return length
 }

@@ -1,4 +1,14 @@
-import { absent, type EntityRecord, eventsAfter, lengthOfEvents } from '../../runtime/record.js'
+import {
+  absent,
+  applyDiff,
+  decodeRecord,
+  encodeRecord,
+  type EntityRecord,
+  eventsAfter,
+  hasEffect,
+  hasTimers,
+  lengthOfEvents,
+} from '../../runtime/record.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
 import type { Branch, Change, EntityRow, Page, DeduplicationRecord, IdsPage, Written } from '../../cluster/rpcs.js'
 import type { Process } from '../../cluster/replica-set.js'
@@ -163,25 +173,15 @@ export class ShardReplica {
     return this.entities.get(id)?.state ?? null
   }
 
-  #after({ id, state, timers, addedEvents }: Written, nowMs: number): Entity {
-    const before = this.entities.get(id)
-    // Only another release has other timers for the same state. That is no change that a merge could lose.
-    const hasOnlyTimers = state === undefined && addedEvents === undefined
-    if (before !== undefined && hasOnlyTimers) return { ...before, timers: timers ?? before.timers, usedMs: nowMs }
+  #after(written: Written, nowMs: number): Entity {
+    const before = this.entities.get(written.id)
+    const record = applyDiff(before ?? absent, written)
+    // A merge may drop bookkeeping without a conflict, so such a change keeps the stamp.
+    if (before !== undefined && !hasEffect(written)) return { ...before, ...record, usedMs: nowMs }
     const { branch, epoch, version } = this
-    const record = before ?? absent
     const isFirstInBranch = before !== undefined && before.branch !== branch
-    return {
-      state: state === undefined ? record.state : state,
-      timers: timers ?? record.timers,
-      events: addedEvents === undefined ? record.events : [...record.events, ...addedEvents],
-      branch,
-      epoch,
-      version,
-      origin: isFirstInBranch ? stampOf(before) : before?.origin,
-      changedMs: nowMs,
-      usedMs: nowMs,
-    }
+    const origin = isFirstInBranch ? stampOf(before) : before?.origin
+    return { branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs, ...record }
   }
 
   #removeEventsUpTo(id: string, key: string, nowMs: number): void {
@@ -203,27 +203,22 @@ export class ShardReplica {
   }
 }
 
-const hasTimers = ({ timers }: Entity): boolean => timers !== absent.timers && Object.keys(timers).length > 0
-
 const emptyPage = () => ({
   entities: [] as EntityRow[],
   deduplicationRecords: [] as Page['deduplicationRecords'][number][],
   isLast: false,
 })
 
-/** A row leaves out timers and events if it has none. */
 const rowOf = (id: string, entity: Entity, nowMs: number): EntityRow => {
-  const { state, branch, epoch, version, origin } = entity
-  const timers = hasTimers(entity) ? entity.timers : undefined
-  const events = entity.events.length > 0 ? entity.events : undefined
+  const { branch, epoch, version, origin } = entity
   const changedAgoMs = Math.floor(nowMs - entity.changedMs)
   const usedAgoMs = Math.floor(nowMs - entity.usedMs)
-  return { id, state, timers, events, branch, epoch, version, origin, changedAgoMs, usedAgoMs }
+  return { id, ...encodeRecord(entity), branch, epoch, version, origin, changedAgoMs, usedAgoMs }
 }
 
 const entityOf = (row: EntityRow, nowMs: number): Entity => {
-  const { state, timers = absent.timers, events = absent.events, branch, epoch, version, origin } = row
+  const { branch, epoch, version, origin } = row
   const changedMs = nowMs - row.changedAgoMs
   const usedMs = nowMs - row.usedAgoMs
-  return { state, timers, events, branch, epoch, version, origin, changedMs, usedMs }
+  return { branch, epoch, version, origin, changedMs, usedMs, ...decodeRecord(row) }
 }

@@ -1,6 +1,6 @@
 import type { EntitiesContext } from '../../context.js'
 import { Activation, maxTimerWork } from '../../runtime/activation.js'
-import { absent } from '../../runtime/record.js'
+import { absent, diffRecords, isEmptyDiff } from '../../runtime/record.js'
 import { decodeCall } from '../../runtime/commands.js'
 import { type Change, fullLength, type Written } from '../../cluster/rpcs.js'
 import type { ShardReplica } from './shard-replica.js'
@@ -39,7 +39,7 @@ export class Turn {
       const activation = this.#activationOf(call.id)
       const result = this.#measured(activation, () => activation.run(call))
       results.push(result)
-      outputLength += (activation.state?.length ?? 0) + result.length
+      outputLength += (activation.record.state?.length ?? 0) + result.length
     }
     return `[${results.join()}]`
   }
@@ -55,12 +55,8 @@ export class Turn {
     const used: string[] = []
     for (const [id, activation] of this.activations) {
       const before = this.replica.entities.get(id) ?? absent
-      const state = activation.state === before.state ? undefined : activation.state
-      const timers = activation.timers === before.timers ? undefined : activation.timers
-      const addedEvents =
-        activation.events === before.events ? undefined : activation.events.slice(before.events.length)
-      const isChanged = state !== undefined || timers !== undefined || addedEvents !== undefined
-      if (isChanged) written.push({ id, state, timers, addedEvents })
+      const diff = diffRecords(before, activation.record)
+      if (!isEmptyDiff(diff)) written.push({ id, ...diff })
       else if (before.state !== null && this.context.idleMs < Infinity) used.push(id)
     }
     return { written, used: used.length > 0 ? used : undefined }
