@@ -193,8 +193,9 @@ async function main() {
   await checkPlatforms(dual, process.argv.slice(2))
 
   await step('publint', () => void run(bin('publint'), ['run', tarball, '--strict'], { cwd: root }))
-  // The profile leaves out Node 10, which does not know `exports`. The entry point for browsers exists as ES modules only.
-  const rules = ['--profile', 'node16', '--ignore-rules', 'cjs-resolves-to-esm']
+  // The strict profile includes `node10`, by which TypeScript 5 resolves `"module": "commonjs"`: it needs `typesVersions`.
+  // The entry point for browsers exists as ES modules only.
+  const rules = ['--profile', 'strict', '--ignore-rules', 'cjs-resolves-to-esm']
   await step('attw', () => void run(bin('attw'), [tarball, '--no-emoji', ...rules], { cwd: root }))
 }
 

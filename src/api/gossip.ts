@@ -1,6 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { endWith, filter, ignoreElements, interval, map, merge, type Observable, share, takeUntil, tap } from 'rxjs'
+import { filter, interval, map, merge, type Observable, share, takeUntil } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
+import { type Emit, handle } from '../core/lib/operators.js'
 import type { GossipNode } from '../core/node.js'
 import type { Failure } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
@@ -143,14 +144,17 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
     return new NodeChannels({ gossip: this, node, driver, bound, keyring: encryption.keyring, trafficCounter })
   }
 
-  /** A node computes phi only when asked, so this stream asks while it has a subscriber. */
   #phiSamples(): Observable<PhiSample> {
-    const samples$ = this.streams.effects$('phi').pipe(map(({ phis }) => phis))
-    const asking$ = interval(this.config.settings.evaluationIntervalMs, this.environment.scheduler).pipe(
-      tap(() => this.driver.feed({ kind: 'sample' })),
-      ignoreElements(),
-      takeUntil(samples$.pipe(ignoreElements(), endWith('end'))),
+    const { clock, scheduler } = this.environment
+    return interval(this.config.settings.evaluationIntervalMs, scheduler).pipe(
+      // In the queue, so that the calls of a subscriber take effect after all subscribers have the sample.
+      handle((_, emit: Emit<PhiSample>) =>
+        this.driver.queue.run(() => {
+          if (this.node !== undefined) emit(this.node.phisAt(clock()))
+        }),
+      ),
+      takeUntil(this.parts.tracker.stopped$),
+      share(),
     )
-    return merge(samples$, asking$).pipe(share())
   }
 }

@@ -1,4 +1,3 @@
-import { types } from 'node:util'
 import { defer, type Observable, of, retry, timer } from 'rxjs'
 import type { Command } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
@@ -9,6 +8,7 @@ import type { Settings } from '../core/state/settings.js'
 import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
+import { expiresInMs } from './expiry.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry, Namespace } from './types.js'
 
@@ -108,24 +108,6 @@ export const written$ = (keys: Namespace, write: () => unknown): Observable<unkn
     return timer(1000, keys.scheduler)
   }
   return defer(() => of(write())).pipe(retry({ delay: pause$ }))
-}
-
-/** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
-export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
-  const inMs = expiry === undefined ? undefined : remainingMs(expiry, wallMs)
-  if (inMs === undefined) return Infinity
-  if (typeof inMs === 'number' && inMs > 0 && Number.isSafeInteger(Math.ceil(wallMs + inMs))) return inMs
-  throw new ValueError(
-    `cannot publish "${key}": the expiry ${show(expiry)} is not a time in the future; give { ttlMs: 10_000 }, a Date, or ` +
-      'Unix ms like Date.now() + 10_000, or leave it out for a value that stays',
-  )
-}
-
-/** Checked by the caller, as JavaScript may pass anything. */
-const remainingMs = (expiry: Expiry, wallMs: number): unknown => {
-  if (typeof expiry === 'number') return expiry - wallMs
-  if (types.isDate(expiry)) return expiry.getTime() - wallMs // `instanceof` would miss a Date of another realm
-  return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? expiry.ttlMs : NaN
 }
 
 /** A share may have this many keys for each key that remains free: eight ninths of `maxKeysPerPeer` if it is alone. */

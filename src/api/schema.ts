@@ -1,7 +1,7 @@
 import { isDeepStrictEqual, types } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
-import { copyJson, isPlain, type Json } from '../core/lib/json.js'
+import { copyJson, isOrdinary, type Json } from '../core/lib/json.js'
 import { hasMethod } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 
@@ -124,8 +124,8 @@ const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
     const output = validate(input)
     if (isDeepStrictEqual(output, input)) return output
     const readsAsOutput = (sent: unknown) => attempt(() => isDeepStrictEqual(validate(sent), output))
-    const isJson = attempt(() => copyJson(output, maxDepth)) !== undefined
-    if (isJson && readsAsOutput(output)) return output
+    const json = attempt(() => copyJson(output, maxDepth))
+    if (json !== undefined && readsAsOutput(json)) return json
     const shaped = shapedLike(output, input)
     return readsAsOutput(shaped) ? shaped : input
   }
@@ -143,4 +143,4 @@ const shapedLike = (output: unknown, input: unknown): unknown => {
 }
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && isPlain(value)
+  typeof value === 'object' && value !== null && isOrdinary(value)

@@ -28,8 +28,6 @@ export type Command =
 export type Input =
   /** The time in `nextWakeMs` has come. */
   | { readonly kind: 'wake' }
-  /** Asks for the current phi of all peers. */
-  | { readonly kind: 'sample' }
   /** This node is reached at another address now. */
   | { readonly kind: 'moved'; readonly address: Address }
   /** Replaces the seeds. */

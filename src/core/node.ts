@@ -16,6 +16,7 @@ import { initialState, type NodeIdentity, type NodeState } from './state/node-st
 import type { OwnPeer } from './state/own/own-peer.js'
 import type { WriteThrottle } from './state/own/write-throttle.js'
 import type { PeerTable } from './state/peers/peer-table.js'
+import { phisOfLivePeers } from './state/peers/phi-of-peer.js'
 import { type Stats, statsOf } from './stats.js'
 
 /** A node as `environment.watch` sees it. */
@@ -139,6 +140,11 @@ export class GossipNode implements WatchedNode {
   isViewStale(now: Instant): boolean {
     const pausedMs = Math.max(now.monotonicMs - this.#scheduler.monotonicMs, suspendedMsBetween(this.#scheduler, now))
     return this.#state.health.isViewStale || exceedsTolerance(this.#state, pausedMs)
+  }
+
+  /** The phi of each live peer. Reading it is no step, so it cannot change what the node does. */
+  phisAt(now: Instant): ReadonlyMap<PeerName, number> {
+    return phisOfLivePeers(this.#state, this.#scheduler.awakeMsAt(now))
   }
 
   isSeed(address: Address): boolean {

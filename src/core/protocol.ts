@@ -53,7 +53,6 @@ import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'
-import { phisOfLivePeers } from './state/peers/phi-of-peer.js'
 import type { Admitted, Outgoing } from './state/routing.js'
 import { counting } from './stats.js'
 
@@ -178,7 +177,6 @@ const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeS
     failures$.pipe(ignoreElements()),
     ownPauses(delays$, heartbeats$, state),
     reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$, state)), state),
-    inputs('sample').pipe(map((): Effect => ({ kind: 'phi', phis: phisOfLivePeers(state) }))),
   )
   return { outputs$, failures$, requests$: viewRefreshes(delays$, control$, state, scheduler) }
 }

@@ -1,5 +1,5 @@
 import { filter, take } from 'rxjs'
-import { expiresInMs } from '../api/own-values.js'
+import { expiresInMs } from '../api/expiry.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
 import { aFlag, aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'

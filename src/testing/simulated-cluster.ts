@@ -9,7 +9,7 @@ import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { StatusDetails } from '../api/lifecycle-types.js'
 import { seededRandom } from '../lib/random.js'
-import { NodeTime, SimulatedCore } from './node-time.js'
+import { NodeTime, SimulatedCore, simulationEpochMs } from './node-time.js'
 import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
 import { SimulatedNetwork, type SimulatedTransport } from './simulated-network.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
@@ -84,6 +84,11 @@ export class SimulatedCluster<S extends object = Schema> {
   /** The names of all running, paused and prepared nodes. */
   get names(): readonly string[] {
     return [...this.#running.keys()]
+  }
+
+  /** The virtual time in Unix ms, which a test uses in place of `Date.now()`. It begins at midnight UTC on 1 January 2026. */
+  now(): number {
+    return simulationEpochMs + this.scheduler.now()
   }
 
   /** Those of `names` that are on a machine. */
@@ -234,7 +239,7 @@ export class SimulatedCluster<S extends object = Schema> {
 
   /**
    * Lets virtual time pass. No promise settles meanwhile, so code with `await` needs `advanceByAsync`. `Date.now()` and `setTimeout` stay
-   * real: the virtual time in Unix ms is `simulationEpochMs + cluster.scheduler.now()`.
+   * real: the virtual time in Unix ms is `cluster.now()`.
    *
    * @throws If the work or the lock of a job returns a promise meanwhile.
    */

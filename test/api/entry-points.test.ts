@@ -9,6 +9,7 @@ import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { read } from '../docs/support.js'
 
 interface Part extends AsyncDisposable {
   ready(): Promise<void>
@@ -74,4 +75,14 @@ describe.each(Object.entries(factories))('%s', (_, create) => {
     await gossip.stop()
     expect(() => create(gossip)).toThrow(LifecycleError)
   })
+})
+
+test('typesVersions has each entry point, for projects whose TypeScript ignores exports', () => {
+  const manifest = JSON.parse(read('package.json')) as {
+    exports: Record<string, { types?: string }>
+    typesVersions: unknown
+  }
+  const subpaths = Object.entries(manifest.exports).filter(([path, { types }]) => path !== '.' && types !== undefined)
+  const expected = Object.fromEntries(subpaths.map(([path, { types }]) => [path.slice('./'.length), [types]]))
+  expect(manifest.typesVersions).toEqual({ '*': expected })
 })

@@ -16,7 +16,10 @@ cycle.self = cycle
 const deep = (levels: number): unknown => (levels === 0 ? 1 : [deep(levels - 1)])
 
 class Money {
-  readonly cents = 5
+  readonly #cents = 5
+  get cents(): number {
+    return this.#cents
+  }
 }
 
 describe('a value that cannot be published', () => {
@@ -29,9 +32,9 @@ describe('a value that cannot be published', () => {
     ['a function', () => 1, /is of type function/],
     ['a symbol', Symbol('x'), /is of type symbol/],
     ['a BigInt', 10n, /is of type bigint/],
-    ['a Date', new Date(0), /is not a plain object; values must be JSON, so convert a Date with toISOString/],
-    ['a Map', { x: new Map() }, /the value\.x is not a plain object/],
-    ['an instance of a class', new Money(), /is not a plain object/],
+    ['a Date', new Date(0), /is a built-in object.*; values must be JSON, so convert a Date with toISOString/],
+    ['a Map', { x: new Map() }, /the value\.x is a built-in object/],
+    ['an instance with an accessor', new Money(), /is a built-in object/],
     ['an object with toJSON', { toJSON: () => 1 }, /has a toJSON method/],
     ['a cycle', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
     ['one too deep', deep(33), /nests deeper than 32 levels/],

@@ -41,6 +41,24 @@ describe('phi$', () => {
     expect([samples.slice(4), others.slice(4), record(a.phi$)]).toEqual([['end'], ['end'], ['end']])
   })
 
+  test('does not change a simulated run', () => {
+    const stepsOf = (isWatched: boolean): string[] => {
+      const steps: string[] = []
+      const simulated: SimulatedCluster = new SimulatedCluster({
+        watch: ({ name }, { kind }) => steps.push(`${simulated.now()} ${name} ${kind}`),
+      })
+      const [a] = simulated.startMany(['a', 'b'])
+      if (isWatched) a.phi$.subscribe()
+      simulated.advanceBy(2000)
+      simulated.pause('a')
+      simulated.advanceBy(3000)
+      simulated.resume('a')
+      simulated.advanceBy(2000)
+      return steps
+    }
+    expect(stepsOf(true)).toEqual(stepsOf(false))
+  })
+
   test.each([0, 30, 300, 600, 900])('does not count a pause of this node as silence, %p ms later [slow]', (ms) => {
     const simulated = new SimulatedCluster()
     const [a] = simulated.startMany(['a', 'b', 'c'])

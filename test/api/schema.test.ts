@@ -229,6 +229,6 @@ describe('a codec that transforms', () => {
   test('makes set throw if the encoded value is not JSON', async () => {
     const asDate = new t.Type<number, Date>('AsDate', t.number.is, t.number.validate, (ms) => new Date(ms))
     const a = await cluster.start('a', { schema: { at: asDate } })
-    expect(() => a.set('at', 5)).toThrow('the value is not a plain object')
+    expect(() => a.set('at', 5)).toThrow('the value is a built-in object')
   })
 })

@@ -1,6 +1,7 @@
 import * as v from 'valibot'
 import { z } from 'zod'
 import { createGossip, type Gossip, ValueError } from '../../src/index.js'
+import { SimulatedCluster } from '../../src/testing/index.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 import type { Equal, Expect } from '../types/expect.js'
 
@@ -50,4 +51,17 @@ describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
     peer.set('role', 'worker')
     expect(await accepted).toMatchObject({ key: 'role', value: 'worker' })
   })
+})
+
+test('a schema that transforms a DTO does not publish the fields that it strips', () => {
+  class User {
+    readonly age = '7'
+    readonly password = 'secret'
+  }
+  const cluster = new SimulatedCluster()
+  const writer = cluster.start('a', { options: { schema: { user: z.object({ age: z.string().transform(Number) }) } } })
+  const reader = cluster.start('b')
+  writer.set('user', new User())
+  cluster.runUntilSettled()
+  expect(reader.value(writer.name, 'user')).toEqual({ age: '7' })
 })

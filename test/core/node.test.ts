@@ -38,7 +38,7 @@ test.each<[string, (node: GossipNode) => unknown]>([
         throw new Error('no entropy')
       }
       expect(() => act(node)).toThrow('no entropy')
-      expect(() => node.step({ kind: 'sample' }, at(2000))).toThrow('no entropy')
+      expect(() => node.step({ kind: 'suspected', peer: 'unknown' }, at(2000))).toThrow('no entropy')
     })
     expect(unhandled).toEqual([])
   },

@@ -1,7 +1,7 @@
 // The times and the messages that the guides give for default options.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
-import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { filter, firstValueFrom, NEVER, of } from 'rxjs'
 import { firstReportMs } from '../../src/core/joining/joining.js'
 import { generateKey } from '../../src/network/security/keyring.js'
@@ -63,7 +63,7 @@ test('a run of a job starts within 0.4 s after its time', () => {
   const delaysMs: number[] = []
   for (const name of cluster.names) {
     createJobs(cluster.gossip(name)).schedule('report', '*/10 * * * * *', ({ scheduledAt }) => {
-      delaysMs.push(simulationEpochMs + cluster.scheduler.now() - scheduledAt.getTime())
+      delaysMs.push(cluster.now() - scheduledAt.getTime())
     })
   }
   cluster.advanceBy(35_000)

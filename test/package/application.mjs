@@ -26,6 +26,9 @@ const first = (stream$, fits) => firstValueFrom(stream$.pipe(filter(fits)))
 
 async function start(name, seeds, { transport, options }) {
   const gossip = createGossip({ cluster: 'package', name, seeds, ...options }, { transport: transport(name) })
+  gossip.diagnostics$.subscribe(({ severity, message }) => {
+    if (severity === 'error') console.error(message) // warnings are expected, because the last node has no backup
+  })
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }

@@ -121,7 +121,7 @@ describe('a shared map', () => {
     expect(() => a.set('n', 2, { ttlMs: 0 })).toThrow(ValueError)
     expect(() => a.set('any', undefined as never)).toThrow(ValueError)
     expect(() => a.set('any', { at: new Date(0) } as never)).toThrow(
-      /^cannot set "any" in the shared map "flags": the value\.at is not a plain object; .* convert a Date/,
+      /^cannot set "any" in the shared map "flags": the value\.at is a built-in object.*; .* convert a Date/,
     )
     for (const call of [() => a.get('m'), () => a.delete('m'), () => a.value$('m')])
       expect(call).toThrow(UnknownKeyError)

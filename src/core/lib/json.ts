@@ -3,12 +3,13 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 
 /**
  * Copies a value as JSON would, so that later changes to the original do not reach the copy. Properties that are `undefined` are dropped.
+ * An instance of an ordinary class, such as a DTO, becomes a plain object with its own fields.
  *
- * Throws an error that names the place if the value cannot travel as JSON unchanged. Functions, symbols, bigints, NaN, infinities, class
+ * Throws an error that names the place if the value cannot travel as JSON unchanged. Functions, symbols, bigints, NaN, infinities, other
  * instances, holes and cycles would arrive changed. A value that nests deeper than `maxDepth` could overflow the stack of a node that
  * relays it.
  *
- * @param convert Gives the JSON for an instance of a class, or `undefined` to refuse it.
+ * @param convert Gives the JSON for an instance that is not ordinary, or `undefined` to refuse it.
  */
 export const copyJson = (value: unknown, maxDepth: number, convert?: Convert): Json => {
   try {
@@ -34,9 +35,9 @@ const copyPart = (part: unknown, depth: number, maxDepth: number, convert?: Conv
   if (typeof part === 'number') throw new Fault(`is ${part}, which JSON has no form for`)
   if (typeof part !== 'object') throw new Fault(`is of type ${typeof part}, which JSON has no form for`)
   if (depth === maxDepth) throw new Fault(`nests deeper than ${maxDepth} levels (or refers to itself)`)
-  if (!Array.isArray(part) && !isPlain(part)) {
+  if (!Array.isArray(part) && !isOrdinary(part)) {
     const converted = convert?.(part)
-    if (converted === undefined) throw new Fault(notPlain)
+    if (converted === undefined) throw new Fault(notOrdinary)
     return converted
   }
   if ('toJSON' in part && typeof part.toJSON === 'function') throw new Fault('has a toJSON method')
@@ -67,10 +68,25 @@ const copyChild = (child: unknown, key: string | number, depth: number, maxDepth
   }
 }
 
-/** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
-const notPlain =
-  'is not a plain object; values must be JSON, so convert a Date with toISOString(), a Map or a Set with [...value], ' +
-  'and other instances with { ...value }'
+/** Such instances are the usual mistake, because `JSON.stringify` takes them without complaint. */
+const notOrdinary =
+  'is a built-in object, or has accessors or inherited fields; values must be JSON, so convert a Date with toISOString(), ' +
+  'a Map or a Set with [...value], and any other instance to a plain object'
+
+/** Whether the own fields of an object are all of its visible data: it is plain, or its class adds only methods. */
+export const isOrdinary = (object: object): boolean => {
+  if (isPlain(object)) return true
+  if (Object.prototype.toString.call(object) !== '[object Object]') return false
+  return propertiesOf(object).every((property) => 'value' in property) && inheritsOnlyMethods(object)
+}
+
+const inheritsOnlyMethods = (object: object): boolean => {
+  if (isPlain(object)) return true
+  const prototype = Object.getPrototypeOf(object) as object
+  return propertiesOf(prototype).every(({ value }) => typeof value === 'function') && inheritsOnlyMethods(prototype)
+}
+
+const propertiesOf = (object: object): PropertyDescriptor[] => Object.values(Object.getOwnPropertyDescriptors(object))
 
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
 export const isPlain = (object: object): boolean => {

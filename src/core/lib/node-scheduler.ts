@@ -49,6 +49,11 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
     return (this.#timers.firstCurrent()?.dueMs ?? Infinity) + this.#lostMs
   }
 
+  /** The awake time that `moveTo` would reach. */
+  awakeMsAt({ monotonicMs }: Instant): number {
+    return Math.max(this.awakeMs, Math.min(monotonicMs, this.dueMs + this.toleranceMs) - this.#lostMs)
+  }
+
   /** Moves the time, and runs no timer. Returns by how many milliseconds the awake time fell behind. */
   moveTo({ monotonicMs, wallMs }: Instant): number {
     const lostMs = Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)

@@ -1,9 +1,15 @@
+import { backoffMs } from './backoff.js'
 import { BoundedMap } from './bounded-map.js'
 
-/** Exponential backoff: each failure in a row doubles the wait, from `firstMs` up to `maxMs`. */
+const noJitter = (): number => 0
+
+/**
+ * Counts consecutive failures, and knows when their backoff ends. It has no jitter, because the bounds on joining and on failure
+ * detection rest on its exact waits.
+ */
 export class Backoff {
   endsMs = -Infinity
-  #waitMs = 0
+  #failures = 0
 
   constructor(
     private readonly firstMs: number,
@@ -14,15 +20,17 @@ export class Backoff {
     return nowMs < this.endsMs
   }
 
-  /** An attempt failed. Returns the wait before the next one, in milliseconds. `limitMs` lowers the longest wait this time. */
-  failed(nowMs: number, limitMs = Infinity): number {
-    this.#waitMs = Math.min(this.maxMs, limitMs, Math.max(this.firstMs, 2 * this.#waitMs))
-    this.endsMs = nowMs + this.#waitMs
-    return this.#waitMs
+  /** An attempt failed. `limitMs` lowers the longest wait this time. */
+  failed(nowMs: number, limitMs = Infinity): void {
+    const range = { firstMs: this.firstMs, maxMs: Math.min(this.maxMs, limitMs) }
+    const waitMs = backoffMs(this.#failures + 1, range, noJitter)
+    // The count stops at the limit, so that the wait does not jump when a lower limit ends.
+    if (waitMs < range.maxMs) this.#failures += 1
+    this.endsMs = nowMs + waitMs
   }
 
   succeeded(): void {
-    this.#waitMs = 0
+    this.#failures = 0
     this.endsMs = -Infinity
   }
 }

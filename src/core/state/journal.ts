@@ -21,8 +21,6 @@ export type Effect =
   /** The copy of a peer has become current, after a `catch-up`. */
   | { readonly kind: 'caught-up' }
   | { readonly kind: 'pressure'; readonly pressure: Pressure }
-  /** The phi of each live peer, after a `sample`. */
-  | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
   /** The exchange that an input of this id has requested is over. */
   | { readonly kind: 'exchanged'; readonly id: number }
   /** An exchange got no reply in time. The address of this machine may have changed. */

@@ -1,4 +1,5 @@
 import { concatMap, map, Observable, retry, scan, timeout, timer } from 'rxjs'
+import { backoffMs } from '../../core/lib/backoff.js'
 
 /**
  * - `connecting`: no message has arrived yet.
@@ -18,9 +19,7 @@ interface EventStreamOptions<T> {
   readonly onEnd?: (state: 'lost' | 'denied') => void
 }
 
-/** The longest wait before the next attempt: the first one, and the upper limit. Each failed attempt doubles it. */
-const firstRetryMs = 500
-const longestRetryMs = 10_000
+const reconnectBackoff = { firstMs: 500, maxMs: 10_000 }
 
 /** The server has answered with status 401 or 403. */
 class DeniedError extends Error {}
@@ -39,8 +38,7 @@ export function serverSentEvents<T>(url: string, options: EventStreamOptions<T>)
   const delay$ = (error: unknown, failures: number): Observable<unknown> => {
     onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
     // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
-    const share = 0.5 + Math.random() / 2
-    return timer(share * Math.min(longestRetryMs, firstRetryMs * 2 ** (failures - 1)))
+    return timer(backoffMs(failures, reconnectBackoff, Math.random))
   }
   const parse = (line: string, isFirst: boolean): T => {
     const message = JSON.parse(line.slice('data:'.length)) as T

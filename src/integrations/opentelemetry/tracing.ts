@@ -139,7 +139,8 @@ const describe = (kind: SpanKind, topic: string): { name: string; attributes: At
 
 const withContext = (options: SendOptions | undefined, traced: Traced): SendOptions => {
   const headers = { ...options?.headers }
-  propagation.inject(traced.context, headers)
+  // The propagator of Sentry writes headers only for the active context.
+  context.with(traced.context, () => propagation.inject(traced.context, headers))
   return { ...options, headers }
 }
 

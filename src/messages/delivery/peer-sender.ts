@@ -1,6 +1,6 @@
 import { Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
 import { isSameAddress } from '../../core/lib/address.js'
-import { Backoff } from '../../core/lib/pacing.js'
+import { backoffMs } from '../../core/lib/backoff.js'
 import type { PeerName } from '../../index.js'
 import type { Channel } from '../../network/channels/channel.js'
 import type { MessagesContext } from '../context.js'
@@ -68,7 +68,7 @@ export class PeerSender {
   #dials: Subscription | undefined
   #connection: OutgoingConnection | undefined
   /** These four describe the time since the last new confirmation. */
-  readonly #backoff = new Backoff(firstRedialMs, maxRedialMs)
+  #failedDials = 0
   #waitedMs = 0
   #idleMs = 0
   #lastFailure: string | undefined
@@ -172,8 +172,11 @@ export class PeerSender {
 
   /** Replaces the connection, and again whenever it ends. */
   #dial(): void {
-    const { scheduler } = this.context
-    const redial$ = (): Observable<unknown> => timer(this.#backoff.failed(scheduler.now()), scheduler)
+    const { scheduler, keys } = this.context
+    const redial$ = (): Observable<unknown> => {
+      this.#failedDials += 1
+      return timer(backoffMs(this.#failedDials, { firstMs: firstRedialMs, maxMs: maxRedialMs }, keys.random), scheduler)
+    }
     this.#dials?.unsubscribe()
     const connections$ = this.endpoint && this.#connect$(this.endpoint).pipe(repeat({ delay: redial$ }))
     this.#dials = connections$?.subscribe()
@@ -234,7 +237,7 @@ export class PeerSender {
     if (isNew) {
       this.#waitedMs = 0
       this.#idleMs = 0
-      this.#backoff.succeeded()
+      this.#failedDials = 0
       this.#lastFailure = undefined
     }
     connection.silentMs = 0

@@ -17,7 +17,7 @@ describe('a pause of the own process', () => {
       kind: 'message',
       ...rumor('a', { deltas: [delta({ name: 'me', address: addressOf('other'), generation: generationAt(5) })] }),
     },
-    o: { kind: 'sample' },
+    o: { kind: 'suspected', peer: 'unknown' },
   }
 
   /**

@@ -43,18 +43,14 @@ describe('copyJson', () => {
     ['a bigint', 1n, 'of type bigint'],
     ['NaN', { a: [NaN] }, 'the value.a[0] is NaN'],
     ['-Infinity', -Infinity, '-Infinity'],
-    ['a date', new Date(0), 'not a plain object'],
-    ['a map', { m: new Map() }, 'the value.m is not a plain object'],
-    ['a date of another realm', runInNewContext('new Date(0)'), 'not a plain object'],
-    [
-      'an instance of a class',
-      new (class Money {
-        readonly cents = 5
-      })(),
-      'not a plain object',
-    ],
-    ['an instance of a class from another realm', runInNewContext('new (class Money {})()'), 'not a plain object'],
-    ['an object that inherits', Object.create({ a: 1 }), 'not a plain object'],
+    ['a date', new Date(0), 'a built-in object'],
+    ['a map', { m: new Map() }, 'the value.m is a built-in object'],
+    ['a date of another realm', runInNewContext('new Date(0)'), 'a built-in object'],
+    ['an error', new RangeError('no'), 'a built-in object'],
+    ['a subclass of a built-in', new (class extends Set {})(), 'a built-in object'],
+    ['an inherited accessor', runInNewContext('new (class extends class { get a() {} } {})()'), 'has accessors'],
+    ['an instance with toJSON', runInNewContext('new (class { toJSON() {} })()'), 'has a toJSON method'],
+    ['an object that inherits', Object.create({ a: 1 }), 'a built-in object'],
     ['a toJSON method', { toJSON: () => 1 }, 'toJSON'],
     ['a toJSON method of an array', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
     ['a hole', hole, 'the value[1] is of type undefined'],
@@ -168,4 +164,17 @@ describe('jsonEqual', () => {
       }),
     )
   })
+})
+
+test('nested instances of ordinary classes become plain objects with their own fields', () => {
+  class Item {
+    readonly sku = 'lamp'
+    describe(): string {
+      return this.sku
+    }
+  }
+  class Bundle extends Item {
+    readonly items = [new Item()]
+  }
+  expect(copyJson(new Bundle(), 5)).toStrictEqual({ sku: 'lamp', items: [{ sku: 'lamp' }] })
 })

@@ -8,6 +8,7 @@ import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 
 const serve = async (name: string, seed?: Gossip) => {
   const gossip = createGossip({ cluster: 'express', name, seeds: seed ? [`127.0.0.1:${seed.address.port}`] : [] })
+  gossip.diagnostics$.subscribe() // stderr must show only the complaints of express-rate-limit
   // The owner answers in time also on a busy machine.
   const [all, api] = ['all', 'api'].map((name) => createRateLimitStore(gossip, name, { timeoutMs: 20_000 }))
   const server = express()

@@ -124,3 +124,24 @@ describe('invalid diagrams throw', () => {
     expect(message).toMatch(/do not know each other after 120 s/)
   })
 })
+
+describe('an expiry in a marble test', () => {
+  afterEach(() => jest.restoreAllMocks())
+
+  test('takes its time from cluster.now()', () => {
+    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
+      cluster.gossip('a').set('lease', 'me', cluster.now() + 3500)
+      expectStream(cluster.gossip('a').values$('lease')).toBe('s--e-', { s: { size: 1 }, e: { size: 0 } })
+    })
+  })
+
+  test('is refused with that advice if it comes from another clock', () => {
+    jest.spyOn(Date, 'now').mockReturnValue(Date.UTC(2027, 0, 1) + 123)
+    withCluster({ nodes: ['a'] }, ({ cluster }) => {
+      const expireAt = (atMs: number) => () => cluster.gossip('a').set('lease', 'me', atMs)
+      expect(expireAt(Date.now() + 3000)).toThrow('cluster.now()')
+      expect(expireAt(cluster.scheduler.now() + 3000)).toThrow('cluster.now()')
+      expect(expireAt(cluster.now() + 365 * 86_400_000)).not.toThrow()
+    })
+  })
+})

@@ -16,8 +16,8 @@ const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica
   return restingMs > intervals.meanMs ? { meanMs: restingMs, deviationMs: intervals.deviationMs } : intervals
 }
 
-export const silencePhi = (state: State<'peers'>, replica: Replica): number =>
-  phi(intervalsOf(state, replica), replica.silentMs, state.settings.phi)
+export const silencePhi = (state: State<'peers'>, replica: Replica, silentMs = replica.silentMs): number =>
+  phi(intervalsOf(state, replica), silentMs, state.settings.phi)
 
 export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
   silencePhi(state, replica) >= state.settings.suspectPhi
@@ -42,8 +42,14 @@ export const phiOf = (
   return Math.min(maxPhi, silence + probesPhi(state, replica) + (isReported ? settings.suspectPhi : 0))
 }
 
-export const phisOfLivePeers = (state: State<'own' | 'peers' | 'lossRate'>): ReadonlyMap<PeerName, number> =>
-  new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer)]))
+/** The phi of each live peer at an awake time, which may be later than the last step. */
+export const phisOfLivePeers = (
+  state: State<'own' | 'peers' | 'lossRate'>,
+  awakeMs: number,
+): ReadonlyMap<PeerName, number> => {
+  const silenceOf = (peer: Replica): number => silencePhi(state, peer, awakeMs - peer.intervals.lastMs)
+  return new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer, silenceOf(peer))]))
+}
 
 /** A heartbeat may be this many average intervals old when it arrives. In a larger cluster it has passed more nodes. */
 const intervalsUnderWay = ({ peers }: State<'peers'>): number => Math.max(3, Math.log2(peers.live.size) - 1)
