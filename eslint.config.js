@@ -100,6 +100,7 @@ export default defineConfig(
       'src/jobs/**/*.ts',
       'src/messages/**/*.ts',
       'src/shared-map/**/*.ts',
+      'src/storage/**/*.ts',
       'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,rate-limit,socket.io}/**/*.ts',
     ],
     // The streams of a node never error.

@@ -92,7 +92,7 @@ const rowOf = ({ title, figure }: Scenario, pairs: readonly { entities: Sample; 
 const checkTotal = async (connectionString: string, confirmed: number): Promise<void> => {
   const pool = new pg.Pool({ connectionString })
   const { rows } = await pool.query<{ total: number }>(
-    `SELECT sum((state->>'count')::int)::int AS total FROM grapevine_entities`,
+    `SELECT sum((state->>'count')::int)::int AS total FROM grapevine.rows`,
   )
   await pool.end()
   const { total } = rows[0]!

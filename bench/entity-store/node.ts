@@ -41,7 +41,6 @@ const commands = {
   async start(seeds: readonly string[], key: string, connectionString: string): Promise<string> {
     const pool = new pg.Pool({ connectionString, max: 10, idleTimeoutMillis: 0 })
     const store = postgresStore(pool)
-    await store.createTable()
     await pool.query('CREATE TABLE IF NOT EXISTS plain (id text PRIMARY KEY, state json)')
     const fill = `INSERT INTO plain SELECT 'key-' || i, $1 FROM generate_series(0, 999) i ON CONFLICT DO NOTHING`
     await pool.query(fill, [JSON.stringify(initial)])

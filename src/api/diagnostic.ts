@@ -121,6 +121,7 @@ export const diagnosticKinds = table({
 
   // Stores
   'store-failed': { severity: 'error', redacted: () => 'a call to the store has failed' },
+  'store-mismatch': { severity: 'error', redacted: false },
 
   // Shared maps
   'map-file': { severity: 'error', redacted: () => 'this node cannot read or write the file of a shared map' },

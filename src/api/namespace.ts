@@ -24,7 +24,7 @@ export const prefixOf = (name: string): string => {
   throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
 }
 
-export const namespaces = (parts: NodeParts, { zone }: Config): Gossip['namespace'] => {
+export const namespaces = (parts: NodeParts, { zone, settings }: Config): Gossip['namespace'] => {
   const { driver, streams, tracker } = parts
   const { scheduler, clock, random } = driver.environment
   let lastExchangeId = 0
@@ -60,6 +60,7 @@ export const namespaces = (parts: NodeParts, { zone }: Config): Gossip['namespac
           .subscribe(subscriber)
         if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
       }),
+    cluster: settings.cluster,
     isZoneSet: zone !== undefined,
     report: (diagnostic) => {
       checkValue('the message of a diagnostic', diagnostic.message, aText)

@@ -273,6 +273,8 @@ export interface Namespace extends Pick<
    * give up, but it only fetches, and learns of no other peers.
    */
   exchange$(peer: PeerName): Observable<never>
+  /** The name of the cluster, from the option `cluster`. */
+  readonly cluster: string
   /** Whether this node has the option `zone`. Without it, its zone is its host. */
   readonly isZoneSet: boolean
   /**

@@ -29,7 +29,7 @@ import { RpcBatcher } from './cluster/rpc-batcher.js'
 import { TypeMessages } from './cluster/type-messages.js'
 import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
-import { answerWithinMsOf } from './database/database.js'
+import { answerWithinMsOf, Database } from './database/database.js'
 import { DatabaseBackend } from './database/database-backend.js'
 
 /** Assembles the components of one entity type on one node, and ties their lifecycle to that node. */
@@ -58,7 +58,7 @@ export class EntityNode {
     this.#backend =
       settings.store === undefined
         ? new ReplicatedBackend(gossip, this.#keys, type, this.context)
-        : new DatabaseBackend(settings.store, type, this.context)
+        : new DatabaseBackend(new Database(gossip, settings.store, type, settings.timeoutMs), this.context)
     this.dispatcher = new Dispatcher(this.#backend, counterOf(gossip, type, settings), this.context)
     this.reader = new Reader(this.#backend, this.context, this.closed$)
     this.#start()

@@ -8,7 +8,6 @@ import {
   aText,
   checkOptions,
   checkValue,
-  hasMethod,
   numberIn,
   type Rule,
   where,
@@ -16,7 +15,7 @@ import {
 import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
 import { toJsonString } from './runtime/json-string.js'
-import type { Store } from '../storage/store.js'
+import { aStore, type Store } from '../storage/store.js'
 import { isReplicatedMemory, replicatedMemory } from './replicated-memory.js'
 import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
 
@@ -46,9 +45,9 @@ export interface Settings {
 
 const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
 
-const aStore = where(
+const aBackend = where(
   'a store such as postgresStore(pool), or replicatedMemory()',
-  (value) => isReplicatedMemory(value) || ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
+  (value) => isReplicatedMemory(value) || aStore.is(value),
 )
 
 /** Throws a `ConfigError` that names the invalid option. */
@@ -66,7 +65,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     timeoutMs: numberIn(1, 300_000),
     showStates: aFlag,
   })
-  checkValue('option "store"', options.store, aStore)
+  checkValue('option "store"', options.store, aBackend)
   checkValue('option "commands"', options.commands, anObject)
   const functions = tableOf<Commands<unknown>[string]>('commands', options.commands, aFunction)
   const schemas = tableOf<Schema[string]>('schemas', options.schemas, aSchema)

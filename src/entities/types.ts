@@ -114,7 +114,7 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    * A database that confirms each command in place of a backup. The entities then survive every fault of processes, network and clocks.
    * All processes must have a store, or none. It excludes `quorumTimeoutMs` and `waitForBackup`.
    *
-   * @see docs/guides/entity-stores.md
+   * @see docs/guides/database.md
    */
   readonly store: Store | ReplicatedMemory
   /**

@@ -1,9 +1,19 @@
 /**
  * Stores: one database for entities, jobs, shared maps and seeds.
  *
- * @see docs/guides/entity-stores.md
+ * @see docs/guides/database.md
  * @module
  */
-export { type PostgresPool, postgresStore } from './postgres.js'
+export type { PostgresPool } from './postgres-driver.js'
+export { postgresStore, type PostgresStoreOptions } from './postgres.js'
 export { type SqliteDatabase, sqliteStore } from './sqlite.js'
-export { NotSavedError, type SqlStore, type Store, type StoreRow, type StoreWrite } from './store.js'
+export {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  type Store,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'

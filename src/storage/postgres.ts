@@ -1,154 +1,106 @@
-import { checkValue, hasMethod, where } from '../lib/arguments.js'
-import { type StoreRow, type StoreWrite, NotSavedError, type SqlStore } from './store.js'
+import { checkOptions, textLike } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
+import { reasonOf } from '../lib/show.js'
+import { isPermissionDenied, type PostgresPool, provesNoCommit, type Query, queryOf } from './postgres-driver.js'
+import { type Statements, statementsFor, writeParameters } from './postgres-sql.js'
+import { checkSchemaVersion } from './schema-version.js'
+import {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  storeOptionRules,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'
 
-/** The part of a `Pool` of the package `pg` that the store uses. */
-export interface PostgresPool {
-  query(text: string, values?: unknown[]): Promise<{ readonly rows: unknown[] }>
-  on?(event: 'error', listener: () => void): unknown
+/** The options of {@link postgresStore}. */
+export interface PostgresStoreOptions extends StoreOptions {
+  /** The PostgreSQL schema for the tables. Use it for nothing else, because migration tools drop unknown tables. Default: `grapevine`. */
+  readonly schema?: string | undefined
 }
 
 /**
- * A store in PostgreSQL. The pool stays yours: end it after the node has left.
+ * A store in PostgreSQL. The first node that uses it creates its tables. Give it a pool of its own, and end the pool after the node has
+ * left.
  *
- * @throws `ConfigError` if the argument is not a pool.
- * @see docs/guides/entity-stores.md
- * @example
- * const store = postgresStore(new pg.Pool({ connectionString, statement_timeout: 4000 }))
- * await store.createTable()
+ * @throws `ConfigError` if the first argument is not a pool, or an option is invalid.
+ * @see docs/guides/database.md
+ * @example const store = postgresStore(new pg.Pool({ connectionString, connectionTimeoutMillis: 4000, query_timeout: 5000 }))
  */
-export const postgresStore = (pool: PostgresPool): SqlStore => {
-  checkValue('the argument of postgresStore', pool, aPool)
-  // Without a listener, the pool ends the process when the server closes an idle connection. The next query reports an outage.
-  pool.on?.('error', () => undefined)
-  const select = async <Row>(text: string, values: unknown[]): Promise<Row[]> =>
-    (await pool.query(text, values)).rows as Row[]
+export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions = {}): SqlStore => {
+  checkOptions('postgresStore', options, { ...storeOptionRules, schema: aSchemaName })
+  const { schema = 'grapevine', ...storeOptions } = options
+  const query = queryOf(pool)
+  const sql = statementsFor(schema)
   const selectIds = async (text: string, values: unknown[]): Promise<string[]> =>
-    (await select<{ id: string }>(text, values)).map(({ id }) => id)
+    (await query<{ id: string }>(text, values)).map(({ id }) => id)
   return {
-    createTable: async () => {
-      await pool.query(createTable)
+    ...storeOptions,
+    setUpSql: sql.setUp,
+    setUp: () => setUp(query, sql, schema),
+    load: async (type, ids, knownVersions) => {
+      const versions = ids.map((id) => knownVersions?.get(id) ?? 0)
+      return (await query<SelectedRow>(sql.load, [type, ids, versions])).map(rowOf)
     },
-    load: async (type, ids) => (await select<RowAsText>(load, [type, ids])).map(rowOf),
     save: (type, writes) =>
-      selectIds(statementFor(writes), [type, ...valuesOf(writes)]).catch((error: unknown) => {
+      selectIds(statementFor(writes, sql), [type, ...valuesOf(writes)]).catch((error: unknown) => {
         throw provesNoCommit(error) ? new NotSavedError(error) : error
       }),
-    due: (type, nowMs, limit) => selectIds(due, [type, nowMs, limit]),
-    list: (type, afterId, limit) => selectIds(list, [type, afterId, limit]),
+    due: async (types, nowMs, limit) => {
+      const rows = await query<Omit<DueRow, 'dueMs'> & { dueMs: string }>(sql.due, [types, nowMs, limit])
+      return rows.map((row) => ({ ...row, dueMs: Number(row.dueMs) }))
+    },
+    list: (type, afterId, limit) => selectIds(sql.list, [type, afterId, limit]),
   }
 }
 
-/** A single `Client` may be inside a transaction of the application, which could roll confirmed commands back. */
-const aPool = where(
-  'a Pool of the package "pg"',
-  (value) => hasMethod(value, 'query') && !('processID' in Object(value)),
-)
+const aSchemaName = textLike('up to 63 letters, digits, "_" or "-", without the prefix "pg_"', /^(?!pg_)[\w-]{1,63}$/)
 
-/**
- * The lock orders processes that start together, which `IF NOT EXISTS` does not. The state is `json`, because `jsonb` would reorder its
- * keys. An index that named `state` itself would be written at each save. The trigger makes a manual UPDATE a new version, which no process overwrites from its cache.
- */
-const createTable = `
-  DO $$ BEGIN
-    PERFORM pg_advisory_xact_lock(hashtext('grapevine_entities'));
-    IF EXISTS (SELECT FROM pg_tables WHERE tablename = 'grapevine_entities' AND schemaname = ANY (current_schemas(false))) THEN
-      RETURN;
-    END IF;
-    CREATE TABLE grapevine_entities (
-      type text COLLATE "C",
-      id text COLLATE "C",
-      version bigint NOT NULL,
-      state json,
-      due_ms bigint,
-      meta text NOT NULL,
-      is_live boolean GENERATED ALWAYS AS (state IS NOT NULL) STORED,
-      PRIMARY KEY (type, id)
-    );
-    CREATE INDEX grapevine_entities_due ON grapevine_entities (type, due_ms) WHERE due_ms IS NOT NULL;
-    CREATE INDEX grapevine_entities_live ON grapevine_entities (type, id) WHERE is_live;
-    CREATE OR REPLACE FUNCTION grapevine_entities_raise_version() RETURNS trigger LANGUAGE plpgsql
-      AS 'BEGIN NEW.version = OLD.version + 1; RETURN NEW; END';
-    CREATE TRIGGER raise_version BEFORE UPDATE ON grapevine_entities
-      FOR EACH ROW WHEN (NEW.version <= OLD.version) EXECUTE FUNCTION grapevine_entities_raise_version();
-  END $$`
+const setUp = async (query: Query, sql: Statements, schema: string): Promise<void> => {
+  try {
+    await createTables(query, sql)
+    const [row] = await query<{ version: string }>(sql.readVersion)
+    checkSchemaVersion(`the schema "${schema}"`, row && Number(row.version))
+  } catch (cause) {
+    if (!isPermissionDenied(cause)) throw cause
+    const advice = 'run store.setUpSql as an administrator, and grant this role the use of the schema and its tables'
+    throw new ConfigError(`the store cannot set up the schema "${schema}": ${reasonOf(cause)}; ${advice}`, { cause })
+  }
+}
 
-/** As texts, the values depend neither on the type parsers of `pg` nor on the setting `extra_float_digits`. */
-const load = `
-  SELECT id, version::text, state::text, due_ms::text AS "dueMs", meta
-  FROM grapevine_entities WHERE type = $1 AND id = ANY ($2)`
+/** If several processes create the tables at once, the others wait for the first one's commit, and then fail. That needs no lock. */
+const createTables = async (query: Query, sql: Statements): Promise<void> => {
+  const hasTables = async (): Promise<boolean> => (await query(sql.findTables)).length > 0
+  if (await hasTables()) return
+  try {
+    await query(sql.setUp)
+  } catch (error) {
+    if (!(await hasTables())) throw error
+  }
+}
 
-type RowAsText = Omit<StoreRow, 'version' | 'dueMs'> & { readonly version: string; readonly dueMs: string | null }
+type SelectedRow = Record<keyof StoreRow, string | null> & { readonly id: string }
 
-const rowOf = ({ version, dueMs, ...texts }: RowAsText): StoreRow => ({
-  ...texts,
-  version: Number(version),
-  dueMs: dueMs === null ? null : Number(dueMs),
-})
+const rowOf = ({ id, version, state, meta, dueMs, eventKind, eventDueMs }: SelectedRow): StoreRow | UnchangedRow => {
+  if (meta === null) return { id, isUnchanged: true }
+  return { id, version: Number(version), state, meta, dueMs: timeOf(dueMs), eventKind, eventDueMs: timeOf(eventDueMs) }
+}
 
-const due = 'SELECT id FROM grapevine_entities WHERE type = $1 AND due_ms <= $2 ORDER BY due_ms LIMIT $3'
-
-const list = 'SELECT id FROM grapevine_entities WHERE type = $1 AND id > $2 AND is_live ORDER BY id LIMIT $3'
-
-const given = `
-  unnest($2::text[], $3::int8[], $4::int8[], $5::json[], $6::int8[], $7::text[])
-  AS given (id, expected_version, version, state, due_ms, meta)`
-
-/** An insert waits for an open transaction that has written the same id. The order prevents a deadlock, and the timeout a long wait. */
-const insert = `
-  INSERT INTO grapevine_entities (type, id, version, state, due_ms, meta)
-  SELECT $1, id, version, state, due_ms, meta FROM ${given}
-  WHERE expected_version = 0 AND set_config('lock_timeout', '500ms', true) IS NOT NULL
-  ORDER BY id ON CONFLICT DO NOTHING RETURNING id`
-
-/** An update leaves out a row that an open transaction has locked, so that this row delays no others. */
-const update = `
-  UPDATE grapevine_entities stored
-  SET version = given.version, state = given.state, due_ms = given.due_ms, meta = given.meta FROM ${given}
-  WHERE stored.type = $1 AND stored.id = given.id AND stored.version = given.expected_version
-    AND EXISTS (SELECT FROM grapevine_entities WHERE type = $1 AND id = given.id FOR NO KEY UPDATE SKIP LOCKED)
-  RETURNING stored.id`
-
-/** The most frequent save. The server plans it in a fraction of the time. */
-const updateOne = `
-  UPDATE grapevine_entities SET version = $4, state = $5, due_ms = $6, meta = $7
-  WHERE type = $1 AND id = $2 AND version = $3
-    AND EXISTS (SELECT FROM grapevine_entities WHERE type = $1 AND id = $2 FOR NO KEY UPDATE SKIP LOCKED)
-  RETURNING id`
+const timeOf = (column: string | null): number | null => (column === null ? null : Number(column))
 
 const isOneUpdate = (writes: readonly StoreWrite[]): boolean => writes.length === 1 && writes[0]?.expectedVersion !== 0
 
-/** The parameters from `$2` on: a list for each column, or the values themselves for `updateOne`. */
 const valuesOf = (writes: readonly StoreWrite[]): unknown[] => {
-  const names = ['id', 'expectedVersion', 'version', 'state', 'dueMs', 'meta'] as const
-  const columns = names.map((name) => writes.map((write) => write[name]))
+  const columns = writeParameters.map((name) => writes.map((write) => write[name]))
   return isOneUpdate(writes) ? columns.flat() : columns
 }
 
-const insertAndUpdate = `
-  WITH inserted AS (${insert}), updated AS (${update})
-  SELECT id FROM inserted UNION ALL SELECT id FROM updated`
-
 /** A save is one statement, so an error of the server undoes all of it. The shortest one that fits takes the least time to plan. */
-const statementFor = (writes: readonly StoreWrite[]): string => {
-  if (isOneUpdate(writes)) return updateOne
+const statementFor = (writes: readonly StoreWrite[], sql: Statements): string => {
+  if (isOneUpdate(writes)) return sql.updateOne
   const newRows = writes.filter(({ expectedVersion }) => expectedVersion === 0).length
-  if (newRows === 0) return update
-  return newRows === writes.length ? insert : insertAndUpdate
-}
-
-/**
- * The SQLSTATEs with which the server refuses a connection or rolls a statement back. Others, such as a shutdown or an I/O error, can
- * come after the commit.
- */
-const refusals = /^(0A...|2....|3[DF]...|40001|40P01|4[24]...|53300|5[45]...|57014|57P03|P0...)$/
-
-/** `pg` gives these errors no code. */
-const connectTimeouts = /^(timeout exceeded when trying to connect|Connection terminated due to connection timeout)$/
-
-const provesNoCommit = (error: unknown): boolean => {
-  const { code, message, syscall, errors } = Object(error) as Partial<Record<string, unknown>>
-  // Node tries each address of a host, and collects the errors.
-  if (Array.isArray(errors)) return errors.length > 0 && errors.every(provesNoCommit)
-  if (typeof message === 'string' && connectTimeouts.test(message)) return true
-  return syscall === 'connect' || syscall === 'getaddrinfo' || (typeof code === 'string' && refusals.test(code))
+  if (newRows === 0) return sql.update
+  return newRows === writes.length ? sql.insert : sql.insertAndUpdate
 }

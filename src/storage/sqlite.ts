@@ -1,6 +1,19 @@
-import { defer, EMPTY, retry, throwError, timer } from 'rxjs'
-import { checkValue, hasMethod, where } from '../lib/arguments.js'
-import { type StoreRow, type StoreWrite, NotSavedError, type SqlStore } from './store.js'
+import { defer, firstValueFrom, type Observable, of, retry, throwError, timer } from 'rxjs'
+import { backoffMs } from '../core/lib/backoff.js'
+import { checkOptions, checkValue, hasMethod, where } from '../lib/arguments.js'
+import { systemRandom } from '../lib/random.js'
+import { reasonOf } from '../lib/show.js'
+import { checkSchemaVersion, tablesFormat } from './schema-version.js'
+import {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  storeOptionRules,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'
 
 /** The part of a `DatabaseSync` of `node:sqlite`, or of a `Database` of better-sqlite3, that the store uses. */
 export interface SqliteDatabase {
@@ -12,30 +25,40 @@ export interface SqliteDatabase {
  * A store in SQLite, for the processes of one machine. Give it a connection of its own: it runs transactions, and sets `synchronous` and
  * `busy_timeout`. The connection stays yours: close it after the node has left.
  *
- * @throws `ConfigError` if the argument is not a database.
- * @see docs/guides/entity-stores.md
- * @example
- * const store = sqliteStore(new DatabaseSync('entities.db'))
- * await store.createTable()
+ * @throws `ConfigError` if the first argument is not a database, or an option is invalid.
+ * @see docs/guides/database.md
+ * @example const store = sqliteStore(new DatabaseSync('app.db'))
  */
-export const sqliteStore = (database: SqliteDatabase): SqlStore => {
-  checkValue('the argument of sqliteStore', database, aDatabase)
+export const sqliteStore = (database: SqliteDatabase, options: StoreOptions = {}): SqlStore => {
+  checkValue('the first argument of sqliteStore', database, aDatabase)
+  checkOptions('sqliteStore', options, storeOptionRules)
   const connection = new Connection(database)
   return {
-    createTable: () => connection.createTable(),
-    load: (type, ids) => ids.flatMap((id) => connection.select<StoreRow>(load, type, id)),
-    save: (type, writes) => connection.save(type, writes),
-    due: (type, nowMs, limit) => connection.selectIds(due, type, nowMs, limit),
-    list: (type, afterId, limit) => connection.selectIds(list, type, afterId, limit),
+    ...options,
+    setUpSql,
+    setUp: () => whenUnlocked(() => connection.setUp()),
+    load: (type, ids, knownVersions) =>
+      whenUnlocked(() => ids.flatMap((id) => connection.load(type, id, knownVersions?.get(id)))),
+    save: (type, writes) => whenUnlocked(() => connection.save(type, writes)),
+    due: (types, nowMs, limit) => whenUnlocked(() => types.flatMap((type) => connection.due(type, nowMs, limit))),
+    list: (type, afterId, limit) => whenUnlocked(() => connection.selectIds(list, type, afterId, limit)),
   }
 }
 
 const aDatabase = where('a database of node:sqlite or better-sqlite3', (value) => hasMethod(value, 'prepare'))
 
-/** SQLite blocks the event loop while it waits for another process, so it must give up long before peers suspect this node. */
-const busyTimeoutMs = 200
-const createRetryMs = 50
-const maxCreateRetries = 100
+/** The retries take about 2 s in all. */
+const lockBackoff = { firstMs: 1, maxMs: 8 }
+const maxLockRetries = 300
+
+/** SQLite's own `busy_timeout` would block the event loop while another process writes, so the store waits between attempts instead. */
+const whenUnlocked = <T>(work: () => T): Promise<T> => {
+  const pause$ = (error: unknown, failures: number): Observable<unknown> =>
+    reasonOf(error).includes('database is locked')
+      ? timer(backoffMs(failures, lockBackoff, systemRandom))
+      : throwError(() => error)
+  return firstValueFrom(defer(() => of(work())).pipe(retry({ count: maxLockRetries, delay: pause$ })))
+}
 
 /** A connection with its prepared statements. */
 class Connection {
@@ -44,19 +67,24 @@ class Connection {
   #isSynchronous = false
 
   constructor(private readonly database: SqliteDatabase) {
-    database.exec(`PRAGMA busy_timeout = ${busyTimeoutMs}`)
+    database.exec('PRAGMA busy_timeout = 0')
   }
 
-  /** The change to a write-ahead log fails at once if another process is making it, too. */
-  createTable(): Promise<void> {
-    const created$ = defer(() => {
-      this.database.exec('PRAGMA journal_mode = WAL')
-      this.#inTransaction(() => this.database.exec(createTable))
-      return EMPTY
-    })
-    const pause$ = (error: Error) =>
-      error.message.includes('database is locked') ? timer(createRetryMs) : throwError(() => error)
-    return created$.pipe(retry({ count: maxCreateRetries, delay: pause$ })).forEach(() => undefined)
+  setUp(): void {
+    this.database.exec('PRAGMA journal_mode = WAL')
+    if (this.select(findTables).length === 0) this.#inTransaction(() => this.database.exec(setUpSql))
+    checkSchemaVersion('the SQLite database', this.select<{ version: number }>(readVersion)[0]?.version)
+  }
+
+  load(type: string, id: string, knownVersion: number | undefined): (StoreRow | UnchangedRow)[] {
+    const isUnchanged = knownVersion !== undefined && this.select(findVersion, type, id, knownVersion).length > 0
+    return isUnchanged ? [{ id, isUnchanged }] : this.select<StoreRow>(load, type, id)
+  }
+
+  due(type: string, nowMs: number, limit: number): DueRow[] {
+    const kinds = this.select<{ kind: string }>(eventKinds, type, type)
+    const events = kinds.flatMap(({ kind }) => this.select<DueRow>(dueEvents, type, kind, nowMs, limit))
+    return [...this.select<DueRow>(dueTimers, type, nowMs, limit), ...events]
   }
 
   select<Row>(sql: string, ...values: (string | number | null)[]): Row[] {
@@ -70,10 +98,21 @@ class Connection {
   }
 
   save(type: string, writes: readonly StoreWrite[]): string[] {
-    const write = ({ id, expectedVersion, version, state, dueMs, meta }: StoreWrite): string[] =>
-      expectedVersion === 0
-        ? this.selectIds(insert, version, state, dueMs, meta, type, id)
-        : this.selectIds(update, version, state, dueMs, meta, type, id, expectedVersion)
+    const write = ({
+      id,
+      expectedVersion,
+      version,
+      state,
+      meta,
+      dueMs,
+      eventKind,
+      eventDueMs,
+    }: StoreWrite): string[] => {
+      const values = [version, state, meta, dueMs, eventKind, eventDueMs, type, id]
+      return expectedVersion === 0
+        ? this.selectIds(insert, ...values)
+        : this.selectIds(update, ...values, expectedVersion)
+    }
     return this.#inTransaction(() => writes.flatMap(write))
   }
 
@@ -112,36 +151,61 @@ class Connection {
   }
 }
 
-/** The trigger makes a manual UPDATE a new version, which no process overwrites from its cache. */
-const createTable = `
-  CREATE TABLE IF NOT EXISTS grapevine_entities (
-    type TEXT NOT NULL,
-    id TEXT NOT NULL,
-    version INTEGER NOT NULL,
-    state TEXT,
-    due_ms INTEGER,
-    meta TEXT NOT NULL,
-    PRIMARY KEY (type, id)
-  );
-  CREATE INDEX IF NOT EXISTS grapevine_entities_due ON grapevine_entities (type, due_ms) WHERE due_ms IS NOT NULL;
-  CREATE INDEX IF NOT EXISTS grapevine_entities_live ON grapevine_entities (type, id) WHERE state IS NOT NULL;
-  CREATE TRIGGER IF NOT EXISTS grapevine_entities_raise_version AFTER UPDATE ON grapevine_entities
-  WHEN new.version <= old.version BEGIN
-    UPDATE grapevine_entities SET version = old.version + 1 WHERE rowid = new.rowid;
-  END`
+/** The trigger gives a manual UPDATE a new version, so that no process overwrites it from its cache. */
+const setUpSql = `CREATE TABLE IF NOT EXISTS grapevine_rows (
+  type TEXT NOT NULL,
+  id TEXT NOT NULL,
+  version INTEGER NOT NULL,
+  state TEXT,
+  meta TEXT NOT NULL,
+  due_ms INTEGER,
+  event_kind TEXT,
+  event_due_ms INTEGER,
+  PRIMARY KEY (type, id)
+);
+CREATE INDEX IF NOT EXISTS grapevine_rows_due ON grapevine_rows (type, due_ms) WHERE due_ms IS NOT NULL;
+CREATE INDEX IF NOT EXISTS grapevine_rows_events ON grapevine_rows (type, event_kind, event_due_ms) WHERE event_kind IS NOT NULL;
+CREATE INDEX IF NOT EXISTS grapevine_rows_live ON grapevine_rows (type, id) WHERE state IS NOT NULL;
+CREATE TRIGGER IF NOT EXISTS grapevine_raise_version AFTER UPDATE ON grapevine_rows WHEN new.version <= old.version BEGIN
+  UPDATE grapevine_rows SET version = old.version + 1 WHERE rowid = new.rowid;
+END;
+CREATE TABLE IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
 
-const load = 'SELECT id, version, state, due_ms AS dueMs, meta FROM grapevine_entities WHERE type = ? AND id = ?'
+const findTables = `SELECT 1 FROM sqlite_master WHERE name = 'grapevine_schema_version'`
 
-const due = 'SELECT id FROM grapevine_entities WHERE type = ? AND due_ms <= ? ORDER BY due_ms LIMIT ?'
+const readVersion = 'SELECT version FROM grapevine_schema_version'
+
+const findVersion = 'SELECT 1 FROM grapevine_rows WHERE type = ? AND id = ? AND version = ?'
+
+const load = `
+  SELECT id, version, state, meta, due_ms AS dueMs, event_kind AS eventKind, event_due_ms AS eventDueMs
+  FROM grapevine_rows WHERE type = ? AND id = ?`
+
+/** A loose index scan: it finds each kind with one lookup, however many events wait. */
+const eventKinds = `
+  WITH RECURSIVE kinds (kind) AS (
+    SELECT min(event_kind) FROM grapevine_rows WHERE type = ? AND event_kind IS NOT NULL
+    UNION ALL
+    SELECT (SELECT min(event_kind) FROM grapevine_rows WHERE type = ? AND event_kind > kind) FROM kinds WHERE kind IS NOT NULL
+  )
+  SELECT kind FROM kinds WHERE kind IS NOT NULL`
+
+const dueTimers = `
+  SELECT type, id, NULL AS eventKind, due_ms AS dueMs FROM grapevine_rows
+  WHERE type = ? AND due_ms <= ? ORDER BY due_ms LIMIT ?`
+
+const dueEvents = `
+  SELECT type, id, event_kind AS eventKind, event_due_ms AS dueMs FROM grapevine_rows
+  WHERE type = ? AND event_kind = ? AND event_due_ms <= ? ORDER BY event_due_ms LIMIT ?`
 
 const list = `
-  SELECT id FROM grapevine_entities INDEXED BY grapevine_entities_live
+  SELECT id FROM grapevine_rows INDEXED BY grapevine_rows_live
   WHERE type = ? AND id > ? AND state IS NOT NULL ORDER BY id LIMIT ?`
 
 const insert = `
-  INSERT INTO grapevine_entities (version, state, due_ms, meta, type, id) VALUES (?, ?, ?, ?, ?, ?)
+  INSERT INTO grapevine_rows (version, state, meta, due_ms, event_kind, event_due_ms, type, id) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT DO NOTHING RETURNING id`
 
 const update = `
-  UPDATE grapevine_entities SET version = ?, state = ?, due_ms = ?, meta = ?
+  UPDATE grapevine_rows SET version = ?, state = ?, meta = ?, due_ms = ?, event_kind = ?, event_due_ms = ?
   WHERE type = ? AND id = ? AND version = ? RETURNING id`

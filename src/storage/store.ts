@@ -1,18 +1,75 @@
-import { GossipError } from '../lib/errors.js'
+import { aText, hasMethod, where } from '../lib/arguments.js'
 import type { Awaitable } from '../lib/awaited.js'
+import { GossipError } from '../lib/errors.js'
 import { reasonOf } from '../lib/show.js'
 
-/** One entity in a database. A store gives each field back exactly as it was saved. */
+/**
+ * A database for entities, jobs, shared maps and seeds: a table of versioned rows with compare-and-set. The key of a row is its type and
+ * its id. All processes of a cluster must reach the same rows.
+ *
+ * A method may return a value, a promise, an Observable or a promise of one. The first value of an Observable counts.
+ * `checkStore` of `grapevine-rx/testing` tests an implementation.
+ *
+ * @see docs/guides/database.md
+ */
+export interface Store extends StoreOptions {
+  /**
+   * Prepares the database. Each node calls it before its first use of the store, and retries after a failure. A `ConfigError` is final,
+   * and stops the features that use the store.
+   */
+  setUp?(): Awaitable<unknown>
+  /**
+   * Returns the rows that exist, tombstones included, in any order. It must see each earlier commit, so it cannot read from a replica.
+   *
+   * @param knownVersions The versions that the caller already has, by id. For a row with exactly that version, it returns an
+   * {@link UnchangedRow}.
+   */
+  load(
+    type: string,
+    ids: readonly string[],
+    knownVersions?: ReadonlyMap<string, number>,
+  ): Awaitable<readonly (StoreRow | UnchangedRow)[]>
+  /**
+   * Writes each row that has its `expectedVersion`, and returns the ids of those rows once they are durable. The comparison and the write
+   * of a row are one atomic step. The rows have different ids, and need no common transaction.
+   *
+   * If it fails, the rows may have been written, unless the error is a {@link NotSavedError}.
+   */
+  save(type: string, writes: readonly StoreWrite[]): Awaitable<readonly string[]>
+  /**
+   * Returns the work that is due at `nowMs`, tombstones included, in any order. Each type has one queue that is ordered by `dueMs`, and
+   * one for each `eventKind` that is ordered by `eventDueMs`. The result has the earliest `limit` rows of each queue, so a long queue
+   * hides no other. It runs each second, so it needs indexes.
+   */
+  due(types: readonly string[], nowMs: number, limit: number): Awaitable<readonly DueRow[]>
+  /** Returns the next `limit` ids after `afterId`, without tombstones, in a fixed order in which the empty string comes first. */
+  list(type: string, afterId: string, limit: number): Awaitable<readonly string[]>
+}
+
+/** A store belongs to the first cluster that uses it. A cluster of another name is refused, unless it has one of these options. */
+export interface StoreOptions {
+  /** The name of the cluster that owns the store. Both clusters then use the same rows, and either may run their due work. */
+  readonly shareWith?: string | undefined
+  /** The name of the cluster that has owned the store until now. Use it for a renamed cluster, or for a copy of a database. */
+  readonly adoptFrom?: string | undefined
+}
+
+/** One row. A store returns each field exactly as it was saved. All times are whole numbers of Unix ms. */
 export interface StoreRow {
+  /** Up to 2,000 bytes of UTF-8, without NUL. */
   readonly id: string
   /** A whole number from 1 to 2^53 - 1, which rises with each change of the row. */
   readonly version: number
-  /** The state as JSON. `null` in a tombstone, which is the row of a deleted entity. */
+  /** JSON that an operator may query, so its strings contain no NUL and no lone surrogate. `null` makes the row a tombstone. */
   readonly state: string | null
-  /** When the row next needs a process, for a timer or an event, as a whole number of Unix ms. `null` if it needs none. */
-  readonly dueMs: number | null
-  /** The library's own data as JSON: receipts of commands, timers and undelivered events. */
+  /** The library's own data, as any JSON. */
   readonly meta: string
+  /** When the row next needs a process, for example for a timer. `null` if it needs none. */
+  readonly dueMs: number | null
+  /** The kind of the first event in the row's outbox, within the limits of an id. `null` if no event waits. */
+  readonly eventKind: string | null
+  /** When that event next needs a process. It is `null` exactly if `eventKind` is. */
+  readonly eventDueMs: number | null
 }
 
 /** A row to be saved, on the condition that no other process has changed it. */
@@ -21,34 +78,33 @@ export interface StoreWrite extends StoreRow {
   readonly expectedVersion: number
 }
 
-/**
- * A database for entities. One store serves all types of entities, and all processes must reach the same rows.
- *
- * A method may return a value, a promise, an Observable or a promise of one. The first value of an Observable counts.
- * `checkStore` of `grapevine-rx/testing` tests an implementation.
- *
- * @see docs/guides/entity-stores.md
- */
-export interface Store {
-  /** The rows that exist, tombstones included, in any order. It must see each earlier commit, so it cannot read from a replica. */
-  load(type: string, ids: readonly string[]): Awaitable<readonly StoreRow[]>
-  /**
-   * Writes each row that has its `expectedVersion`, and gives the ids of the rows that it has committed. It must not have written the
-   * others. The comparison and the write of a row are one atomic step. The rows have different ids, and need no common transaction.
-   *
-   * If it fails, the rows may have been written, unless the error is a {@link NotSavedError}.
-   */
-  save(type: string, writes: readonly StoreWrite[]): Awaitable<readonly string[]>
-  /** Up to `limit` ids whose `dueMs` is at most `nowMs`, tombstones included, the earliest first. It runs each second, so it needs an index. */
-  due(type: string, nowMs: number, limit: number): Awaitable<readonly string[]>
-  /** The next `limit` ids after `afterId`, without tombstones, in a fixed order in which the empty string comes first. */
-  list(type: string, afterId: string, limit: number): Awaitable<readonly string[]>
+/** The result of `load` for a row that still has the version that the caller knows. */
+export interface UnchangedRow {
+  readonly id: string
+  readonly isUnchanged: true
 }
 
-/** A store that keeps its rows in the table `grapevine_entities`. */
+/** A row in a queue of due work. A row whose `dueMs` and `eventDueMs` have both come is in two queues. */
+export interface DueRow {
+  readonly type: string
+  readonly id: string
+  /** The kind of the event that is due. `null` if the row is due by its `dueMs`. */
+  readonly eventKind: string | null
+  /** The time by which this queue orders the row: its `eventDueMs` or its `dueMs`. */
+  readonly dueMs: number
+}
+
+/** A store in an SQL database. */
 export interface SqlStore extends Store {
-  /** Creates the table unless it exists. Several processes may call it at once. */
-  createTable(): Promise<void>
+  /**
+   * Creates or migrates the tables. All processes may call it at once, and it needs no DDL rights if the tables are current. A node calls
+   * it by itself, so you need it only in a separate migration step.
+   *
+   * @throws `ConfigError` if this release cannot use the version of the tables, or if the role lacks the rights to create them.
+   */
+  setUp(): Promise<void>
+  /** The SQL that `setUp` runs, for an operator or a migration tool. It changes nothing if the tables are current. */
+  readonly setUpSql: string
 }
 
 /**
@@ -63,3 +119,12 @@ export class NotSavedError extends GossipError {
     super(reasonOf(cause), { cause })
   }
 }
+
+/** The fields of a row that `due` never returns. */
+export const neverDue = { dueMs: null, eventKind: null, eventDueMs: null } as const
+
+export const aStore = where('a store such as postgresStore(pool), with the methods load, save, due and list', (value) =>
+  ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
+)
+
+export const storeOptionRules = { shareWith: aText, adoptFrom: aText }

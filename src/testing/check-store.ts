@@ -1,21 +1,26 @@
 import assert from 'node:assert/strict'
-import { firstValueFrom } from 'rxjs'
-import type { StoreRow, Store, StoreWrite } from '../storage/store.js'
-import { type Awaitable, awaited$ } from '../lib/awaited.js'
+import { asyncScheduler, firstValueFrom } from 'rxjs'
 import { randomId } from '../lib/random.js'
 import { reasonOf } from '../lib/show.js'
+import { GuardedStore } from '../storage/guarded-store.js'
+import { type DueRow, neverDue, type Store, type StoreRow, type StoreWrite } from '../storage/store.js'
+
+const callTimeoutMs = 30_000
 
 /**
- * Tests a store for entities against the rules of `Store`, in any test framework. Rejects with an `AggregateError` that names
+ * Sets a store up and tests it against the rules of `Store`, in any test framework. Rejects with an `AggregateError` that names
  * each broken rule. It writes about 600 rows, under types that begin with `check-`, and leaves them there.
  *
- * @see docs/guides/entity-stores.md
+ * @see docs/guides/database.md
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
  */
 export const checkStore = async (store: Store): Promise<void> => {
+  const limits = { scheduler: asyncScheduler, timeoutMs: callTimeoutMs, teardownFailed: assert.ifError }
+  const guarded = new GuardedStore(store, limits)
+  await firstValueFrom(guarded.setUp$())
   const errors: Error[] = []
   for (const [rule, check] of Object.entries(rules)) {
-    await check(new Table(store), new Table(store)).catch((cause: unknown) => {
+    await check(new Table(guarded), new Table(guarded)).catch((cause: unknown) => {
       errors.push(new Error(`${rule}: ${reasonOf(cause)}`, { cause }))
     })
   }
@@ -26,38 +31,43 @@ export const checkStore = async (store: Store): Promise<void> => {
 
 /** The rows of a new type in a store. The results are plain arrays and objects, sorted where the store may choose the order. */
 class Table {
-  readonly #type = `check-${randomId(8)}`
+  readonly type = `check-${randomId(8)}`
 
-  constructor(private readonly store: Store) {}
+  constructor(private readonly store: GuardedStore) {}
 
   async load(...ids: string[]): Promise<StoreRow[]> {
-    const rows = await listOf(() => this.store.load(this.#type, ids))
-    return rows.map(fieldsOf).sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
+    const { rows } = await firstValueFrom(this.store.load$(this.type, ids))
+    return [...rows.values()].map(fieldsOf).sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
+  }
+
+  async loadChanges(known: ReadonlyMap<string, number>): Promise<{ changed: string[]; unchanged: string[] }> {
+    const { rows, unchanged } = await firstValueFrom(this.store.load$(this.type, [...known.keys()], known))
+    return { changed: [...rows.keys()].sort(), unchanged: [...unchanged].sort() }
   }
 
   async save(...writes: StoreWrite[]): Promise<string[]> {
-    return (await listOf(() => this.store.save(this.#type, writes))).sort()
+    return [...(await firstValueFrom(this.store.save$(this.type, writes)))].sort()
   }
 
-  due(nowMs: number, limit: number): Promise<string[]> {
-    return listOf(() => this.store.due(this.#type, nowMs, limit))
+  async due(nowMs: number, limit: number): Promise<string[]> {
+    return (await this.dueRows(nowMs, limit)).map(({ id }) => id)
   }
 
-  list(afterId: string, limit: number): Promise<string[]> {
-    return listOf(() => this.store.list(this.#type, afterId, limit))
+  async dueRows(nowMs: number, limit: number, ...others: Table[]): Promise<DueRow[]> {
+    const types = [this, ...others].map(({ type }) => type)
+    const rows = await firstValueFrom(this.store.due$(types, nowMs, limit))
+    return rows.map(({ type, id, eventKind, dueMs }) => ({ type, id, eventKind, dueMs }))
+  }
+
+  async list(afterId: string, limit: number): Promise<string[]> {
+    return [...(await firstValueFrom(this.store.list$(this.type, afterId, limit)))]
   }
 }
 
-const listOf = async <T>(factory: () => Awaitable<readonly T[]>): Promise<T[]> => {
-  const result = await firstValueFrom(
-    awaited$(factory, (thrown) => assert.ifError(thrown)),
-    { defaultValue: undefined },
-  )
-  assert.ok(result, 'the method has given no list')
-  return [...result]
+const fieldsOf = (row: StoreRow): StoreRow => {
+  const { id, version, state, meta, dueMs, eventKind, eventDueMs } = row
+  return { id, version, state, meta, dueMs, eventKind, eventDueMs }
 }
-
-const fieldsOf = ({ id, version, state, dueMs, meta }: StoreRow): StoreRow => ({ id, version, state, dueMs, meta })
 
 /** The first write of a row, unless `fields` say otherwise. */
 const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
@@ -65,8 +75,8 @@ const write = (id: string, fields: Partial<StoreWrite> = {}): StoreWrite => ({
   expectedVersion: 0,
   version: 1,
   state: '{}',
-  dueMs: null,
   meta: '{}',
+  ...neverDue,
   ...fields,
 })
 
@@ -77,13 +87,13 @@ const longestId = Array.from({ length: 1000 }, (_, i) => String.fromCharCode(0x1
 const oddIds = ['a', 'A', 'a ', 'ä', 'a\u0308', '1', '01', 'NULL', `'"\\{,}%_`, '🍇', '\uffff', longestId]
 
 /** A column or a driver that parses JSON changes some of these. */
-const oddTexts = [
+const oddJson = [
   '{"b":1,"a":2}',
   '"123"',
   '123',
   'null',
   '1e+21',
-  JSON.stringify(`\0 \ud800 🍇 '"\\`),
+  JSON.stringify(`\n 🍇 '"\\`),
   JSON.stringify('x'.repeat(1024 * 1024)),
 ]
 
@@ -103,17 +113,31 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load('unknown', 'a'), [fieldsOf(write('a'))])
   },
 
-  'load gives the texts exactly as they were saved': async (table) => {
-    for (const [i, text] of oddTexts.entries()) {
-      const row = write(String(i), { state: text, meta: text })
-      await table.save(row)
-      assert.deepEqual(await table.load(row.id), [fieldsOf(row)])
+  'load returns JSON exactly as it was saved': async (table) => {
+    for (const [i, json] of oddJson.entries()) {
+      const row = write(String(i), { state: json, meta: json })
+      for (const next of [row, { ...row, expectedVersion: 1, version: 2 }]) {
+        await table.save(next)
+        assert.deepEqual(await table.load(row.id), [fieldsOf(next)])
+      }
     }
   },
 
-  'version and dueMs are numbers of up to 53 bits': async (table) => {
+  'meta may contain an escaped NUL or lone surrogate': async (table) => {
+    const row = write('a', { meta: JSON.stringify('\0 \ud800') })
+    await table.save(row)
+    assert.deepEqual(await table.load('a'), [fieldsOf(row)])
+  },
+
+  'load marks a row as unchanged only if it has exactly the known version': async (table) => {
+    await table.save(...['same', 'newer', 'older'].map((id) => write(id, { version: 5 })))
+    const known = new Map(Object.entries({ same: 5, newer: 4, older: 6, missing: 5 }))
+    assert.deepEqual(await table.loadChanges(known), { changed: ['newer', 'older'], unchanged: ['same'] })
+  },
+
+  'versions and times are numbers of up to 53 bits': async (table) => {
     const max = Number.MAX_SAFE_INTEGER
-    const last = write('a', { expectedVersion: max - 1, version: max, dueMs: max })
+    const last = write('a', { expectedVersion: max - 1, version: max, dueMs: max, eventKind: 'paid', eventDueMs: max })
     await table.save(write('a', { version: max - 1 }))
     await table.save(last)
     assert.deepEqual(await table.load('a'), [fieldsOf(last)])
@@ -172,13 +196,29 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual([await table.due(1, 10), await table.list('', 1)], [['a'], ['b']])
   },
 
-  'due gives the ids whose time has come, the earliest first': async (table) => {
+  'due returns the earliest rows whose time has come': async (table) => {
     const times = { a: 100, b: 0, c: 101, d: 20, e: null }
     await table.save(...Object.entries(times).map(([id, dueMs]) => write(id, { dueMs })))
     assert.deepEqual(await table.due(100, 10), ['b', 'd', 'a'])
     assert.deepEqual(await table.due(100, 2), ['b', 'd'])
     await table.save(write('b', { expectedVersion: 1, version: 2 }))
     assert.deepEqual(await table.due(100, 10), ['d', 'a'])
+  },
+
+  'the limit of due counts for each type and each kind of event': async (table, other) => {
+    const event = (id: string, eventKind: string, eventDueMs: number) => write(id, { eventKind, eventDueMs })
+    await table.save(event('a', 'mail', 2), event('b', 'mail', 1), event('c', 'late', 101))
+    await table.save({ ...event('d', 'paid', 3), dueMs: 4 })
+    await other.save({ ...event('a', 'mail', 5), dueMs: 100 })
+    assert.deepEqual(await table.dueRows(100, 1, other), [
+      { type: table.type, id: 'b', eventKind: 'mail', dueMs: 1 },
+      { type: table.type, id: 'd', eventKind: 'paid', dueMs: 3 },
+      { type: table.type, id: 'd', eventKind: null, dueMs: 4 },
+      { type: other.type, id: 'a', eventKind: 'mail', dueMs: 5 },
+      { type: other.type, id: 'a', eventKind: null, dueMs: 100 },
+    ])
+    await table.save(...['b', 'd'].map((id) => write(id, { expectedVersion: 1, version: 2 })))
+    assert.deepEqual(await table.due(100, 1), ['a'])
   },
 
   'the pages of list have each id once': async (table) => {

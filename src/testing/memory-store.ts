@@ -1,49 +1,55 @@
-import type { StoreRow, Store, StoreWrite } from '../storage/store.js'
+import type { DueRow, Store, StoreRow, StoreWrite, UnchangedRow } from '../storage/store.js'
 
 /**
  * A store for tests, which keeps its rows in this process. Give the same store to all nodes of a simulated cluster.
  *
- * @see docs/guides/entity-stores.md
+ * @see docs/guides/database.md
  */
 export const memoryStore = (): Store => {
   const tables = new Map<string, Table>()
   const tableOf = (type: string): Table => {
-    const table = tables.get(type) ?? new Table()
+    const table = tables.get(type) ?? new Table(type)
     tables.set(type, table)
     return table
   }
   return {
-    load: (type, ids) => tableOf(type).load(ids),
+    load: (type, ids, knownVersions) => tableOf(type).load(ids, knownVersions),
     save: (type, writes) => tableOf(type).save(writes),
-    due: (type, nowMs, limit) => tableOf(type).due(nowMs, limit),
+    due: (types, nowMs, limit) => types.flatMap((type) => tableOf(type).due(nowMs, limit)),
     list: (type, afterId, limit) => tableOf(type).list(afterId, limit),
   }
 }
 
-/** The rows of one type of entities. */
+/** The rows of one type. */
 class Table {
   readonly #rows = new Map<string, StoreRow>()
-  readonly #dueMsById = new Map<string, number>()
+  /** The queues of due work, by `eventKind` and then by id. */
+  readonly #queues = new Map<DueRow['eventKind'], Map<string, DueRow>>()
   /** Rows are never removed, so this lacks an id only if it is shorter than `#rows`. */
   #sortedIds: readonly string[] = []
 
-  load(ids: readonly string[]): StoreRow[] {
-    return ids.flatMap((id) => this.#rows.get(id) ?? [])
+  constructor(private readonly type: string) {}
+
+  load(ids: readonly string[], knownVersions?: ReadonlyMap<string, number>): (StoreRow | UnchangedRow)[] {
+    const rows = ids.flatMap((id) => this.#rows.get(id) ?? [])
+    return rows.map((row) => (row.version === knownVersions?.get(row.id) ? { id: row.id, isUnchanged: true } : row))
   }
 
   save(writes: readonly StoreWrite[]): string[] {
-    const accepted = writes.filter(({ id, expectedVersion }) => (this.#rows.get(id)?.version ?? 0) === expectedVersion)
-    for (const { id, version, state, dueMs, meta } of accepted) {
-      this.#rows.set(id, { id, version, state, dueMs, meta })
-      if (dueMs === null) this.#dueMsById.delete(id)
-      else this.#dueMsById.set(id, dueMs)
+    const saved: string[] = []
+    for (const { expectedVersion, ...row } of writes) {
+      if ((this.#rows.get(row.id)?.version ?? 0) !== expectedVersion) continue
+      this.#put(row)
+      saved.push(row.id)
     }
-    return accepted.map(({ id }) => id)
+    return saved
   }
 
-  due(nowMs: number, limit: number): string[] {
-    const due = [...this.#dueMsById].filter(([, dueMs]) => dueMs <= nowMs).sort(([, a], [, b]) => a - b)
-    return due.slice(0, limit).map(([id]) => id)
+  due(nowMs: number, limit: number): DueRow[] {
+    return [...this.#queues.values()].flatMap((queue) => {
+      const due = [...queue.values()].filter(({ dueMs }) => dueMs <= nowMs)
+      return due.sort((a, b) => a.dueMs - b.dueMs).slice(0, limit)
+    })
   }
 
   list(afterId: string, limit: number): string[] {
@@ -55,6 +61,20 @@ class Table {
       if (this.#rows.get(id)?.state !== null) page.push(id)
     }
     return page
+  }
+
+  #put(row: StoreRow): void {
+    const { type } = this
+    const { id, dueMs, eventKind, eventDueMs } = row
+    this.#rows.set(id, row)
+    for (const queue of this.#queues.values()) queue.delete(id)
+    if (dueMs !== null) this.#enqueue({ type, id, eventKind: null, dueMs })
+    if (eventDueMs !== null) this.#enqueue({ type, id, eventKind, dueMs: eventDueMs })
+  }
+
+  #enqueue(row: DueRow): void {
+    const queue = this.#queues.get(row.eventKind) ?? new Map<string, DueRow>()
+    this.#queues.set(row.eventKind, queue.set(row.id, row))
   }
 }
 

@@ -1,5 +1,5 @@
 import { ifError } from 'node:assert'
-import { type Store, postgresStore, sqliteStore } from 'grapevine-rx/storage'
+import { type Store, postgresStore, sqliteStore, type StoreRow } from 'grapevine-rx/storage'
 import { checkStore, memoryStore } from 'grapevine-rx/testing'
 import { map, mergeMap, type Observable } from 'rxjs'
 import { type Awaitable, awaited$ } from '../../src/lib/awaited.js'
@@ -34,18 +34,18 @@ describe('checkStore names the rule that is broken by a store that', () => {
               writes.map(({ id }) => id),
             ),
           ).pipe(
-            map((rows) => new Map(rows.map(({ id, version }) => [id, version]))),
+            map((rows) => new Map((rows as StoreRow[]).map(({ id, version }) => [id, version]))),
             map((versions) => writes.map((write) => ({ ...write, expectedVersion: versions.get(write.id) ?? 0 }))),
             mergeMap((forced) => resultOf$(() => store.save(type, forced))),
           ),
       }),
     },
     'gives a bigint as a string': {
-      rule: 'version and dueMs are numbers',
+      rule: 'versions and times are numbers of up to 53 bits: the column "version" must be a number',
       change: (store) => ({
         load: (type, ids) =>
           resultOf$(() => store.load(type, ids)).pipe(
-            map((rows) => rows.map((row) => ({ ...row, dueMs: row.dueMs?.toString() as never }))),
+            map((rows) => rows.map((row) => ({ ...row, version: String((row as StoreRow).version) as never }))),
           ),
       }),
     },
@@ -60,8 +60,8 @@ describe('checkStore names the rule that is broken by a store that', () => {
       }),
     },
     'ignores the limit of due': {
-      rule: 'due gives the ids whose time has come',
-      change: (store) => ({ due: (type, nowMs) => store.due(type, nowMs, Infinity) }),
+      rule: 'due returns the earliest rows whose time has come',
+      change: (store) => ({ due: (types, nowMs) => store.due(types, nowMs, Infinity) }),
     },
   }
 

@@ -1,11 +1,14 @@
 import { type Store, NotSavedError, type StoreRow, type StoreWrite } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
 import { AsyncSubject, NEVER, type Observable, observeOn, type SchedulerLike } from 'rxjs'
+import { neverDue } from '../../src/storage/store.js'
 
 /** A call of a store's method. */
 export interface StoreCall {
   readonly host: string
-  readonly method: keyof Store
+  readonly method: 'load' | 'save' | 'due' | 'list'
+  /** Of all methods but `due`. */
+  readonly type: string | undefined
   /** Of `load` and `save`. */
   readonly ids: readonly string[]
   readonly writes: readonly StoreWrite[]
@@ -19,8 +22,19 @@ export type Fate =
   | 'hangs'
   /** It has its effect, and then fails. */
   | 'reply lost'
+  /** A save becomes visible, and fails before the standby has it. `failOver` undoes it, unless a later save has been committed. */
+  | 'not durable'
+  /** It has its effect and loses its reply. The client sends it again, and returns the second result. */
+  | 'resent'
   /** The times to the database and back. */
   | { readonly requestMs: number; readonly replyMs: number }
+
+type Work = (fate: Fate) => unknown
+
+interface TypedWrite {
+  readonly type: string
+  readonly write: StoreWrite
+}
 
 const usual = { requestMs: 1, replyMs: 1 }
 
@@ -28,21 +42,25 @@ const usual = { requestMs: 1, replyMs: 1 }
 export class SimulatedDatabase {
   /** Decides about each call. `undefined` means a usual one. */
   fateOf: (call: StoreCall) => Fate | undefined = () => undefined
-  readonly #store = memoryStore()
+  #store = memoryStore()
+  /** The rows that the synchronous standby has, by their type and id. */
+  readonly #standby = new Map<string, TypedWrite>()
+  /** The writes that only the primary has, in their order. */
+  #unreplicated: TypedWrite[] = []
 
   constructor(private readonly scheduler: SchedulerLike) {}
 
   /** @param time The scheduler of the process, so that a reply waits while that is paused. */
   storeFor(host: string, time: () => SchedulerLike): Store {
-    const store = this.#store
-    const call$ = <T>(method: keyof Store, work: () => unknown, parts: Partial<StoreCall> = {}): Observable<T> =>
-      this.#send<T>({ host, method, ids: [], writes: [], ...parts }, work).pipe(observeOn(time()))
+    const call$ = <T>(method: StoreCall['method'], parts: Partial<StoreCall>, work: Work): Observable<T> =>
+      this.#send<T>({ host, method, type: undefined, ids: [], writes: [], ...parts }, work).pipe(observeOn(time()))
     return {
-      load: (type, ids) => call$('load', () => store.load(type, ids), { ids }),
+      load: (type, ids, knownVersions) =>
+        call$('load', { type, ids }, () => this.#store.load(type, ids, knownVersions)),
       save: (type, writes) =>
-        call$('save', () => store.save(type, writes), { ids: writes.map(({ id }) => id), writes }),
-      due: (...input) => call$('due', () => store.due(...input)),
-      list: (...input) => call$('list', () => store.list(...input)),
+        call$('save', { type, ids: writes.map(({ id }) => id), writes }, (fate) => this.#save(type, writes, fate)),
+      due: (...input) => call$('due', {}, () => this.#store.due(...input)),
+      list: (type, ...input) => call$('list', { type }, () => this.#store.list(type, ...input)),
     }
   }
 
@@ -50,25 +68,46 @@ export class SimulatedDatabase {
     return (this.#store.load(type, [id]) as StoreRow[])[0]
   }
 
-  /** Writes a row as an operator would, with the next version. */
+  /** Writes a row as an operator would, with the next version unless `fields` has one. */
   edit(type: string, id: string, fields: Partial<StoreRow>): void {
-    const row = this.rowOf(type, id) ?? { id, version: 0, state: null, dueMs: null, meta: '{"format":1}' }
-    void this.#store.save(type, [{ ...row, ...fields, version: row.version + 1, expectedVersion: row.version }])
+    const row = this.rowOf(type, id) ?? { id, version: 0, state: null, meta: '{"format":1}', ...neverDue }
+    this.#save(type, [{ ...row, version: row.version + 1, ...fields, expectedVersion: row.version }], usual)
   }
 
-  #send<T>(call: StoreCall, work: () => unknown): Observable<T> {
+  /** Promotes the standby. Returns the number of visible writes that are lost. */
+  failOver(): number {
+    const lost = this.#unreplicated.length
+    this.#unreplicated = []
+    this.#store = memoryStore()
+    for (const { type, write } of this.#standby.values())
+      void this.#store.save(type, [{ ...write, expectedVersion: 0 }])
+    return lost
+  }
+
+  /** As in PostgreSQL, a commit makes all earlier writes durable, and a save that writes no row does not wait for the standby. */
+  #save(type: string, writes: readonly StoreWrite[], fate: Fate): string[] {
+    const saved = new Set(this.#store.save(type, writes) as string[])
+    for (const write of writes) if (saved.has(write.id)) this.#unreplicated.push({ type, write })
+    if (saved.size > 0 && fate !== 'not durable')
+      for (const one of this.#unreplicated.splice(0)) this.#standby.set(`${one.type}\0${one.write.id}`, one)
+    return [...saved]
+  }
+
+  #send<T>(call: StoreCall, work: Work): Observable<T> {
     const fate = this.fateOf(call) ?? usual
     if (fate === 'hangs') return NEVER
     const reply = new AsyncSubject<T>()
     const { requestMs, replyMs } = typeof fate === 'string' ? usual : fate
     const respond = (result: T): void => {
       if (fate === 'refused') return reply.error(new NotSavedError(new Error('the database refuses')))
-      if (fate === 'reply lost') return reply.error(new Error('the connection was reset'))
+      if (fate === 'reply lost' || (fate === 'not durable' && call.method === 'save'))
+        return reply.error(new Error('the connection was reset'))
       reply.next(result)
       reply.complete()
     }
     this.scheduler.schedule(() => {
-      const result = (fate === 'refused' ? undefined : work()) as T
+      if (fate === 'resent') work(fate)
+      const result = (fate === 'refused' ? undefined : work(fate)) as T
       this.scheduler.schedule(() => respond(result), replyMs)
     }, requestMs)
     return reply

@@ -14,13 +14,15 @@ const write = (id, expectedVersion = 0, state = '1') => ({
   version: expectedVersion + 1,
   state,
   dueMs: null,
+  eventKind: null,
+  eventDueMs: null,
   meta: '{}',
 })
 
 async function createWhenTold() {
   process.send('ready')
   await once(process, 'message')
-  await sqliteStore(new DatabaseSync(file)).createTable()
+  await sqliteStore(new DatabaseSync(file)).setUp()
   process.disconnect()
 }
 
@@ -34,24 +36,24 @@ const checks = {
 
   'the store keeps the rules of a store': (store) => checkStore(store),
 
-  'a manual UPDATE raises the version'(store, admin) {
-    store.save('manual', [write('a')])
-    admin.exec(`UPDATE grapevine_entities SET state = '7' WHERE type = 'manual'`)
-    assert.deepEqual(store.save('manual', [write('a', 1)]), [])
+  async 'a manual UPDATE raises the version'(store, admin) {
+    await store.save('manual', [write('a')])
+    admin.exec(`UPDATE grapevine_rows SET state = '7' WHERE type = 'manual'`)
+    assert.deepEqual(await store.save('manual', [write('a', 1)]), [])
   },
 
-  'a save with a rejected row says that it has written nothing'(store, admin) {
-    admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_entities WHEN new.state = '13'
+  async 'a save with a rejected row says that it has written nothing'(store, admin) {
+    admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_rows WHEN new.state = '13'
       BEGIN SELECT RAISE(ABORT, 'unlucky'); END`)
-    assert.throws(() => store.save('rejected', [write('a'), write('b', 0, '13')]), NotSavedError)
-    assert.deepEqual(store.load('rejected', ['a', 'b']), [])
+    await assert.rejects(store.save('rejected', [write('a'), write('b', 0, '13')]), NotSavedError)
+    assert.deepEqual(await store.load('rejected', ['a', 'b']), [])
   },
 
-  'a save gives up while another process writes, and works afterwards'(store, admin) {
+  async 'a save gives up while another process writes, and works afterwards'(store, admin) {
     admin.exec('BEGIN IMMEDIATE')
-    assert.throws(() => store.save('busy', [write('a')]), NotSavedError)
+    await assert.rejects(store.save('busy', [write('a')]), NotSavedError)
     admin.exec('ROLLBACK')
-    assert.deepEqual(store.save('busy', [write('a')]), ['a'])
+    assert.deepEqual(await store.save('busy', [write('a')]), ['a'])
   },
 }
 

@@ -17,5 +17,3 @@ const openPostgres = (connectionString: string) =>
 
 /** The connection ends with the process, because the entities need it until the node has left. */
 export const store = DATABASE_URL ? postgresStore(openPostgres(DATABASE_URL)) : sqliteStore(openSqlite())
-
-await store.createTable()

@@ -2,13 +2,12 @@ import { merge, type Observable } from 'rxjs'
 import { CommandQueue } from '../client/command-queue.js'
 import type { EntitiesContext } from '../context.js'
 import type { Backend, HeldEntity, IdList } from '../backend.js'
-import { Database } from './database.js'
+import type { Database } from './database.js'
 import { EntityRoute } from './entity-route.js'
 import { heldInStore$ } from './held.js'
 import { Poller } from './poller.js'
 import { Server } from './server.js'
 import { StoreCaller } from './store-caller.js'
-import type { Store } from '../../storage/store.js'
 
 /**
  * The backend that commits each change to a database. Compare-and-set on the version of a row serializes concurrent
@@ -27,11 +26,9 @@ export class DatabaseBackend implements Backend {
   readonly #queues = new Map<string, CommandQueue>()
 
   constructor(
-    store: Store,
-    type: string,
+    database: Database,
     private readonly context: EntitiesContext,
   ) {
-    const database = new Database(store, type, context)
     this.#database = database
     this.#server = new Server(database, context)
     this.#caller = new StoreCaller(database, context)

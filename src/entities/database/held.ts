@@ -25,7 +25,7 @@ export const heldInStore$ = (id: string, database: Database, context: EntitiesCo
     map((reply): HeldEntity => {
       if (reply.kind === 'store-failed') return unread
       const loadMs = Math.round(scheduler.now() - startMs)
-      return { isServing, secondCopy: { kind: 'store', loadMs }, record: recordOf(reply.value.get(id)) }
+      return { isServing, secondCopy: { kind: 'store', loadMs }, record: recordOf(reply.value.rows.get(id)) }
     }),
     timeout({ first: maxLoadMs, with: () => of(unread), scheduler }),
   )

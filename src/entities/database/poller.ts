@@ -59,7 +59,7 @@ export class Poller {
     const limit = pageSize + Math.min(maxLeftOut, this.#leftOut.size)
     return this.database.due$(Math.floor(clock().wallMs), limit).pipe(
       switchMap((reply) => {
-        const due = reply.kind === 'value' ? [...reply.value] : []
+        const due = reply.kind === 'value' ? reply.value.map(({ id }) => id) : []
         const ids = due.filter((id) => !this.#leftOut.has(id)).slice(0, pageSize)
         for (const id of ids) this.#found.next(id)
         return ids.length === pageSize ? race(this.#whenAnswered$(ids), pause$) : pause$

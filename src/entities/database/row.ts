@@ -47,7 +47,7 @@ export const encodeRow = (id: string, { version, dueMs, record, watermark, dedup
     ...encodeRecord(record),
     state: undefined, // It has a column of its own.
   }
-  return { id, version, state: record.state, dueMs, meta: JSON.stringify(fields) }
+  return { id, version, state: record.state, dueMs, eventKind: null, eventDueMs: null, meta: JSON.stringify(fields) }
 }
 
 export type DecodedRow =

@@ -12,12 +12,13 @@ import {
   timer,
 } from 'rxjs'
 import { type Emit, handle } from '../../core/lib/operators.js'
+import type { FailedCall } from '../../storage/store-client.js'
 import type { EntitiesContext } from '../context.js'
 import type { IdList } from '../backend.js'
 import type { Failure } from '../runtime/commands.js'
 import { applyUpdate } from '../runtime/patches.js'
 import type { IdsPage } from '../cluster/rpcs.js'
-import type { StoreFailure, DatabaseTopics } from './rpcs.js'
+import type { DatabaseTopics } from './rpcs.js'
 import { backupIn, nameOf, type Process, shardOf } from '../cluster/replica-set.js'
 import { type Database, pageSize } from './database.js'
 
@@ -46,7 +47,7 @@ export class StoreCaller implements IdList {
     return { code: 'STORE_FAILED', cause: last.reason }
   }
 
-  noteFailure({ reason }: StoreFailure): void {
+  noteFailure({ reason }: FailedCall): void {
     this.#lastFailure = { reason, atMs: this.context.scheduler.now() }
   }
 

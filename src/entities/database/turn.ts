@@ -5,7 +5,8 @@ import type { EntitiesContext } from '../context.js'
 import { maxTimerWork } from '../runtime/activation.js'
 import type { StoreFailure } from './rpcs.js'
 import type { StoreRow } from '../../storage/store.js'
-import type { Database, Reply } from './database.js'
+import type { FailedCall, StoreReply } from '../../storage/store-client.js'
+import type { Database } from './database.js'
 import { Transaction } from './transaction.js'
 import { decodeRow, encodeRow, noRow, type Row, rowFormat } from './row.js'
 import type { TurnRequest, TurnResponse, CacheEntry } from './cache-entry.js'
@@ -88,7 +89,7 @@ export class Turn {
     return this.database.load$(entries.map(({ id }) => id)).pipe(
       perform((reply) => {
         if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
-        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value.get(entry.id), work)
+        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value.rows.get(entry.id), work)
       }),
     )
   }
@@ -115,7 +116,7 @@ export class Turn {
     return this.database.save$(writes).pipe(perform((reply) => this.#handleSaved(reply)))
   }
 
-  #handleSaved(reply: Reply<ReadonlySet<string>>): void {
+  #handleSaved(reply: StoreReply<ReadonlySet<string>>): void {
     const entries = this.#toSave.map(({ entry }) => entry)
     if (reply.kind === 'store-failed') return this.#fail(entries, 'save', reply)
     for (const work of this.#toSave) {
@@ -152,7 +153,8 @@ export class Turn {
   }
 
   /** One row may have caused the failure of a call for several, so each is tried again alone. A batch is sent again by its caller. */
-  #fail(entries: readonly CacheEntry[], method: 'load' | 'save', failure: StoreFailure): void {
+  #fail(entries: readonly CacheEntry[], method: 'load' | 'save', call: FailedCall): void {
+    const failure = { ...call, isSuspect: true }
     for (const entry of entries) {
       if (entry.suspectIn !== 'save') entry.suspectIn = method
       this.#failOrRetry(entry, failure, ({ batch }) => batch === undefined && entries.length > 1)

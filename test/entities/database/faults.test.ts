@@ -1,4 +1,5 @@
 import type { Store } from 'grapevine-rx/storage'
+import { memoryStore } from 'grapevine-rx/testing'
 import { EMPTY } from 'rxjs'
 import { commands } from '../games.js'
 import { StoredGames } from './stored-games.js'
@@ -215,7 +216,11 @@ test.each<[string, Store['save']]>([
   ['returns nothing', () => undefined as never],
   ['returns an empty Observable', () => EMPTY],
 ])('a save that %s confirms no command, and is reported', async (_, save) => {
-  const store = { load: () => [], due: () => [], list: () => [], save }
+  const rows = memoryStore()
+  const store: Store = {
+    ...rows,
+    save: (type, writes) => (type === 'game' ? save(type, writes) : rows.save(type, writes)),
+  }
   const games = new StoredGames({ timeoutMs: 1000 }, [])
   games.start('a', { store })
   await games.cluster.advanceByAsync(4000)

@@ -55,7 +55,6 @@ process.on('message', (order: Order) => {
     .then((outcome) => tell({ kind: 'outcome', token: order.token, outcome }))
 })
 
-await store.createTable()
 await gossip.start()
 await ledgers.ready()
 tell({ kind: 'ready' })

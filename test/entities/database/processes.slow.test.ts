@@ -71,7 +71,7 @@ const query = async <Row extends object>(text: string): Promise<Row[]> => {
 }
 
 const tokensOf = async (id: string): Promise<number[]> =>
-  (await query<{ tokens: number[] }>(`SELECT state->'tokens' AS tokens FROM grapevine_entities WHERE id = '${id}'`))[0]!
+  (await query<{ tokens: number[] }>(`SELECT state->'tokens' AS tokens FROM grapevine.rows WHERE id = '${id}'`))[0]!
     .tokens
 
 beforeAll(async () => {
@@ -135,9 +135,9 @@ test('while the database is down, commands fail with STORE_FAILED, and then serv
 test('the statement of the guide purges only old tombstones that need no process', async () => {
   const rows = `('old', 1, NULL, NULL), ('young', ${Date.now()}000, NULL, NULL), ('due', 1, NULL, ${2 * Date.now()}), ('live', 1, '1'::json, NULL)`
   await query(
-    `INSERT INTO grapevine_entities (type, meta, id, version, state, due_ms) SELECT 'purged', '', * FROM (VALUES ${rows}) AS given`,
+    `INSERT INTO grapevine.rows (type, meta, id, version, state, due_ms) SELECT 'purged', '', * FROM (VALUES ${rows}) AS given`,
   )
-  await query(/DELETE FROM[^`]+/.exec(read('docs/guides/entity-stores.md'))![0])
-  const left = await query<{ id: string }>(`SELECT id FROM grapevine_entities WHERE type = 'purged' ORDER BY id`)
+  await query(/DELETE FROM[^`]+/.exec(read('docs/guides/database.md'))![0])
+  const left = await query<{ id: string }>(`SELECT id FROM grapevine.rows WHERE type = 'purged' ORDER BY id`)
   expect(left.map(({ id }) => id)).toEqual(['due', 'live', 'young'])
 })

@@ -88,7 +88,15 @@ test('after a restart, 1,200 overdue timers fire within a second [slow]', async 
 
 test('ids gives the event loop a turn between its pages, even if the store answers at once [slow]', async () => {
   const store = memoryStore()
-  const row = { expectedVersion: 0, version: 1, state: '{}', dueMs: null, meta: '{"format":1}' }
+  const row = {
+    expectedVersion: 0,
+    version: 1,
+    state: '{}',
+    dueMs: null,
+    eventKind: null,
+    eventDueMs: null,
+    meta: '{"format":1}',
+  }
   void store.save(
     'game',
     Array.from({ length: 1200 }, (_, i) => ({ ...row, id: String(i) })),

@@ -1,5 +1,6 @@
 import type { EntityError } from 'grapevine-rx/entities'
 import type { NodeOptions } from 'grapevine-rx/testing'
+import { identityType } from '../../../src/storage/identity.js'
 import { type GameOptions, Games } from '../games.js'
 import { type Fate, SimulatedDatabase, type StoreCall } from '../../storage/simulated-database.js'
 
@@ -13,7 +14,7 @@ export class StoredGames extends Games {
   constructor(options: GameOptions = {}, hosts = ['a', 'b', 'c']) {
     super(options, [])
     this.database.fateOf = (call) => {
-      this.calls.push(call)
+      if (call.type !== identityType) this.calls.push(call)
       return this.fateOf(call)
     }
     this.startAll(hosts, 2000)

@@ -44,7 +44,6 @@ const createCounters = (gossip: Gossip, type: CounterType, store: Store | Replic
 
 export const useEntities = async (gossip: Gossip, { connectionString }: Setting) => {
   const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
-  await store.createTable()
   const byType = {
     'backed-up': createCounters(gossip, 'backed-up', replicatedMemory()),
     stored: createCounters(gossip, 'stored', store),

@@ -1,0 +1,63 @@
+/** What the store needs to know about the clients of PostgreSQL: how to run a statement, and what their errors prove. */
+import { checkValue, hasMethod, where } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
+import { show } from '../lib/show.js'
+
+/** The part of a `Pool` of the package `pg`, or of the `sql` function of postgres.js, that the store uses. */
+export type PostgresPool =
+  | {
+      query(text: string, values?: unknown[]): Promise<{ readonly rows: unknown[] }>
+      on?(event: 'error', listener: () => void): unknown
+    }
+  | { unsafe(text: string, values?: never[]): PromiseLike<readonly unknown[]> }
+
+/** Runs one statement, and resolves with its rows. */
+export type Query = <Row>(text: string, values?: unknown[]) => Promise<readonly Row[]>
+
+/** @throws `ConfigError` if the argument is not a pool. */
+export const queryOf = (pool: PostgresPool): Query => {
+  checkValue(subject, pool, aPool)
+  if ('unsafe' in pool) return async (text, values) => (await pool.unsafe(text, values as never[])) as never[]
+  // Without a listener, the pool ends the process when the server closes an idle connection. The next query reports an outage.
+  pool.on?.('error', () => undefined)
+  return async (text, values) => rowsOf(await pool.query(text, values)) as never[]
+}
+
+const subject = 'the first argument of postgresStore'
+
+/** A single connection may be inside a transaction of the application, which could roll back a save that has succeeded. */
+const aPool = where('a Pool of the package "pg", or the result of postgres()', (value) =>
+  hasMethod(value, 'unsafe') ? hasMethod(value, 'begin') : hasMethod(value, 'query') && !('processID' in Object(value)),
+)
+
+/** The clients of some ORMs also have a method `query`, with another result. */
+const rowsOf = (result: unknown): unknown[] => {
+  const { rows } = fieldsOf(result)
+  if (Array.isArray(rows)) return rows
+  throw new ConfigError(`${subject} must be ${aPool.name}, but its "query" returns ${show(result)} instead of { rows }`)
+}
+
+/**
+ * The SQLSTATEs with which the server refuses a connection or rolls a statement back. Others, such as a shutdown or an I/O error, can
+ * come after the commit.
+ */
+const refusals = /^(0A...|2....|3[DF]...|40001|40P01|4[24]...|53300|5[45]...|57014|57P03|P0...)$/
+const diskFull = '53100'
+const insufficientPrivilege = '42501'
+
+/** `pg` gives these errors no code. */
+const connectTimeouts = /^(timeout exceeded when trying to connect|Connection terminated due to connection timeout)$/
+
+export const provesNoCommit = (error: unknown): boolean => {
+  const { code, severity, message, syscall, errors } = fieldsOf(error)
+  // Node tries each address of a host, and collects the errors.
+  if (Array.isArray(errors)) return errors.length > 0 && errors.every(provesNoCommit)
+  if (syscall === 'connect' || syscall === 'getaddrinfo') return true
+  if (code === 'CONNECT_TIMEOUT' || connectTimeouts.test(String(message))) return true
+  // A table that cannot grow rolls the statement back. A write-ahead log that cannot grow is a PANIC, which may follow the commit.
+  return code === diskFull ? severity === 'ERROR' : refusals.test(String(code))
+}
+
+export const isPermissionDenied = (error: unknown): boolean => fieldsOf(error).code === insufficientPrivilege
+
+const fieldsOf = (value: unknown) => Object(value) as Partial<Record<string, unknown>>
