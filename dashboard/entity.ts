@@ -78,7 +78,7 @@ export class EntityLookUp {
     const response = await fetch(url, { signal })
     const body = (await response.json()) as EntityReport | { readonly error: string }
     if ('error' in body) return note(body.error)
-    const state = body.holding?.contents?.state ?? undefined
+    const state = body.replica?.contents?.state ?? undefined
     return {
       kind: 'report',
       title: `${type} ${id} in shard ${body.shard}, at ${formatSecond(this.#history.node().at)}`,

@@ -127,7 +127,7 @@ const startEntities = async (): Promise<System> => {
   return {
     open: async (id, room, subscribers, see) => {
       await rooms[0]!.dispatch(id, 'fill', room)
-      for (const i of range(subscribers)) rooms[i % 3]!.state$(id).subscribe(see)
+      for (const i of range(subscribers)) rooms[i % 3]!.state$(id).subscribe((room) => room && see(room))
       return (n) => rooms[n % 3]!.dispatch(id, 'say', n)
     },
     cpuMs,

@@ -98,6 +98,29 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
   },
 })
 
+/** One reason why a value is invalid. */
+export interface SchemaIssue {
+  readonly message: string
+  /** The keys that lead to the invalid part, such as `['items', 0, 'price']`. It is empty for the value as a whole. */
+  readonly path: readonly (string | number)[]
+}
+
+/** A Standard Schema validator has refused a value. The message names only the first issue. */
+export class SchemaError extends Error {
+  constructor(
+    message: string,
+    readonly issues: readonly SchemaIssue[],
+  ) {
+    super(message)
+  }
+}
+
+/** Standard Schema allows a segment of a path to be a key, or an object with a key. */
+const keyOf = (segment: unknown): string | number => {
+  const key = Object(segment) === segment ? (segment as { key: unknown }).key : segment
+  return typeof key === 'number' ? key : String(key)
+}
+
 type Answer =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }
@@ -114,11 +137,12 @@ const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
       throw new Error('the schema returned a promise: one of its checks or transforms has thrown, or is asynchronous')
     }
     if (answer.issues === undefined) return answer.value
-    const [issue] = answer.issues
-    const at = issue?.path
-      ?.map((part) => String(Object(part) === part ? (part as { key: unknown }).key : part))
-      .join('.')
-    throw new Error(`the schema refuses it: ${at ? `${at}: ` : ''}${issue?.message ?? 'no reason given'}`)
+    const issues = answer.issues.map(({ message, path = [] }) => ({ message, path: Array.from(path, keyOf) }))
+    const at = issues[0]?.path.join('.')
+    throw new SchemaError(
+      `the schema refuses it: ${at ? `${at}: ` : ''}${issues[0]?.message ?? 'no reason given'}`,
+      issues,
+    )
   }
   const encode = (input: unknown): unknown => {
     const output = validate(input)

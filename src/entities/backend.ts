@@ -41,7 +41,7 @@ export interface Backend {
 /** An entity as this process has it now, with changes that are not committed yet. */
 export interface HeldEntity {
   readonly isServing: boolean
-  readonly secondCopy: DurableStorage
+  readonly durableStorage: DurableStorage
   /** `undefined` if the store has not given a readable row. */
   readonly record: EntityRecord | undefined
 }

@@ -1,53 +1,71 @@
-import type { Gossip } from '../index.js'
+import { defer } from 'rxjs'
+import { type Gossip, LifecycleError } from '../index.js'
 import { checkNode, checkValue, textLike } from '../lib/arguments.js'
+import { delayReadyIfStarting } from '../lib/readiness.js'
+import type { EntitiesOptions } from './checked-options.js'
 import { EntityNode } from './entity-node.js'
 import { checkId } from './runtime/commands.js'
 import { nameOf, ownerIn, shardOf } from './cluster/replica-set.js'
 import { type AnyOptions, type Settings, settingsOf } from './settings.js'
-import type { Commands, Entities, EntitiesOptions } from './types.js'
+import type { Commands, Entities, BaseEntitiesOptions, NoSchema } from './types.js'
 
 /**
- * Entities of one type. Create them on each node that holds or uses them, with the same options.
+ * Creates the entities of one type. Call it on each node that hosts or uses them, with the same options.
  *
- * **Entities without a `store` are experimental** until they have a record in production. Give a `store` to state that you cannot
- * afford to lose.
+ * Pass no type arguments. TypeScript infers them all, the type of the state from `initial`: write `initial: { … } as Order`.
  *
  * @param type 1 to 64 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid option; `LifecycleError` if the node has stopped, or has this type already.
  * @see docs/guides/entities.md
  * @example
  * const counters = createEntities(gossip, 'counter', {
+ *   store: postgresStore(pool),
  *   initial: 0,
  *   commands: { add: (count, by: number) => ({ state: count + by, reply: count + by }) },
  * })
  * const count = await counters.dispatch('visits', 'add', 1)
  */
-export function createEntities<S, C extends Commands<S>>(
+export function createEntities<S, C extends Commands<S, V>, V = NoSchema>(
   gossip: Gossip,
   type: string,
-  options: EntitiesOptions<S, C>,
-): Entities<S, C> {
+  options: EntitiesOptions<S, C, V>,
+): Entities<S, C, V> {
   checkNode('createEntities', gossip)
   checkValue('the type of entities', type, textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
-  return open(gossip, type, settingsOf(options as AnyOptions))
+  const entities = open<S, C, V>(gossip, type, settingsOf(options as AnyOptions))
+  if (options.delaysReady !== false)
+    delayReadyIfStarting(
+      gossip,
+      `the entities ${type}`,
+      defer(() => entities.ready().catch(ignoreClosing)),
+    )
+  return entities
+}
+
+/** Closed entities must not keep their node from becoming ready. */
+const ignoreClosing = (error: unknown): void => {
+  if (!(error instanceof LifecycleError)) throw error
 }
 
 /**
- * Entities for the counters of a rate limit, which prefer a loss to a wait. Where a majority has failed, they go on at once from the
- * newest copy. They report no diagnostics about losses or waits.
+ * Entities for the counters of a rate limit, which prefer availability to consistency. Without a quorum, they continue at once
+ * from the newest replica. They report no diagnostics about losses or waits.
  */
-export const createLossyEntities: typeof createEntities = (gossip, type, options) =>
-  open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true })
+export const createLossyEntities = <S, C extends Commands<S>>(
+  gossip: Gossip,
+  type: string,
+  options: BaseEntitiesOptions<S, C>,
+): Entities<S, C> => open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true })
 
-const open = <S, C>(gossip: Gossip, type: string, settings: Settings): Entities<S, C> => {
+const open = <S, C, V>(gossip: Gossip, type: string, settings: Settings): Entities<S, C, V> => {
   const node = new EntityNode(gossip, type, settings)
   const { context, dispatcher, reader, closed$ } = node
   const close = (): Promise<void> => {
     node.close()
     return closed$.forEach(() => undefined)
   }
-  const entities: Entities<unknown, Commands<unknown>> = {
-    dispatch: (id, name, input) => dispatcher.dispatch(id, name, input),
+  const entities: Omit<Entities<unknown, unknown>, 'dispatch'> & Pick<typeof dispatcher, 'dispatch'> = {
+    dispatch: (id, name, input, options) => dispatcher.dispatch(id, name, input, options),
     read: (id) => reader.read(id),
     state$: (id) => reader.state$(id),
     ids: () => reader.ids(),
@@ -60,5 +78,5 @@ const open = <S, C>(gossip: Gossip, type: string, settings: Settings): Entities<
     close,
     [Symbol.asyncDispose]: close,
   }
-  return entities as Entities<S, C>
+  return entities as Entities<S, C, V>
 }

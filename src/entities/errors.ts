@@ -1,3 +1,4 @@
+import type { SchemaIssue } from '../api/schema.js'
 import type { Json } from '../index.js'
 import { CallError, type CallErrorCode, type RemoteError } from '../lib/call-error.js'
 
@@ -24,9 +25,16 @@ export class Refusal extends Error {
 export class EntityError extends CallError<Exclude<CallErrorCode, 'INCOMPATIBLE' | 'TIMEOUT'>> {
   /** The entity of the call. `undefined` for `ids`. */
   readonly id: string | undefined
+  /** For `INVALID_INPUT`: the first 100 issues that a Standard Schema has found, or else one issue with the reason. Otherwise empty. */
+  readonly issues: readonly SchemaIssue[]
 
-  constructor(message: string, facts: Pick<EntityError, 'code' | 'id'>, cause?: RemoteError) {
-    super(message, { ...facts, isRetrySafe: facts.code !== 'OUTCOME_UNKNOWN' }, cause)
+  constructor(
+    message: string,
+    facts: Pick<EntityError, 'code' | 'id' | 'isRetrySafe' | 'issues'>,
+    cause?: RemoteError,
+  ) {
+    super(message, facts, cause)
     this.id = facts.id
+    this.issues = facts.issues
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Entities: state that lives on one process for each id, changes by commands, and moves when processes come and go.
+ * Entities are virtual actors: each id has a state that one process owns and changes by commands. They are sharded across the cluster.
  *
  * @see docs/guides/entities.md
  * @module
@@ -7,4 +7,18 @@
 export { createEntities } from './create-entities.js'
 export { EntityError, Refusal } from './errors.js'
 export { replicatedMemory, type ReplicatedMemory, type ReplicatedMemoryOptions } from './replicated-memory.js'
-export type * from './types.js'
+export type { SchemaIssue } from '../api/schema.js'
+export type { EntitiesOptions } from './checked-options.js'
+export type {
+  CommandContext,
+  Commands,
+  Dispatch,
+  DispatchOptions,
+  Entities,
+  BaseEntitiesOptions,
+  EntityEvent,
+  EventContext,
+  EventHandlers,
+  EventOf,
+  Outcome,
+} from './types.js'

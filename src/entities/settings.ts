@@ -17,14 +17,14 @@ import { reasonOf, show } from '../lib/show.js'
 import { toJsonString } from './runtime/json-string.js'
 import { aStore, type Store } from '../storage/store.js'
 import { isReplicatedMemory, replicatedMemory } from './replicated-memory.js'
-import type { Commands, EntitiesOptions, EntityEvent, EventContext } from './types.js'
+import type { Commands, BaseEntitiesOptions, EntityEvent, EventContext } from './types.js'
 
-export type AnyOptions = EntitiesOptions<unknown>
+export type AnyOptions = BaseEntitiesOptions<unknown>
 
 type Timer = (state: unknown) => unknown
 type Handler = (event: EntityEvent, context: EventContext) => Awaitable<unknown>
 
-/** The options with their defaults. {@link EntitiesOptions} explains them. */
+/** The options with their defaults. {@link BaseEntitiesOptions} explains them. */
 export interface Settings {
   readonly initialJson: string
   readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
@@ -39,9 +39,12 @@ export interface Settings {
   readonly quorumTimeoutMs: number
   readonly waitForBackup: boolean
   readonly showStates: boolean
-  /** Whether the entities prefer a loss to a wait: see `createLossyEntities`. */
+  /** Whether the entities prefer availability to consistency: see `createLossyEntities`. */
   readonly isLossy: boolean
 }
+
+/** The replicated backend keeps its deduplication records for twice this maximum. */
+export const aTimeout = numberIn(1, 300_000)
 
 const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
 
@@ -58,19 +61,20 @@ export const settingsOf = (options: AnyOptions): Settings => {
     timers: anObject,
     onEvent: anObject,
     migrate: aFunction,
-    schemas: anObject,
+    schema: anObject,
     store: anything,
     role: aText,
     idleMs: numberIn(1),
-    timeoutMs: numberIn(1, 300_000),
+    timeoutMs: aTimeout,
     showStates: aFlag,
+    delaysReady: aFlag,
   })
   checkValue('option "store"', options.store, aBackend)
   checkValue('option "commands"', options.commands, anObject)
   const functions = tableOf<Commands<unknown>[string]>('commands', options.commands, aFunction)
-  const schemas = tableOf<Schema[string]>('schemas', options.schemas, aSchema)
+  const schemas = tableOf<Schema[string]>('schema', options.schema, aSchema)
   const timers = tableOf<Timer>('timers', options.timers, aFunction)
-  checkNames('schemas', schemas, functions)
+  checkNames('schema', schemas, functions)
   checkNames('timers', timers, functions)
   const codecOf = (schema: Schema[string] | undefined) => (schema === undefined ? anyValue : valueCodecOf(schema))
   const store = isReplicatedMemory(options.store) ? undefined : options.store

@@ -1,19 +1,20 @@
 import type { Observable } from 'rxjs'
-import type { Schema, StandardSchema } from '../api/schema.js'
+import type { Schema, TypeOf } from '../api/schema.js'
 import type { PeerName } from '../index.js'
 import type { Awaitable } from '../lib/awaited.js'
 import type { Store } from '../storage/store.js'
 import type { ReplicatedMemory } from './replicated-memory.js'
 
-/** Something that a command wants done outside the entity, as JSON. `kind` selects its handler. */
+/** A side effect that a command requests, as JSON. It is committed to the entity's outbox. `kind` selects its handler. */
 export interface EntityEvent {
-  /** Any text. The empty one is named so that TypeScript infers a literal type for each kind. */
+  /** Any string. The type names the empty string so that TypeScript infers a literal type for each kind. */
   readonly kind: '' | (string & {})
 }
 
 /**
- * What a command does, all of it or nothing. The state, the reply and the list of events are JSON of at most 1 MiB each. An entity
- * begins to exist when a command returns `state`, or changes the state that it got. A command that does nothing returns `{}`.
+ * The result of a command, which is committed atomically. The state, the reply and the list of events are JSON of at most 1 MiB
+ * each. An entity is created when a command returns `state`, or changes the state that it got. A command that does nothing returns
+ * `{}`.
  */
 export interface Outcome<S> {
   /** The new state. Without it, the entity keeps the state that the command got, with any changes that the command has made to it. */
@@ -45,26 +46,42 @@ export interface EventContext {
  *
  * @example const commands = { add: (count, by: number) => ({ state: count + by }) } satisfies Commands<number>
  */
-export type Commands<S> = Record<
+export type Commands<S, V = NoSchema> = Record<
   string,
   // A method, so that each command may narrow the type of its input.
   { run(state: S, input: unknown, context: CommandContext): Outcome<S> }['run']
->
+> & {
+  readonly [Name in keyof V]: (state: S, input: TypeOf<V[Name], 'output'>, context: CommandContext) => Outcome<S>
+}
 
-/** The arguments of `dispatch` after the name of a command. */
-export type InputOf<Command> = Command extends (state: never, ...rest: infer Rest) => unknown
-  ? Rest extends []
-    ? []
-    : undefined extends Rest[0]
-      ? [input?: Rest[0]]
-      : [input: Rest[0]]
-  : never
+export type NoSchema = Record<never, never>
 
-type OutcomeOf<Command> = Command extends (...all: never) => infer O ? O : never
+type InputOf<Command> = Command extends (state: never, ...rest: infer Rest) => unknown ? Rest[0] : never
+
+/** The last argument of `dispatch`. */
+export interface DispatchOptions {
+  /** Stops the wait. The call rejects with `ABORTED`, or with `OUTCOME_UNKNOWN` if the command was sent already. */
+  readonly signal?: AbortSignal | undefined
+  /** Replaces the `timeoutMs` of the entities for this call. At most 5 minutes. */
+  readonly timeoutMs?: number | undefined
+}
+
+type DispatchArguments<Input> = undefined extends Input
+  ? [input?: Input, options?: DispatchOptions]
+  : [input: Input, options?: DispatchOptions]
+
+/** The type of {@link Entities.dispatch} for the commands `C` and the schema `V`. */
+export type Dispatch<C, V = NoSchema> = <Name extends keyof C & string>(
+  id: string,
+  name: Name,
+  ...rest: DispatchArguments<Name extends keyof V ? TypeOf<V[Name], 'input'> : InputOf<C[Name]>>
+) => Promise<ReplyOf<C[Name]>>
+
+export type OutcomeOf<Command> = Command extends (...all: never) => infer O ? O : never
 type PartOf<O, Key> = O extends unknown ? (Key extends keyof O ? O[Key] : undefined) : never
 
 /** What `dispatch` resolves with. */
-export type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
+type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
 
 /** The events that the commands can emit. */
 export type EventOf<C> = Extract<PartOf<OutcomeOf<C[keyof C]>, 'events'>, readonly EntityEvent[]>[number]
@@ -78,18 +95,21 @@ export type EventHandlers<E extends EntityEvent> = {
 } & { readonly [kind: string]: (event: never, context: EventContext) => Awaitable<unknown> }
 
 /** For a command without an input: when it runs by itself, in Unix ms. `null` or `undefined` mean never. */
-export type Timers<S, C> = {
-  readonly [Name in keyof C as [] extends InputOf<C[Name]> ? Name : never]?: (state: S) => number | null | undefined
+type Timers<S, C> = {
+  readonly [Name in keyof C as undefined extends InputOf<C[Name]> ? Name : never]?: (
+    state: S,
+  ) => number | null | undefined
 }
 
-/** An io-ts codec or a Standard Schema validator whose output is a `T`. */
-export type SchemaOf<T> = StandardSchema<T> | (Schema[string] & { readonly _A: T })
-
-/** How the entities of one type behave. */
-export interface EntitiesOptions<S, C = Commands<S>> {
-  /** The state that the first command of an entity gets. */
+/** How the entities of one type behave. To annotate options, use `EntitiesOptions`, which adds checks to these. */
+export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
+  /**
+   * The state that the first command of an entity gets. It determines the type of the state, so name that type with `as`.
+   *
+   * @example initial: { status: 'new' } as Order
+   */
   readonly initial: S
-  readonly commands: C & Commands<S>
+  readonly commands: C & Commands<S, NoInfer<V>>
   /**
    * Commands that run by themselves, at a time that follows from the state. Such a command must end its timer, or move it to a later
    * time. A due timer runs before each later command or read. If it fails, it is reported and tried again, and commands pass it.
@@ -108,38 +128,48 @@ export interface EntitiesOptions<S, C = Commands<S>> {
    * and the states of newer releases, so it must be pure and keep unknown fields. It causes no write.
    */
   readonly migrate?: ((stored: NoInfer<S>) => NoInfer<S>) | undefined
-  /** Checks the input of a command, on the caller and on the owner. A transform must keep the type of the input. */
-  readonly schemas?: NoInfer<{ readonly [Name in keyof C]?: SchemaOf<InputOf<C[Name]>[number]> }> | undefined
   /**
-   * A database that confirms each command in place of a backup. The entities then survive every fault of processes, network and clocks.
-   * All processes must have a store, or none. It excludes `quorumTimeoutMs` and `waitForBackup`.
+   * A Standard Schema validator, such as Zod's, or an io-ts codec for the input of each command that needs one. It runs on the
+   * caller and on the owner. `dispatch` takes the validator's input type, and the command gets its output type.
+   */
+  readonly schema?: (V & Schema) | undefined
+  /**
+   * Where commands are committed. With a database, such as `postgresStore(pool)`, the entities survive every fault of processes,
+   * network and clocks. The experimental `replicatedMemory()` needs no database. A deploy cannot switch between the two.
    *
    * @see docs/guides/database.md
    */
   readonly store: Store | ReplicatedMemory
   /**
-   * This node holds entities only if it has this role. It can dispatch and subscribe in any case. By default, all nodes except tools
-   * hold them. A deploy may change this option.
+   * This node hosts entities only if it has this role. It can dispatch and subscribe in any case. By default, all nodes except tools
+   * host them. A deploy may change this option.
    */
   readonly role?: string | undefined
   /**
    * An entity without a command for this long is deleted, unless it has a subscriber, a timer or an undelivered event. By default,
-   * entities stay. With a store, it only leaves the memory of its owner, by default after 5 minutes.
+   * entities stay. With a database, it only leaves the memory of its owner, by default after 5 minutes.
    */
   readonly idleMs?: number | undefined
   /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
   readonly timeoutMs?: number | undefined
   /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
   readonly showStates?: boolean | undefined
+  /**
+   * Whether the node becomes ready only after these entities are ready. It applies to entities that are created before `start`, or while
+   * the node still waits for other work. Default `true`.
+   */
+  readonly delaysReady?: boolean | undefined
 }
 
 /**
- * The entities of one type, with the state `S` and the commands `C`. Each committed command is applied once, and all nodes see one order
- * of the commands of an entity. An id has 1 to 1,000 characters and at most 2,000 bytes, without NUL or a lone surrogate.
+ * The entities (virtual actors) of one type, with the state `S`, the commands `C` and the schema `V`. An id has 1 to 1,000
+ * characters and at most 2,000 bytes, without NUL or a lone surrogate.
  *
- * Without a store, that ends when both copies of an entity are lost, or a partition outlasts `quorumTimeoutMs`. `diagnostics$` of the node reports both.
+ * Each committed command is applied once, and all nodes see an entity's commands in the same order. With `replicatedMemory`, this
+ * guarantee ends when the owner and the backup are both lost, or a partition outlasts `quorumTimeoutMs`. The node reports both
+ * cases.
  */
-export interface Entities<S, C> extends AsyncDisposable {
+export interface Entities<S, C, V = NoSchema> extends AsyncDisposable {
   /**
    * Runs a command on the owner of an entity, and resolves with the reply once the outcome is committed. While the entity moves, the
    * command waits. The commands of one node for one entity keep their order. Each call is a new command: to make a repetition safe, give
@@ -149,24 +179,25 @@ export interface Entities<S, C> extends AsyncDisposable {
    *
    * @example const seat = await rooms.dispatch('lobby', 'enter', user)
    */
-  dispatch<Name extends keyof C & string>(id: string, name: Name, ...input: InputOf<C[Name]>): Promise<ReplyOf<C[Name]>>
+  readonly dispatch: Dispatch<C, V>
   /**
    * The frozen state of an entity, with each command that was committed before this call. It is `undefined` if the entity does not
    * exist. Rejects with an `EntityError`.
    */
   read(id: string): Promise<S | undefined>
   /**
-   * What `read` gives, and then its changes, with `initial` while the entity does not exist. It continues when the entity moves. It may
-   * skip states, and never goes back unless a loss was reported. It waits without a timeout, completes on `close`, and errors for an invalid id or if `migrate` throws.
+   * Emits what `read` returns, and then each change, also across failovers. It emits `undefined` while the entity does not exist. It
+   * may skip states, and never goes back unless a loss was reported. It waits without a timeout, completes on `close`, and errors
+   * for an invalid id or if `migrate` throws.
    */
-  state$(id: string): Observable<S>
+  state$(id: string): Observable<S | undefined>
   /**
    * Each entity that exists throughout the iteration, once, in no particular order. Others may appear, too. Throws an `EntityError`.
    *
    * @example for await (const id of games.ids()) console.log(await games.read(id))
    */
   ids(): AsyncIterable<string>
-  /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can hold entities. Throws for an invalid id. */
+  /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can host entities. Throws for an invalid id. */
   owner(id: string): PeerName | undefined
   /** Resolves when the node has joined, and its peers know that it has these entities. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>

@@ -83,7 +83,7 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
     const tills = both(nodes, (gossip) =>
       createEntities(gossip, 'till', {
         store: replicatedMemory(),
-        schemas: { add: schema },
+        schema: { add: schema },
         initial: 0,
         commands: { add: (_, amount: number) => ({ reply: amount }) },
       }),

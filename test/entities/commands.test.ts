@@ -109,7 +109,7 @@ describe('a command that is refused changes nothing, and the commands around it 
       store: replicatedMemory(),
       initial: [] as unknown[],
       commands: { act: (list, action: string) => actions[action]!(list) as object },
-      schemas: { act: z.string() },
+      schema: { act: z.string() },
     })
     const commands = ['add', command, 'add'].map((one) =>
       lists.dispatch('x', 'act', one as string).catch((error: unknown) => error),
@@ -134,7 +134,7 @@ test('state$ works in a marble test, and continues when the entity moves', () =>
   const add = () => void fleet.on('c').dispatch('x', 'add', 1)
   withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
     timeline('-+a+b+', { '+': add, a: () => cluster.leave('a'), b: () => cluster.leave('b') })
-    expectStream(fleet.on('c').state$('x')).toBe('01-2-3', { 0: 0, 1: 1, 2: 2, 3: 3 })
+    expectStream(fleet.on('c').state$('x')).toBe('01-2-3', { 0: undefined, 1: 1, 2: 2, 3: 3 })
   })
 })
 
@@ -145,7 +145,7 @@ test('createEntities refuses invalid options and a second creation, and close ma
     { commands: undefined },
     { commands: { add: 1 } },
     { timers: { end: () => null } },
-    { schemas: { end: z.string() } },
+    { schema: { end: z.string() } },
     { onEvent: { won: 1 } },
     { initial: new Map() },
     { idleMs: 0 },

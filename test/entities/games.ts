@@ -35,7 +35,7 @@ export type GameOptions = Partial<EntitiesOptions<Game, typeof commands>>
 export class Games extends SimulatedDeployment<Entities<Game, typeof commands>, GameOptions> {
   constructor(options: GameOptions, hosts = ['a', 'b', 'c']) {
     const timers = { finish: ({ endsAtMs }: Game) => endsAtMs }
-    const common = { store: replicatedMemory(), initial, commands, timers, ...options }
+    const common = { store: replicatedMemory(), initial, commands, timers, onEvent: undefined, ...options }
     super(({ gossip, config }) => createEntities(gossip, 'game', { ...common, ...config }), { link: { latencyMs: 1 } })
     this.startAll(hosts, 2000)
   }

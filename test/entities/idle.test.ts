@@ -19,7 +19,7 @@ test('state$ does not go back if it begins while its entity is being deleted [sl
     fleet
       .on('a')
       .state$(id)
-      .subscribe((count) => counts.push(count))
+      .subscribe((count = 0) => counts.push(count))
     await fleet.cluster.advanceByAsync(90)
   }
   await fleet.cluster.advanceByAsync(1000)

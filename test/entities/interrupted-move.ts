@@ -47,7 +47,7 @@ export const interruptMove = async ({
         fleet
           .on(host)
           .state$(id)
-          .subscribe((count) => count < least && broken.add('state$ emitted an old state'))
+          .subscribe((count = 0) => count < least && broken.add('state$ emitted an old state'))
       }
   }
 

@@ -33,8 +33,8 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
       await games.settle(games.latest.dispatch(id, 'note', 'sëcret'))
       const report = await reportOf(games, 'a', id)
       const owner = games.latest.owner(id)
-      expect(report).toMatchObject({ owner, holding: { holder: owner, isServing: true }, queues: [], silent: [] })
-      expect(report.holding?.contents).toEqual({ stateBytes: 35, state: null, timers: [], events: null })
+      expect(report).toMatchObject({ owner, replica: { node: owner, isServing: true }, queues: [], unresponsive: [] })
+      expect(report.replica?.contents).toEqual({ stateBytes: 35, state: null, timers: [], events: null })
       expect(findingsOf(report).filter(({ isProblem }) => isProblem)).toEqual([])
     }
   })
@@ -42,7 +42,7 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
   it('shows the state with showStates, and creates no entity', async () => {
     const games = new Games({ ...optionsOf(), showStates: true })
     await games.settle(games.latest.dispatch('17', 'note', 'hello'))
-    expect((await reportOf(games, 'a', '17')).holding?.contents?.state).toBe('{"log":["hello"],"endsAtMs":null}')
+    expect((await reportOf(games, 'a', '17')).replica?.contents?.state).toBe('{"log":["hello"],"endsAtMs":null}')
     expect((await findingsOn(games, 'a', '18')).State).toBe('none, so the entity does not exist')
     expect(await games.ids()).toEqual(['17'])
   })
@@ -68,7 +68,7 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
     for (const line of ['second', 'third']) void games.on(other).dispatch('17', 'note', line)
     await games.cluster.advanceByAsync(1000)
     const report = await reportOf(games, one, '17')
-    expect(report.silent).toEqual([nameOf(owner)])
+    expect(report.unresponsive).toEqual([nameOf(owner)])
     expect(report.queues).toMatchObject([{ caller: nameOf(other), count: 2, others: 0, oldest: { name: 'note' } }])
     expect(findingsOf(report).filter(({ isProblem }) => isProblem)).toMatchObject([
       { label: 'Owner', text: expect.stringContaining('which does not answer') as string },
@@ -82,11 +82,11 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
     expect((await findingsOn(games, 'a', '17')).Owner).toMatch(/^! none, .* "role"/)
   })
 
-  it('ends with the entities, and does not take a member without them for silent [slow]', async () => {
+  it('ends with the entities, and does not take a member without them for unresponsive [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(games.on('a').close())
     expect(registryOf(games.cluster.gossip('a')).lookUps.size).toBe(0)
-    expect((await reportOf(games, 'b', '17')).silent).toEqual([])
+    expect((await reportOf(games, 'b', '17')).unresponsive).toEqual([])
   })
 })
 

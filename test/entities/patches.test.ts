@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../src/entities/runtime/patches.js'
-import { backends, Games } from './games.js'
+import { backends, Games, initial } from './games.js'
 
 /** Lines repeat, and have characters that take two code units, so that matches are ambiguous and may split a pair. */
 const line = fc
@@ -57,7 +57,7 @@ test.each(backends)(
       games
         .on('abc'[i % 3]!)
         .state$('x')
-        .subscribe(({ log }) => lengths.push(log.length))
+        .subscribe(({ log } = initial) => lengths.push(log.length))
     await games.cluster.advanceByAsync(100)
     const sentBytes = () =>
       games.cluster.names.reduce((sum, host) => sum + games.cluster.gossip(host).traffic.sent.bytes, 0)

@@ -9,7 +9,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
   test('only a command creates an entity, and a deletion ends it for read, state$ and ids', async () => {
     const games = new Games(optionsOf())
     const seen: string[] = []
-    games.latest.state$('x').subscribe(({ log }) => seen.push(log.join()))
+    games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.join()))
     const look = async () => [await games.logOf('x'), await games.ids()]
     expect(await look()).toEqual([undefined, []])
     await games.settle(games.on('a').dispatch('x', 'note', 'one'))
@@ -50,7 +50,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
     games
       .on(reader)
       .state$('x')
-      .subscribe((game) => early.push(game))
+      .subscribe((game = initial) => early.push(game))
     await games.cluster.advanceByAsync(100)
     games.cluster.pause(reader)
     await games.settle(games.on(owner).dispatch('x', 'note', 'one'))

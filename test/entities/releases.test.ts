@@ -33,7 +33,7 @@ describe.each(backends)('releases of entities $backend', ({ optionsOf }) => {
     const news = jest.fn()
     const seen: string[] = []
     await games.deploy('new', { onEvent: { news } })
-    games.latest.state$('x').subscribe(({ log }) => seen.push(log.join()))
+    games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.join()))
     await games.cluster.advanceByAsync(30_000)
     expect([seen.at(-1), news.mock.calls[0]]).toMatchObject(['old,finished', [{ text: 'won' }, { id: 'x' }]])
   })

@@ -1,4 +1,4 @@
-import { commands, backends, type Game, Games } from './games.js'
+import { commands, backends, type Game, Games, initial } from './games.js'
 
 describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
   test('a timer fires by itself at its time, once, and a command can move or end it', async () => {
@@ -7,7 +7,7 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
     const startMs = games.cluster.scheduler.now()
     for (const id of ['kept', 'moved', 'removed']) {
       const states$ = games.latest.state$(id)
-      states$.subscribe(({ log }) => log.length > 0 && ended.set(id, games.cluster.scheduler.now() - startMs))
+      states$.subscribe(({ log } = initial) => log.length > 0 && ended.set(id, games.cluster.scheduler.now() - startMs))
       void games.latest.dispatch(id, 'start', 1000)
     }
     void games.latest.dispatch('moved', 'start', 3000)
@@ -54,7 +54,7 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
     }
     const games = new Games({ ...optionsOf(), commands: { ...commands, finish: finish as typeof commands.finish } })
     const seen: string[] = []
-    games.latest.state$('x').subscribe(({ log }) => seen.push(log.join()))
+    games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.join()))
     await games.settle(games.latest.dispatch('x', 'start', 100))
     await games.cluster.advanceByAsync(200)
     await games.settle(games.latest.dispatch('x', 'note', 'passed'))

@@ -1,5 +1,5 @@
 import type * as Patches from '../../src/entities/runtime/patches.js'
-import { backends, Games } from './games.js'
+import { backends, Games, initial } from './games.js'
 
 /** For each of the next patches that arrive, whether the receiver has another state than the sender thinks. */
 const mockMisfits: boolean[] = []
@@ -17,7 +17,7 @@ test.each(backends)('entities $backend recover from a patch that does not fit it
   const games = new Games(optionsOf())
   const seen: string[] = []
   await games.settle(games.latest.dispatch('x', 'note', 'x'.repeat(2000)))
-  games.latest.state$('x').subscribe(({ log }) => seen.push(log.slice(1).join()))
+  games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.slice(1).join()))
   // A backup gets a patch first, and the subscriber second.
   for (const [line, misfits] of Object.entries({ a: [true], b: [false, true], c: [false] })) {
     await games.cluster.advanceByAsync(1500)

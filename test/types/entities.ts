@@ -1,7 +1,8 @@
 // Compiled by `npm run typecheck`, never run: the commands of entities type their inputs, replies, timers and events.
-import { createGossip } from 'grapevine-rx'
+import { createGossip, type Json } from 'grapevine-rx'
 import { type Commands, createEntities, type Entities, replicatedMemory } from 'grapevine-rx/entities'
 import * as t from 'io-ts'
+import type { Observable } from 'rxjs'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
@@ -23,7 +24,7 @@ export const games = createEntities(gossip, 'game', {
     finish: (game) => ({ state: { ...game, endsAtMs: null }, events: [{ kind: 'won', player: game.players[0] }] }),
     remove: () => ({ delete: true }),
   },
-  schemas: { join: z.string() },
+  schema: { join: z.string() },
   timers: { finish: (game) => game.endsAtMs },
   onEvent: { started: () => undefined, won: ({ player }, { key }) => Promise.resolve(player?.concat(key)) },
   migrate: (stored) => ({ ...initial, ...stored }),
@@ -37,14 +38,23 @@ const commands = {
   add: (count, by: number) => ({ state: count + by, events: [{ kind: 'added', by }] }),
   reset: () => ({ state: 0 }),
 } satisfies Commands<number>
-export const counters = createEntities(gossip, 'counter', { store, initial: 0, commands, schemas: { add: t.number } })
+export const counters = createEntities(gossip, 'counter', {
+  store,
+  initial: 0,
+  commands,
+  schema: { add: t.number },
+  onEvent: undefined,
+})
 
 export type Checks = [
   Expect<Equal<typeof seat, Promise<number>>>,
   Expect<Equal<typeof nothing, Promise<undefined>>>,
   Expect<Equal<typeof state, Promise<Game | undefined>>>,
-  Expect<Equal<typeof counters, Entities<number, typeof commands>>>,
+  Expect<Equal<typeof counters, Entities<number, typeof commands, { add: t.NumberC }>>>,
 ]
+
+const counter = { store, initial: 0, commands, onEvent: undefined }
+createEntities(gossip, 'x', counter)
 
 // A handler may ship one release before its events.
 createEntities(gossip, 'x', {
@@ -69,12 +79,65 @@ createEntities(gossip, 'x', { store, initial: 0, commands: { add: (count) => cou
 // @ts-expect-error -- a command is synchronous
 createEntities(gossip, 'x', { store, initial: 0, commands: { add: () => Promise.resolve({}) } })
 // @ts-expect-error -- a timer cannot give its command an input
-createEntities(gossip, 'x', { store, initial: 0, commands, timers: { add: () => null } })
+createEntities(gossip, 'x', { ...counter, timers: { add: () => null } })
 // @ts-expect-error -- a timer is a time
-createEntities(gossip, 'x', { store, initial: 0, commands, timers: { reset: () => new Date() } })
+createEntities(gossip, 'x', { ...counter, timers: { reset: () => new Date() } })
 // @ts-expect-error -- an event lacks its handler
 createEntities(gossip, 'x', { store, initial: 0, commands, onEvent: { aded: () => undefined } })
 // @ts-expect-error -- the schema gives another type than the command takes
-createEntities(gossip, 'x', { store, initial: 0, commands, schemas: { add: z.string() } })
+createEntities(gossip, 'x', { ...counter, schema: { add: z.string() } })
 // @ts-expect-error -- a migration is synchronous
-createEntities(gossip, 'x', { store, initial: 0, commands, migrate: (stored) => Promise.resolve(stored) })
+createEntities(gossip, 'x', { ...counter, migrate: (stored) => Promise.resolve(stored) })
+// @ts-expect-error -- the store is missing
+createEntities(gossip, 'x', { initial: 0, commands: {} })
+// @ts-expect-error -- all handlers are missing
+createEntities(gossip, 'x', { store, initial: 0, commands })
+// @ts-expect-error -- the same for a command whose types are inferred
+createEntities(gossip, 'x', { store, initial: 0, commands: { add: (n) => ({ events: [{ kind: 'added', n }] }) } })
+// @ts-expect-error -- the property is called "events"
+createEntities(gossip, 'x', { store, initial: 0, commands: { add: (state) => ({ state, event: [{ kind: 'a' }] }) } })
+// @ts-expect-error -- a Date is not JSON
+createEntities(gossip, 'x', { store, initial: { items: [] as { at: Date | null }[] }, commands: {} })
+// @ts-expect-error -- the schema names no command
+createEntities(gossip, 'x', { ...counter, schema: { ad: z.number() } })
+// @ts-expect-error -- there is no such option
+createEntities(gossip, 'x', { ...counter, idle: 1 })
+
+// Recursive, unknown, optional and branded parts are valid in a state.
+declare const tree: { data: Json; more?: unknown; id: string & { brand: 'id' }; children: (typeof tree)[] }
+createEntities(gossip, 'x', { store, initial: tree, commands: {} })
+
+// `as` keeps a union whole, and a schema types the input on both sides.
+type Order = { status: 'new' } | { status: 'paid'; cents: number }
+const schema = { pay: z.object({ cents: z.string().transform(Number), tip: z.number().default(0) }) }
+const orders = createEntities(gossip, 'order', {
+  store,
+  initial: { status: 'new' } as Order,
+  schema,
+  commands: {
+    pay: (_, { cents, tip }) => ({ state: { status: 'paid', cents }, reply: cents + tip }),
+    refund: (order) => (order.status === 'paid' ? { state: { status: 'new' }, reply: order.cents } : {}),
+  },
+})
+export const total = orders.dispatch('1', 'pay', { cents: '5' }, { timeoutMs: 100 })
+export const refund = orders.dispatch('1', 'refund', undefined, { signal: AbortSignal.abort() })
+export const order$ = orders.state$('1')
+// @ts-expect-error -- the caller passes the input of the schema, not its output
+void orders.dispatch('1', 'pay', { cents: 5 })
+
+const orderCommands = { pay: (_, { cents }) => ({ state: { status: 'paid', cents } }) } satisfies Commands<
+  Order,
+  typeof schema
+>
+export const named: Entities<Order, typeof orderCommands, typeof schema> = createEntities(gossip, 'order', {
+  store,
+  initial: { status: 'new' } as Order,
+  schema,
+  commands: orderCommands,
+})
+
+export type OrderChecks = [
+  Expect<Equal<typeof total, Promise<number>>>,
+  Expect<Equal<typeof refund, Promise<number | undefined>>>,
+  Expect<Equal<typeof order$, Observable<Order | undefined>>>,
+]

@@ -3,7 +3,7 @@ import { InjectEntities, PresenceService } from 'grapevine-rx/nestjs'
 import { randomUUID } from 'node:crypto'
 import { combineLatest, map, using } from 'rxjs'
 import { z } from 'zod'
-import type { Auctions } from './auction.js'
+import { auctionRules, type Auctions } from './auction.js'
 import type { Inboxes } from './inbox.js'
 
 /** Take the user from your login instead. */
@@ -49,7 +49,9 @@ export class AuctionController {
   watch(@Param('id') id: string, @Query('user') user: unknown) {
     const name = User.parse(user)
     const view$ = combineLatest([this.auctions.state$(id), this.presence.list$(id)]).pipe(
-      map(([auction, viewers]) => ({ data: { ...auction, viewers: [...viewers].map((viewer) => viewer.id) } })),
+      map(([auction = auctionRules.initial, viewers]) => ({
+        data: { ...auction, viewers: [...viewers].map((viewer) => viewer.id) },
+      })),
     )
     return using(
       () => this.presence.track(id, name, {}),
@@ -59,6 +61,6 @@ export class AuctionController {
 
   @Sse('inbox')
   inbox(@Query('user') user: unknown) {
-    return this.inboxes.state$(User.parse(user)).pipe(map((messages) => ({ data: { messages } })))
+    return this.inboxes.state$(User.parse(user)).pipe(map((messages = []) => ({ data: { messages } })))
   }
 }

@@ -34,9 +34,9 @@ const whyNoReport = (type: string, types: readonly string[]): string => {
 }
 
 const textOf = (report: EntityReport): string => {
-  const { type, id, shard, source, holding } = report
+  const { type, id, shard, source, replica } = report
   const rows = findingsOf(report).map(({ label, text, isProblem }) => [`${isProblem ? '!' : ' '} ${label}`, text])
-  const state = holding?.contents?.state ?? []
+  const state = replica?.contents?.state ?? []
   return [`${type} ${id} is in shard ${shard}, says ${source}.`, ...columns(rows)]
     .concat(state)
     .map(printable)

@@ -10,14 +10,14 @@ export interface CommandTotals {
   durationMs: number
 }
 
-/** Stands for each name that is no command. Such names may come from clients, and must not become labels of a metric. */
+/** Replaces each unknown command name. Such names may come from clients, and would give a metric unbounded cardinality. */
 const unknownName = '(unknown)'
 
 /** Counts and times the commands that one node dispatches for one type of entities. */
 export class CommandCounter {
   readonly byName = new Map<string, CommandTotals>([[unknownName, noTotals()]])
 
-  /** Each count exists before its first command, because a metric that appears with its first event hides that event. */
+  /** Starts the counters at zero. A rate over a time series misses the first event if the series begins with it. */
   expect(names: Iterable<string>): void {
     for (const name of names) if (!this.byName.has(name)) this.byName.set(name, noTotals())
   }

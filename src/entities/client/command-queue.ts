@@ -3,73 +3,73 @@ import type { EntitiesContext } from '../context.js'
 import type { Failure, Result } from '../runtime/commands.js'
 import { type Answer, fullLength } from '../cluster/rpcs.js'
 import { nameOf, type Process } from '../cluster/replica-set.js'
+import { overloaded } from './failures.js'
 
 /** A call of `dispatch` that has no result yet. */
-export interface Command {
+export interface PendingCommand {
   /** Its encoded `Call`. */
   readonly json: string
-  readonly queue: CommandQueue
-  /** By the scheduler. */
-  readonly deadlineMs: number
+  /** The time of the call, by the scheduler. */
+  readonly startMs: number
+  readonly timeoutMs: number
   /** Is called once. */
   readonly settle: (result: Result) => void
   /** Whether an owner may have applied it, or still may. */
   mayHaveRun: boolean
 }
 
-/** A batch on the caller's side. */
+/** A batch that the client has sent, and whose results it still needs. */
 export interface OpenBatch {
   readonly number: number
-  readonly commands: readonly Command[]
-  /** The characters of its commands. */
+  readonly commands: readonly PendingCommand[]
+  /** The total length of its commands, in characters. */
   readonly length: number
   /** Whether it had no room for all waiting commands. */
   readonly isFull: boolean
   /** Whether an earlier attempt may have been applied, or still may be. */
   isInDoubt: boolean
-  /** The owners that have ended or vanished while they had it. */
+  /** The owners that have crashed or become unreachable during an attempt. */
   readonly goneOwners: Set<Process>
 }
 
-/** With `failure`, the route knows why an attempt has failed. */
+/** `failure` is set if the route knows a lasting cause, such as an outage of the database. */
 export type BatchResponse = Answer<string> & { readonly failure?: Failure }
 
-/** Where the batches of a command queue go. */
+/** Finds the owner for a command queue, and sends batches to it. Each backend has its own route. */
 export interface Route {
-  /** The process for a first attempt. Without one, that attempt waits for `servingOwner$`, too. */
+  /** The target of a first attempt. If it is `undefined`, that attempt waits for `servingOwner$` as a retry does. */
   readonly owner: Process | undefined
-  /** Emits the process for a further attempt, once that attempt can succeed, and completes. */
+  /** Emits the target of a retry as soon as the retry can succeed, and completes. */
   servingOwner$(): Observable<Process>
-  /** The number of a new batch. It is higher than all before. */
+  /** Returns a rising sequence number, by which the owner deduplicates batches. */
   nextNumber(): number
-  /** Responds once, and not before it has returned. The response is the JSON of a `Result[]` for the first commands of the batch. */
+  /** Calls `respond` once, asynchronously. The response is the JSON of a `Result[]`, which may cover only a prefix of the batch. */
   send(owner: Process, batch: OpenBatch, respond: (answer: BatchResponse) => void): void
 }
 
-export const backlog: Failure = { code: 'OVERLOADED', cause: 'too many commands wait before it; it was not applied' }
-
 const maxBatchCommands = 500
-/** A command may crash the process that runs it, and must not go on to crash all others. */
+/** Limits the damage of a poison message, a command that crashes each process that runs it. */
 const maxGoneOwners = 2
-/** No command waits behind others for more than this share of the timeout. The rest is for a move, or a slower owner. */
+/** The share of the timeout that a command may spend in the queue. The rest is a reserve for a failover or a slower owner. */
 const maxBacklogShare = 1 / 3
 
 /**
- * The commands of this process for one shard, or with a store for one entity. One numbered batch is in flight at a time, so the owner
- * can recognize a repetition.
+ * The client's FIFO queue for one shard, or for one entity with the database backend. Only one numbered batch is in flight at a
+ * time, which keeps the commands in order and lets the owner deduplicate retries.
  *
- * A command queue is idle, has a batch in flight, or waits until its route names an owner that serves. It never sends commands to try its luck.
+ * After a failed attempt, the queue waits until its route has found a serving owner. A blind retry could leave commands in doubt
+ * that are now known not to have run.
  */
 export class CommandQueue {
   /** The commands without a result, in their order. */
-  readonly #commands = new Set<Command>()
+  readonly #commands = new Set<PendingCommand>()
   #isInFlight = false
   #waitForOwner = Subscription.EMPTY
-  /** A batch that an owner may have applied. Only its repetition can bring the results. */
-  #doubtful: OpenBatch | undefined
-  /** The time for each command in the last batch. It is 0 if that batch has left no backlog. */
+  /** A batch that an owner may have applied. It must be retried unchanged, so that the owner recognizes a duplicate. */
+  #batchInDoubt: OpenBatch | undefined
+  /** The time per command in the last batch, or 0 if that batch has left no backlog. */
   #lastMsPerCommand = 0
-  /** The pace at which the owner works off a backlog: the faster of the last two batches, so that a single pause does not count. */
+  /** An estimate of the owner's time per command. It is the lower of the last two measurements, so a single pause does not count. */
   #msPerCommand = 0
 
   /** @param becameIdle Is called when the command queue has neither a command nor a batch in flight any more. */
@@ -79,7 +79,7 @@ export class CommandQueue {
     private readonly becameIdle: () => void = () => undefined,
   ) {}
 
-  /** Whether a further command would be committed in time. */
+  /** The backpressure signal: whether the owner can work off the queue well within the timeout. */
   get hasRoom(): boolean {
     return this.#commands.size * this.#msPerCommand <= this.#maxBacklogMs
   }
@@ -88,18 +88,18 @@ export class CommandQueue {
     return maxBacklogShare * this.context.timeoutMs
   }
 
-  add(command: Command): void {
+  add(command: PendingCommand): void {
     this.#commands.add(command)
     if (!this.#isInFlight && this.#waitForOwner.closed) this.#sendToOwner()
   }
 
   /** Ends a command, unless it has ended before. */
-  settle(command: Command, result: Result): void {
+  settle(command: PendingCommand, result: Result): void {
     const isWaiting = this.#commands.delete(command)
     if (!isWaiting) return
     if (this.#commands.size === 0) this.#waitForOwner.unsubscribe()
     command.settle(result)
-    this.#noteIfIdle()
+    this.#notifyIfIdle()
   }
 
   #sendToOwner(): void {
@@ -115,16 +115,16 @@ export class CommandQueue {
   }
 
   #send(owner: Process): void {
-    if (!this.#doubtful?.commands.some((command) => this.#commands.has(command))) this.#doubtful = undefined
-    const batch = this.#doubtful ?? this.#nextBatch()
+    if (!this.#batchInDoubt?.commands.some((command) => this.#commands.has(command))) this.#batchInDoubt = undefined
+    const batch = this.#batchInDoubt ?? this.#nextBatch()
     for (const command of batch.commands) command.mayHaveRun = true
     const sentMs = this.context.scheduler.now()
     this.#isInFlight = true
-    this.route.send(owner, batch, (answer) => this.#takeAnswer(answer, batch, owner, sentMs))
+    this.route.send(owner, batch, (answer) => this.#handleAnswer(answer, batch, owner, sentMs))
   }
 
   #nextBatch(): OpenBatch {
-    const commands: Command[] = []
+    const commands: PendingCommand[] = []
     let length = 0
     for (const command of this.#commands) {
       commands.push(command)
@@ -135,17 +135,17 @@ export class CommandQueue {
     return { number: this.route.nextNumber(), commands, length, isFull, isInDoubt: false, goneOwners: new Set() }
   }
 
-  #takeAnswer(answer: BatchResponse, batch: OpenBatch, owner: Process, sentMs: number): void {
+  #handleAnswer(answer: BatchResponse, batch: OpenBatch, owner: Process, sentMs: number): void {
     this.#isInFlight = false
-    this.#noteIfIdle()
+    this.#notifyIfIdle()
     if (answer.kind === 'done') {
-      this.#takeResults(JSON.parse(answer.response) as readonly Result[], batch, sentMs)
-      if (!this.hasRoom) this.#refuseExcess()
+      this.#handleResults(JSON.parse(answer.response) as readonly Result[], batch, sentMs)
+      if (!this.hasRoom) this.#shedExcess()
       return this.#sendToOwner()
     }
     // A refusal proves that the batch has not run, unless an earlier attempt is in doubt.
     batch.isInDoubt ||= answer.kind !== 'refused'
-    if (batch.isInDoubt) this.#doubtful = batch
+    if (batch.isInDoubt) this.#batchInDoubt = batch
     else for (const command of batch.commands) command.mayHaveRun = false
     if (answer.kind === 'gone') batch.goneOwners.add(owner)
     if (batch.goneOwners.size === maxGoneOwners) this.#giveUp(batch)
@@ -153,9 +153,9 @@ export class CommandQueue {
     this.#sendWhenServed()
   }
 
-  #takeResults(results: readonly Result[], { commands, isFull }: OpenBatch, sentMs: number): void {
+  #handleResults(results: readonly Result[], { commands, isFull }: OpenBatch, sentMs: number): void {
     const hasBacklog = isFull || results.length < commands.length
-    this.#doubtful = undefined
+    this.#batchInDoubt = undefined
     const msPerCommand = hasBacklog ? (this.context.scheduler.now() - sentMs) / results.length : 0
     this.#msPerCommand = Math.min(msPerCommand, this.#lastMsPerCommand)
     this.#lastMsPerCommand = msPerCommand
@@ -166,23 +166,22 @@ export class CommandQueue {
     })
   }
 
-  /** Refuses the last commands of a backlog that grew before its pace was known. They would only time out, and delay later ones. */
-  #refuseExcess(): void {
+  /** Sheds the newest commands of a backlog that grew before the owner's speed was known. They would only time out. */
+  #shedExcess(): void {
     const excess = [...this.#commands].slice(Math.ceil(this.#maxBacklogMs / this.#msPerCommand))
-    for (const command of excess) this.settle(command, backlog)
+    for (const command of excess) this.settle(command, overloaded)
   }
 
-  /** A command that went on trying would probably time out during an attempt, and then nobody could tell that it was not applied. */
+  /** Fails commands early while they are known not to have run. A timeout during a later attempt would leave their outcome unknown. */
   #failLongWaiting(failure: Failure): void {
-    const { scheduler, timeoutMs } = this.context
-    const lastDeadlineMs = scheduler.now() + timeoutMs - this.#maxBacklogMs
+    const nowMs = this.context.scheduler.now()
     for (const command of this.#commands) {
-      if (command.deadlineMs > lastDeadlineMs) break
-      if (!command.mayHaveRun) this.settle(command, failure)
+      const hasWaitedLong = nowMs - command.startMs >= maxBacklogShare * command.timeoutMs
+      if (hasWaitedLong && !command.mayHaveRun) this.settle(command, failure)
     }
   }
 
-  #noteIfIdle(): void {
+  #notifyIfIdle(): void {
     if (this.#commands.size === 0 && !this.#isInFlight) this.becameIdle()
   }
 

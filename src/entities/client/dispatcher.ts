@@ -1,175 +1,164 @@
-import { Subject, type Subscription } from 'rxjs'
+import { fromEvent, map, merge, NEVER, type Observable, share, Subject, type Subscription, timer } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
-import { reasonOf, show } from '../../lib/show.js'
+import type { Backend } from '../backend.js'
 import type { EntitiesContext } from '../context.js'
 import { EntityError, Refusal } from '../errors.js'
-import type { Backend } from '../backend.js'
-import { isInCrowdedHandler } from '../runtime/outbox.js'
-import { checkId, encodeCall, errorOf, type Failure, type Result } from '../runtime/commands.js'
-import type { Queue } from '../inspection/entity-status.js'
-import { nameOf } from '../cluster/replica-set.js'
+import type { Result } from '../runtime/commands.js'
+import type { DispatchOptions } from '../types.js'
 import type { CommandCounter, CommandResult } from './command-counter.js'
-import { closed, unavailable } from './failures.js'
-import { backlog, type Command, type CommandQueue } from './command-queue.js'
+import type { CommandQueue, PendingCommand } from './command-queue.js'
+import { commandError, type CommandRequest, encodeRequest } from './command-request.js'
+import { aborted, closed, type LocalFailure, overloaded, unavailable } from './failures.js'
 
-/** The memory for waiting commands, in characters. */
-const maxWaitingLength = 256 * 1024 * 1024
-/** What a waiting command takes beside its string. */
+/** The memory limit for the pending commands of one entity type, in characters. */
+const maxPendingLength = 256 * 1024 * 1024
+/** An estimate of the memory that a pending command needs in addition to its JSON. */
 const overheadLength = 200
 
-/** A command with what a look-up says about it. */
-interface NamedCommand extends Command {
+interface DispatchedCommand extends PendingCommand {
   readonly id: string
   readonly name: string
+  readonly queue: CommandQueue
 }
 
-/** The calling side of a process: it checks each command, gives it to its command queue, ends it at its timeout, and counts its result. */
+/** The client side of `dispatch`. It puts each command into its queue, applies backpressure, timeouts and aborts, and counts the results. */
 export class Dispatcher {
-  /** The commands without a result. All have the same timeout, so this is the order of their deadlines, and one timer is enough. */
-  readonly #waiting = new Set<NamedCommand>()
-  #waitingLength = 0
-  readonly #dispatched = new Subject<void>()
+  /** These commands have the same timeout, so they are in the order of their deadlines, and can share one timer. */
+  readonly #withSharedTimer = new Set<DispatchedCommand>()
+  /** The commands with a timeout or a signal of their own. */
+  readonly #withOwnTimer = new Map<DispatchedCommand, Subscription>()
+  #pendingLength = 0
+  readonly #needsSharedTimer = new Subject<void>()
   readonly #becameIdle = new Subject<void>()
-  readonly #timeouts: Subscription
+  readonly #sharedTimer: Subscription
 
-  /** Emits when the last waiting command has its result. */
+  /** Emits when the last pending command has its result. */
   readonly becameIdle$ = this.#becameIdle.asObservable()
 
   constructor(
-    private readonly backend: Backend,
+    private readonly backend: Pick<Backend, 'commandQueueOf'>,
     private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
   ) {
     const { scheduler, timeoutMs } = context
     const pauseMs = (): number => {
-      const [oldest] = this.#waiting
-      return oldest === undefined ? timeoutMs : oldest.deadlineMs - scheduler.now()
+      const [oldest] = this.#withSharedTimer
+      return oldest === undefined ? timeoutMs : oldest.startMs + timeoutMs - scheduler.now()
     }
-    this.#timeouts = this.#dispatched
-      .pipe(paced({ delayMs: timeoutMs, pauseMs, hasWork: () => !this.isIdle }, scheduler))
+    this.#sharedTimer = this.#needsSharedTimer
+      .pipe(paced({ delayMs: timeoutMs, pauseMs, hasWork: () => this.#withSharedTimer.size > 0 }, scheduler))
       .subscribe(() => this.#expire())
   }
 
   get isIdle(): boolean {
-    return this.#waiting.size === 0
+    return this.#withSharedTimer.size === 0 && this.#withOwnTimer.size === 0
   }
 
-  dispatch(id: string, name: string, input: unknown): Promise<unknown> {
-    const { scheduler, timeoutMs } = this.context
+  dispatch(id: string, name: string, input: unknown, options?: DispatchOptions): Promise<unknown> {
+    const { scheduler } = this.context
     return new Promise((resolve, reject) => {
-      const { json, queue } = this.#admit(id, name, input)
+      const request = { id, name, input, options }
+      const { json, queue } = this.#admit(request)
       const startMs = scheduler.now()
+      const timeoutMs = options?.timeoutMs ?? this.context.timeoutMs
       const settle = (result: Result): void => {
-        if ('code' in result) reject(commandError(result, id, name))
+        if ('code' in result) reject(commandError(result, { id, name, options }))
         else if ('refusal' in result)
           reject(new Refusal(result.refusal.code, result.refusal.message, result.refusal.data))
         else resolve(result.reply)
         this.counter.count(name, codeOf(result), scheduler.now() - startMs)
         this.#remove(command)
       }
-      const command: NamedCommand = {
-        id,
-        name,
-        json,
-        queue,
-        deadlineMs: startMs + timeoutMs,
-        settle,
-        mayHaveRun: false,
-      }
-      this.#waiting.add(command)
-      this.#waitingLength += json.length + overheadLength
-      this.#dispatched.next()
-      queue.add(command)
+      const command: DispatchedCommand = { id, name, json, queue, startMs, timeoutMs, settle, mayHaveRun: false }
+      this.#add(command, options?.signal)
     })
   }
 
-  /** The waiting commands for one entity, for a look-up. */
-  queueOf(id: string): Queue | null {
-    const { scheduler, timeoutMs, placement } = this.context
-    const waiting = [...this.#waiting]
-    const own = waiting.filter((command) => command.id === id)
-    const [oldest] = own
-    if (oldest === undefined) return null
-    return {
-      caller: nameOf(placement.self),
-      count: own.length,
-      others: waiting.filter(({ queue }) => queue === oldest.queue).length - own.length,
-      oldest: { name: oldest.name, ageMs: Math.round(scheduler.now() + timeoutMs - oldest.deadlineMs) },
-    }
-  }
-
   close(): void {
-    this.#timeouts.unsubscribe()
-    for (const command of this.#waiting)
-      command.queue.settle(command, command.mayHaveRun ? unknownOutcome('this node has closed') : closed)
+    this.#sharedTimer.unsubscribe()
+    for (const command of this.pendingCommands()) abandon(command, closed)
   }
 
-  /** Throws if the command fails before it has to wait. */
-  #admit(id: string, name: string, input: unknown): Pick<Command, 'json' | 'queue'> {
+  pendingCommands(): DispatchedCommand[] {
+    return [...this.#withSharedTimer, ...this.#withOwnTimer.keys()]
+  }
+
+  /** Throws an `EntityError` if the command must not be queued. */
+  #admit(request: CommandRequest): Pick<DispatchedCommand, 'json' | 'queue'> {
     try {
-      return { json: this.#encode(id, name, input), queue: this.#queueWithRoomFor(id, name) }
+      const json = encodeRequest(request, this.context)
+      if (this.#sharedTimer.closed) throw commandError(closed, request)
+      if (request.options?.signal?.aborted === true) throw commandError(aborted, request)
+      return { json, queue: this.#queueWithRoomFor(request) }
     } catch (error) {
-      if (error instanceof EntityError) this.counter.count(name, error.code, 0)
+      if (error instanceof EntityError) this.counter.count(request.name, error.code, 0)
       throw error
     }
   }
 
-  #encode(id: string, name: string, input: unknown): string {
-    const { context } = this
-    checkId(id, 'a command')
-    if (this.#timeouts.closed) throw commandError(closed, id, name)
-    const command = context.commands.get(name)
-    if (command === undefined) {
-      const cause = `there is no such command, only ${[...context.commands.keys()].join(', ')}`
-      throw commandError({ code: 'NO_HANDLER', cause }, id, name)
-    }
-    try {
-      return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), input: command.codec.encode(input) })
-    } catch (cause) {
-      throw commandError({ code: 'INVALID_INPUT', cause: reasonOf(cause) }, id, name)
-    }
-  }
-
-  /** Throws if the command would only lengthen a backlog. An early refusal lets the backlog end soon after its cause. */
-  #queueWithRoomFor(id: string, name: string): CommandQueue {
-    const queue = this.#waitingLength < maxWaitingLength ? this.backend.commandQueueOf(id) : undefined
+  /** Throws under overload. Shedding load early lets the queues recover soon after the overload ends. */
+  #queueWithRoomFor(request: CommandRequest): CommandQueue {
+    const queue = this.#pendingLength < maxPendingLength ? this.backend.commandQueueOf(request.id) : undefined
     if (queue?.hasRoom === true) return queue
-    const detail = 'this node refuses commands, because they come faster than their owners confirm them'
+    const detail = 'this node refuses commands, because they come faster than their owners commit them'
     this.context.reports.warn('entities-backlog', detail)
-    throw commandError(backlog, id, name)
+    throw commandError(overloaded, request)
   }
 
-  #remove(command: NamedCommand): void {
-    this.#waiting.delete(command)
-    this.#waitingLength -= command.json.length + overheadLength
+  #add(command: DispatchedCommand, signal: AbortSignal | undefined): void {
+    const { context } = this
+    const { timeoutMs } = command
+    if (signal === undefined && timeoutMs === context.timeoutMs) {
+      this.#withSharedTimer.add(command)
+      this.#needsSharedTimer.next()
+    } else {
+      const timeout$ = timer(timeoutMs, context.scheduler).pipe(map(() => unavailable(context, timeoutMs)))
+      const subscription = merge(timeout$, abortOf$(signal)).subscribe((failure) => abandon(command, failure))
+      this.#withOwnTimer.set(command, subscription)
+    }
+    this.#pendingLength += command.json.length + overheadLength
+    command.queue.add(command)
+  }
+
+  #remove(command: DispatchedCommand): void {
+    const hadSharedTimer = this.#withSharedTimer.delete(command)
+    if (!hadSharedTimer) {
+      this.#withOwnTimer.get(command)?.unsubscribe()
+      this.#withOwnTimer.delete(command)
+    }
+    this.#pendingLength -= command.json.length + overheadLength
     if (this.isIdle) this.#becameIdle.next()
   }
 
   #expire(): void {
-    const { context } = this
-    const nowMs = context.scheduler.now()
-    const inDoubt = unknownOutcome(`no confirmation came within ${context.timeoutMs} ms`)
-    for (const command of this.#waiting) {
-      if (command.deadlineMs > nowMs) break
-      command.queue.settle(command, command.mayHaveRun ? inDoubt : notApplied(unavailable(context)))
+    const nowMs = this.context.scheduler.now()
+    for (const command of this.#withSharedTimer) {
+      if (command.startMs + command.timeoutMs > nowMs) break
+      abandon(command, unavailable(this.context))
     }
   }
+}
+
+/** Stops waiting for a command. A command that may have reached an owner cannot be recalled, so its outcome is unknown. */
+const abandon = (command: DispatchedCommand, { code, cause }: LocalFailure): void =>
+  command.queue.settle(
+    command,
+    command.mayHaveRun
+      ? { code: 'OUTCOME_UNKNOWN', cause: `${cause}; it may have been applied, or may still be` }
+      : { code, cause: `${cause}; it was not applied` },
+  )
+
+/** Commands with the same signal share one listener, because Node warns of a leak at the eleventh. */
+const aborts = new WeakMap<AbortSignal, Observable<LocalFailure>>()
+
+const abortOf$ = (signal: AbortSignal | undefined): Observable<LocalFailure> => {
+  if (signal === undefined) return NEVER
+  const abort$ = aborts.get(signal) ?? fromEvent(signal, 'abort', () => aborted).pipe(share())
+  aborts.set(signal, abort$)
+  return abort$
 }
 
 const codeOf = (result: Result): CommandResult => {
   if ('code' in result) return result.code
   return 'refusal' in result ? 'REFUSED' : 'OK'
 }
-
-const commandError = (failure: Failure, id: string, name: string): Error =>
-  errorOf(failure, `the command ${show(name)}`, id)
-
-const notApplied = ({ code, cause }: ReturnType<typeof unavailable>): Failure => ({
-  code,
-  cause: `${cause}; it was not applied`,
-})
-
-const unknownOutcome = (reason: string): Failure => ({
-  code: 'OUTCOME_UNKNOWN',
-  cause: `${reason}; it may have been applied, or may still be`,
-})

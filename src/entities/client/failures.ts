@@ -1,20 +1,29 @@
-/** The failures that commands, reads and lists of ids share. */
+/** The failures that the calling node detects by itself. */
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
 import type { Failure } from '../runtime/commands.js'
 
-export const closed: Failure = { code: 'CLOSED', cause: 'the entities of this node are closed' }
+export type LocalFailure = Failure & { readonly cause: string }
 
-/** Why no owner has taken a call in time. */
-export const unavailable = (context: EntitiesContext): Failure & { readonly cause: string } => ({
+export const closed: LocalFailure = { code: 'CLOSED', cause: 'the entities of this node are closed' }
+
+export const aborted: LocalFailure = { code: 'ABORTED', cause: 'its signal was aborted' }
+
+export const overloaded: LocalFailure = {
+  code: 'OVERLOADED',
+  cause: 'too many commands wait before it; it was not applied',
+}
+
+/** A call has timed out. The message names the most likely reason. */
+export const unavailable = (context: EntitiesContext, timeoutMs = context.timeoutMs): LocalFailure => ({
   code: 'UNAVAILABLE',
-  cause: whyUnavailable(context),
+  cause: whyUnavailable(context, timeoutMs),
 })
 
-const whyUnavailable = ({ placement, role, timeoutMs }: EntitiesContext): string => {
+const whyUnavailable = ({ placement, role }: EntitiesContext, timeoutMs: number): string => {
   const [incompatiblePeer] = placement.incompatiblePeers
   if (incompatiblePeer !== undefined) return incompatiblePeer.message
   return role !== undefined && placement.candidates.length === 0
     ? `no process with the role ${show(role)} has these entities`
-    : `no owner has taken it within ${timeoutMs} ms`
+    : `no owner has answered within ${timeoutMs} ms`
 }

@@ -10,13 +10,12 @@ import {
   timeout,
   timer,
 } from 'rxjs'
-import { deepFreeze, type Json } from '../../core/lib/json.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import type { EntitiesContext } from '../context.js'
 import type { Backend } from '../backend.js'
 import { checkId, errorOf } from '../runtime/commands.js'
 import { closed, unavailable } from './failures.js'
-import { type Seen, Watch } from './watch.js'
+import { type StateSnapshot, Watch } from './watch.js'
 
 const aRead = 'a read'
 /** How many pages of ids a call asks for at a time. */
@@ -27,29 +26,25 @@ const idsPerTurn = 2000
 export class Reader {
   /** The entities that have subscribers or reads on this node. */
   readonly #watches = new Map<string, Watch>()
-  readonly #initial: Json
 
   /** @param closed$ Emits when the entities of this node have ended, also to a late subscriber. */
   constructor(
-    private readonly backend: Backend,
+    private readonly backend: Pick<Backend, 'states$' | 'idLists' | 'outage'>,
     private readonly context: EntitiesContext,
     private readonly closed$: Observable<unknown>,
-  ) {
-    this.#initial = deepFreeze(JSON.parse(context.initialJson) as Json)
-  }
+  ) {}
 
   state$(id: string): Observable<unknown> {
-    const { initialJson } = this.context
-    return this.#seen$(id).pipe(
-      distinctUntilChanged((a, b) => (a.json ?? initialJson) === (b.json ?? initialJson)),
-      map((seen) => (seen.json === null ? this.#initial : valueOf(seen, id))),
+    return this.#snapshots$(id).pipe(
+      distinctUntilChanged((a, b) => a.json === b.json),
+      map((snapshot) => valueOf(snapshot, id)),
       inContextOfSubscriber(),
       takeUntil(this.closed$),
     )
   }
 
   async read(id: string): Promise<unknown> {
-    return valueOf(await this.#firstInTime(this.#seen$(id), aRead, id), id)
+    return valueOf(await this.#firstInTime(this.#snapshots$(id), aRead, id), id)
   }
 
   async *ids(): AsyncGenerator<string> {
@@ -64,7 +59,7 @@ export class Reader {
     }
   }
 
-  /** The caller's loop runs in microtasks. Without these pauses, it would keep the node from its peers. */
+  /** The caller's loop runs in microtasks. Without these pauses, it would block the event loop. */
   async *#inTurns(ids: readonly string[]): AsyncGenerator<string> {
     for (let from = 0; from < ids.length; from += idsPerTurn) {
       await firstValueFrom(timer(0, this.context.scheduler).pipe(takeUntil(this.closed$)), { defaultValue: 0 })
@@ -72,23 +67,23 @@ export class Reader {
     }
   }
 
-  #seen$(id: string): Observable<Seen> {
+  #snapshots$(id: string): Observable<StateSnapshot> {
     return defer(() => {
       checkId(id, aRead)
       const watch =
         this.#watches.get(id) ?? new Watch(this.backend.states$(id), this.context, () => this.#watches.delete(id))
       this.#watches.set(id, watch)
-      return watch.seen$
+      return watch.snapshots$
     })
   }
 
   #firstInTime<T>(answer$: Observable<T>, call: string, id: string | undefined): Promise<T> {
     const { context } = this
-    const tooLate$ = throwError(() => errorOf(this.backend.outage ?? unavailable(context), call, id))
+    const timedOut$ = throwError(() => errorOf(this.backend.outage ?? unavailable(context), call, id))
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
     return firstValueFrom(
       answer$.pipe(
-        timeout({ first: context.timeoutMs, with: () => tooLate$, scheduler: context.scheduler }),
+        timeout({ first: context.timeoutMs, with: () => timedOut$, scheduler: context.scheduler }),
         takeUntil(this.closed$),
         throwIfEmpty(() => errorOf(closed, call, id)),
       ),
@@ -96,7 +91,7 @@ export class Reader {
   }
 }
 
-const valueOf = (seen: Seen, id: string): unknown => {
-  if (seen.failure !== undefined) throw errorOf(seen.failure, aRead, id)
-  return seen.value
+const valueOf = (snapshot: StateSnapshot, id: string): unknown => {
+  if (snapshot.failure !== undefined) throw errorOf(snapshot.failure, aRead, id)
+  return snapshot.value
 }

@@ -1,47 +1,49 @@
 import { filter, map, Observable, Subject, Subscription } from 'rxjs'
 import { deepFreeze, type Json } from '../../core/lib/json.js'
-import { migrated, type CommandFailure } from '../runtime/user-code.js'
 import type { Failure } from '../runtime/commands.js'
+import { type CommandFailure, migrated } from '../runtime/user-code.js'
 import type { Settings } from '../settings.js'
 
-/** A committed state, as all subscribers of this node share it. */
-export interface Seen {
-  /** As the owner has it. `null` if the entity does not exist. */
+/** A committed state. All subscribers on this node share the object. */
+export interface StateSnapshot {
+  /** The state as the owner stores it, or `null` if the entity does not exist. */
   readonly json: string | null
-  /** Migrated and frozen. The reader migrates, because the owner may run another release. */
+  /** The migrated, frozen state. The reader migrates it, because the owner may run another release. */
   readonly value?: Json
-  /** Why the state has no value. */
+  /** Is set instead of `value` if the migration has failed. */
   readonly failure?: Failure
 }
 
 /**
- * The one stream that this node has for an entity, however many subscribe.
+ * Shares one stream from an entity's owner among all subscribers on this node.
  *
- * Each subscriber must begin with a state that has all commands which were committed before it came. So a new subscriber opens the
- * stream again, and all others go on with the new one. Subscribers that come while a stream is opening share the next opening.
+ * A subscriber's first state must include every command that was committed before it subscribed, so replaying the last state would be
+ * a stale read. Instead, a new subscriber reopens the stream for all of them. Subscribers that arrive while a stream is opening share
+ * the next one.
  */
 export class Watch {
-  readonly #states = new Subject<{ readonly opening: number; readonly seen: Seen }>()
+  readonly #snapshots = new Subject<{ readonly generation: number; readonly snapshot: StateSnapshot }>()
   #stream = Subscription.EMPTY
-  /** Counts the streams. */
-  #opening = 0
-  /** The opening that the latest subscriber needs. */
-  #neededOpening = 0
+  /** Rises each time that the stream is opened. */
+  #generation = 0
+  /** The generation that the newest subscriber waits for. */
+  #neededGeneration = 0
+  /** Whether the current stream has yet to emit its first state. */
   #isOpening = false
-  #last: Seen = { json: null }
+  #last: StateSnapshot = { json: null }
 
-  readonly seen$ = new Observable<Seen>((subscriber) => {
-    const needed = this.#opening + 1
-    const own$ = this.#states.pipe(
-      filter(({ opening }) => opening >= needed),
-      map(({ seen }) => seen),
+  readonly snapshots$ = new Observable<StateSnapshot>((subscriber) => {
+    const needed = this.#generation + 1
+    const fresh$ = this.#snapshots.pipe(
+      filter(({ generation }) => generation >= needed),
+      map(({ snapshot }) => snapshot),
     )
-    own$.subscribe(subscriber).add(() => this.#endIfUnused())
-    this.#neededOpening = needed
+    fresh$.subscribe(subscriber).add(() => this.#endIfUnused())
+    this.#neededGeneration = needed
     this.#openIfNeeded()
   })
 
-  /** @param ended Is called when the last subscriber has gone. This watch must then get no other. */
+  /** @param ended Is called when the last subscriber has unsubscribed. The watch must not be used afterwards. */
   constructor(
     private readonly states$: Observable<string | null>,
     private readonly settings: Pick<Settings, 'migrate'>,
@@ -49,34 +51,34 @@ export class Watch {
   ) {}
 
   #openIfNeeded(): void {
-    if (this.#isOpening || this.#opening === this.#neededOpening || !this.#states.observed) return
+    if (this.#isOpening || this.#generation === this.#neededGeneration || !this.#snapshots.observed) return
     this.#stream.unsubscribe()
     this.#isOpening = true
-    this.#opening += 1
-    this.#stream = this.states$.subscribe((json) => this.#take(json))
+    this.#generation += 1
+    this.#stream = this.states$.subscribe((json) => this.#publish(json))
   }
 
-  #take(json: string | null): void {
-    const opening = this.#opening
-    if (json !== this.#last.json) this.#last = seenOf(json, this.settings)
-    this.#states.next({ opening, seen: this.#last })
-    // A subscriber may have opened the stream again.
-    if (opening === this.#opening) this.#isOpening = false
+  #publish(json: string | null): void {
+    const generation = this.#generation
+    if (json !== this.#last.json) this.#last = snapshotOf(json, this.settings)
+    this.#snapshots.next({ generation, snapshot: this.#last })
+    // A subscriber's callback may have subscribed again, and so reopened the stream.
+    if (generation === this.#generation) this.#isOpening = false
     this.#openIfNeeded()
   }
 
   #endIfUnused(): void {
-    if (this.#states.observed) return
+    if (this.#snapshots.observed) return
     this.#stream.unsubscribe()
     this.ended()
   }
 }
 
-const seenOf = (json: string | null, settings: Pick<Settings, 'migrate'>): Seen => {
+const snapshotOf = (json: string | null, settings: Pick<Settings, 'migrate'>): StateSnapshot => {
   if (json === null) return { json }
   try {
     return { json, value: deepFreeze(JSON.parse(migrated(json, settings)) as Json) }
-  } catch (stop) {
-    return { json, failure: (stop as CommandFailure).failure }
+  } catch (thrown) {
+    return { json, failure: (thrown as CommandFailure).failure }
   }
 }

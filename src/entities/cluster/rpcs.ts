@@ -191,7 +191,7 @@ export interface Topics extends DatabaseTopics {
     response: readonly Answer<unknown>[]
   }
   /** For a look-up: what the process knows about the entity with this id. */
-  sight: { request: string; response: EntityStatus }
+  status: { request: string; response: EntityStatus }
   /** The next page of a replica. */
   page: { request: InEpoch; response: Page }
   /** A stream that emits as soon as the process serves the shard. */

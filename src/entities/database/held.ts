@@ -19,13 +19,13 @@ export const heldInStore$ = (id: string, database: Database, context: EntitiesCo
   const replicaSet = placement.replicaSetOf(shardOf(id))
   if (!replicasIn(replicaSet).includes(placement.self)) return EMPTY
   const isServing = ownerIn(replicaSet) === placement.self
-  const unread: HeldEntity = { isServing, secondCopy: { kind: 'store', loadMs: null }, record: undefined }
+  const unread: HeldEntity = { isServing, durableStorage: { kind: 'store', loadMs: null }, record: undefined }
   const startMs = scheduler.now()
   return database.load$([id]).pipe(
     map((reply): HeldEntity => {
       if (reply.kind === 'store-failed') return unread
       const loadMs = Math.round(scheduler.now() - startMs)
-      return { isServing, secondCopy: { kind: 'store', loadMs }, record: recordOf(reply.value.rows.get(id)) }
+      return { isServing, durableStorage: { kind: 'store', loadMs }, record: recordOf(reply.value.rows.get(id)) }
     }),
     timeout({ first: maxLoadMs, with: () => of(unread), scheduler }),
   )

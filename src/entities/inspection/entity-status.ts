@@ -3,15 +3,15 @@ import * as t from 'io-ts'
 
 const orNull = <C extends t.Mixed>(codec: C) => t.union([codec, t.null])
 
-/** The commands for the entity that have no result yet, on the process that has dispatched them. */
-const Queue = t.type({
+/** The entity's pending commands on one calling process. */
+const QueueStatus = t.type({
   caller: t.string,
   count: t.number,
   /** The commands for other entities that wait in the same queue. */
   others: t.number,
   oldest: t.type({ name: t.string, ageMs: t.number }),
 })
-export type Queue = t.TypeOf<typeof Queue>
+export type QueueStatus = t.TypeOf<typeof QueueStatus>
 
 const DurableStorage = t.union([
   t.type({ kind: t.literal('backup'), name: orNull(t.string) }),
@@ -20,8 +20,8 @@ const DurableStorage = t.union([
 ])
 export type DurableStorage = t.TypeOf<typeof DurableStorage>
 
-/** What the entity consists of. Apart from `state`, it has only names from the code, sizes and times. */
-const Contents = t.type({
+/** Summarizes the entity's record. Apart from `state`, it contains no user data: only names from the code, sizes and times. */
+const RecordSummary = t.type({
   /** `null` if the entity does not exist. */
   stateBytes: orNull(t.number),
   /** The stored JSON, if the entity exists and its type has `showStates`. */
@@ -30,21 +30,21 @@ const Contents = t.type({
   timers: t.array(t.type({ name: t.string, dueInMs: t.number })),
   events: orNull(t.type({ count: t.number, oldest: t.type({ kind: t.string, ageMs: t.number }) })),
 })
-export type Contents = t.TypeOf<typeof Contents>
+export type RecordSummary = t.TypeOf<typeof RecordSummary>
 
-/** The entity as one of its holders has it. `contents` is `null` if the store has not given a readable row. */
-const Holding = t.type({
-  holder: t.string,
+/** One node's replica of the entity. `contents` is `null` if the store has not returned a readable row. */
+const ReplicaStatus = t.type({
+  node: t.string,
   isServing: t.boolean,
-  secondCopy: DurableStorage,
-  contents: orNull(Contents),
+  durableStorage: DurableStorage,
+  contents: orNull(RecordSummary),
 })
-export type Holding = t.TypeOf<typeof Holding>
+export type ReplicaStatus = t.TypeOf<typeof ReplicaStatus>
 
 /** What one process knows about the entity. */
 export interface EntityStatus {
-  readonly queue: Queue | null
-  readonly holding: Holding | null
+  readonly queue: QueueStatus | null
+  readonly replica: ReplicaStatus | null
 }
 
 /** The result of a look-up. */
@@ -56,12 +56,12 @@ export const EntityReport = t.type({
   source: t.string,
   /** The member to which the source sends the commands. */
   owner: orNull(t.string),
-  /** From the process that serves the entity, or else from any that has a copy. */
-  holding: orNull(Holding),
+  /** The replica of the serving owner if there is one, or else any other. */
+  replica: orNull(ReplicaStatus),
   /** The queue with the oldest command comes first. */
-  queues: t.array(Queue),
+  queues: t.array(QueueStatus),
   /** The live members that have not answered the source in time. */
-  silent: t.array(t.string),
+  unresponsive: t.array(t.string),
   /** The members that may hold entities of this type, and have failed. */
   missing: t.array(t.string),
 })

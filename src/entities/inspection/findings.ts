@@ -1,7 +1,7 @@
-// A look-up in words, which the command line and the dashboard share. Browsers get this file, too.
+// Formats an entity report for the command line and the dashboard. This file also runs in browsers.
 import { formatDuration } from '../../core/lib/clock.js'
 import { formatBytes, formatCount, formatMs } from '../../lib/words.js'
-import type { Contents, EntityReport, Queue } from './entity-status.js'
+import type { RecordSummary, EntityReport, QueueStatus } from './entity-status.js'
 
 /** One line of a look-up. */
 export interface Finding {
@@ -17,18 +17,18 @@ type Statement = Omit<Finding, 'label'>
 const notableMs = 1000
 const maxNamed = 5
 
-/** The state itself is not among them. */
+/** The findings give the size of the state, but never its contents. */
 export const findingsOf = (report: EntityReport): readonly Finding[] => {
-  const { holding, queues, silent } = report
-  const contents = holding?.contents ?? null
+  const { replica, queues, unresponsive } = report
+  const contents = replica?.contents ?? null
   const statements: Record<string, Statement> = {
     Owner: ownerOf(report),
-    ...secondCopyOf(report),
+    ...durableStorageOf(report),
     Commands: commandsOf(queues),
     ...(contents === null
       ? { State: problem('unknown, because no copy could be read') }
       : { Timers: timersOf(contents), Events: eventsOf(contents), State: stateOf(contents) }),
-    ...(silent.length > 0 && { 'No answer': problem(`${listOf(silent)}; commands may also wait there`) }),
+    ...(unresponsive.length > 0 && { 'No answer': problem(`${listOf(unresponsive)}; commands may also wait there`) }),
   }
   return Object.entries(statements).map(([label, statement]) => ({ label, ...statement }))
 }
@@ -37,31 +37,31 @@ const fine = (text: string): Statement => ({ text, isProblem: false })
 
 const problem = (text: string): Statement => ({ text, isProblem: true })
 
-const ownerOf = ({ owner, holding, silent, missing }: EntityReport): Statement => {
+const ownerOf = ({ owner, replica, unresponsive, missing }: EntityReport): Statement => {
   if (owner === null) return problem('none, because no live process may hold these entities; check the option "role"')
-  if (silent.includes(owner)) return problem(`${owner}, which does not answer`)
-  if (holding?.isServing === true)
-    return holding.holder === owner
+  if (unresponsive.includes(owner)) return problem(`${owner}, which does not answer`)
+  if (replica?.isServing === true)
+    return replica.node === owner
       ? fine(`${owner}, which serves it`)
-      : problem(`${owner}, which is taking it over from ${holding.holder}`)
+      : problem(`${owner}, which is taking it over from ${replica.node}`)
   const cause = missing.length === 0 ? '' : `; it may be waiting for ${listOf(missing)}`
   return problem(`${owner}, which does not serve it yet${cause}`)
 }
 
-const secondCopyOf = ({ holding, silent }: EntityReport): Record<string, Statement> => {
-  if (holding === null) return {}
-  const { secondCopy, holder } = holding
-  if (secondCopy.kind === 'backup') {
-    const { name } = secondCopy
+const durableStorageOf = ({ replica, unresponsive }: EntityReport): Record<string, Statement> => {
+  if (replica === null) return {}
+  const { durableStorage, node } = replica
+  if (durableStorage.kind === 'backup') {
+    const { name } = durableStorage
     if (name === null) return { Backup: problem('none, so a crash of the owner loses the entity') }
-    return { Backup: silent.includes(name) ? problem(`${name}, which does not answer`) : fine(name) }
+    return { Backup: unresponsive.includes(name) ? problem(`${name}, which does not answer`) : fine(name) }
   }
-  const { loadMs } = secondCopy
-  if (loadMs === null) return { Store: problem(`fails or is too slow for ${holder}; see the diagnostics there`) }
-  return { Store: { text: `has answered ${holder} in ${formatMs(loadMs)}`, isProblem: loadMs >= notableMs } }
+  const { loadMs } = durableStorage
+  if (loadMs === null) return { Store: problem(`fails or is too slow for ${node}; see the diagnostics there`) }
+  return { Store: { text: `has answered ${node} in ${formatMs(loadMs)}`, isProblem: loadMs >= notableMs } }
 }
 
-const commandsOf = (queues: readonly Queue[]): Statement => {
+const commandsOf = (queues: readonly QueueStatus[]): Statement => {
   const [first] = queues
   if (first === undefined) return fine('none waits')
   const { caller, oldest, others } = first
@@ -71,8 +71,8 @@ const commandsOf = (queues: readonly Queue[]): Statement => {
   return { text, isProblem: oldest.ageMs >= notableMs }
 }
 
-const timersOf = ({ timers }: Contents): Statement => {
-  const textOf = ({ name, dueInMs }: Contents['timers'][number]): string =>
+const timersOf = ({ timers }: RecordSummary): Statement => {
+  const textOf = ({ name, dueInMs }: RecordSummary['timers'][number]): string =>
     dueInMs < 0 ? `${name} is ${formatDuration(-dueInMs)} overdue` : `${name} in ${formatDuration(dueInMs)}`
   return {
     text: timers.map(textOf).join(', ') || 'none',
@@ -80,14 +80,14 @@ const timersOf = ({ timers }: Contents): Statement => {
   }
 }
 
-const eventsOf = ({ events }: Contents): Statement => {
+const eventsOf = ({ events }: RecordSummary): Statement => {
   if (events === null) return fine('none waits')
   const { kind, ageMs } = events.oldest
   const text = `${formatCount(events.count)}; the oldest, ${kind}, has waited for its handler for ${formatMs(ageMs)}`
   return { text, isProblem: ageMs >= notableMs }
 }
 
-const stateOf = ({ stateBytes, state }: Contents): Statement => {
+const stateOf = ({ stateBytes, state }: RecordSummary): Statement => {
   if (stateBytes === null) return fine('none, so the entity does not exist')
   const size = stateBytes < 1024 ? `${stateBytes} bytes` : formatBytes(stateBytes)
   return fine(state === null ? `${size}; the option "showStates" of the entities would show it` : size)

@@ -23,9 +23,10 @@ import type { Backend, HeldEntity } from '../backend.js'
 import type { EntityRecord } from '../runtime/record.js'
 import { checkId } from '../runtime/commands.js'
 import {
-  type Contents,
+  type RecordSummary,
   type EntityReport,
-  type Holding,
+  type QueueStatus,
+  type ReplicaStatus,
   lookUpService,
   lookUpTimeoutMs,
   type EntityStatus,
@@ -35,19 +36,19 @@ import type { EntityEvent } from '../types.js'
 import { registryOf } from './registry.js'
 
 /** The longest id in UTF-8 fits. */
-const maxQuestionBytes = 4096
+const maxRequestBytes = 4096
 
-const nothing: EntityStatus = { queue: null, holding: null }
+const nothing: EntityStatus = { queue: null, replica: null }
 
-/** What a member has answered. `sight` is `undefined` if it has not answered in time. */
-interface Reply {
+/** `status` is `undefined` if the member has not answered in time. */
+interface StatusReply {
   readonly member: PeerName
-  readonly sight: EntityStatus | undefined
+  readonly status: EntityStatus | undefined
 }
 
 /**
- * Tells an operator where an entity is, and what waits for it. Commands wait on their callers, so a look-up asks each member that has
- * entities. It changes nothing and waits for no confirmation, so it also works for an entity that is stuck.
+ * Reports an entity's location and pending work to an operator. Commands are queued on their callers, so a look-up gathers the
+ * status of all members. It bypasses the command queues and commits nothing, so it also works for an entity that is stuck.
  */
 export class LookUp {
   constructor(
@@ -62,13 +63,13 @@ export class LookUp {
     const { gossip, type, context } = this
     const { lookUps } = registryOf(gossip)
     const served$ = new Observable<never>((subscriber) => {
-      context.messages.answer('sight', (id) => this.#ownSight$(id))
+      context.messages.answer('status', (id) => this.#ownStatus$(id))
       lookUps.set(type, this)
       subscriber.add(() => lookUps.delete(type))
       // No member can connect to an observer, so it cannot use messages.
       const channels = openChannels(gossip as unknown as GossipInstance<AnyValues>, {
         service: lookUpService(type),
-        maxFrameBytes: maxQuestionBytes,
+        maxFrameBytes: maxRequestBytes,
         accept: (channel) => this.#acceptObserver(channel),
       })
       channels.listening.catch(() => undefined)
@@ -102,53 +103,65 @@ export class LookUp {
     return { received, drained: () => undefined, closed: () => answering?.unsubscribe() }
   }
 
-  #ask$(member: PeerName, id: string): Observable<Reply> {
+  #ask$(member: PeerName, id: string): Observable<StatusReply> {
     const { messages, scheduler } = this.context
     const hasOtherTypes = (error: unknown): boolean => error instanceof RequestError && error.code === 'NO_HANDLER'
-    return messages.request$(member, 'sight', id).pipe(
+    return messages.request$(member, 'status', id).pipe(
       timeout({ first: lookUpTimeoutMs, scheduler }),
       catchError((error: unknown) => of(hasOtherTypes(error) ? nothing : undefined)),
-      map((sight) => ({ member, sight })),
+      map((status) => ({ member, status })),
     )
   }
 
-  #reportOf(id: string, replies: readonly Reply[]): EntityReport {
+  #reportOf(id: string, replies: readonly StatusReply[]): EntityReport {
     const { placement } = this.context
     const shard = shardOf(id)
     const process = ownerIn(placement.replicaSetOf(shard))
     const owner = process === undefined ? null : nameOf(process)
-    const holdings = replies.flatMap(({ sight }) => sight?.holding ?? [])
+    const replicas = replies.flatMap(({ status }) => status?.replica ?? [])
     // A former owner believes that it serves until it next hears from its backup.
-    const rankOf = ({ isServing, holder }: Holding): number => 2 * Number(isServing) + Number(holder === owner)
+    const rankOf = ({ isServing, node }: ReplicaStatus): number => 2 * Number(isServing) + Number(node === owner)
     return {
       type: this.type,
       id,
       shard,
       source: this.gossip.name,
       owner,
-      holding: holdings.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? null,
-      queues: replies.flatMap(({ sight }) => sight?.queue ?? []).sort((a, b) => b.oldest.ageMs - a.oldest.ageMs),
-      silent: replies.filter(({ sight }) => sight === undefined).map(({ member }) => member),
+      replica: replicas.sort((a, b) => rankOf(b) - rankOf(a))[0] ?? null,
+      queues: replies.flatMap(({ status }) => status?.queue ?? []).sort((a, b) => b.oldest.ageMs - a.oldest.ageMs),
+      unresponsive: replies.filter(({ status }) => status === undefined).map(({ member }) => member),
       missing: [...placement.missing],
     }
   }
 
-  #ownSight$(id: string): Observable<EntityStatus> {
-    const { backend, dispatcher } = this.parts
-    const queue = dispatcher.queueOf(id)
-    return backend.held$(id).pipe(
-      map((held) => this.#holdingOf(held)),
+  #ownStatus$(id: string): Observable<EntityStatus> {
+    const queue = this.#queueOf(id)
+    return this.parts.backend.held$(id).pipe(
+      map((held) => this.#replicaOf(held)),
       defaultIfEmpty(null),
-      map((holding) => ({ queue, holding })),
+      map((replica) => ({ queue, replica })),
     )
   }
 
-  #holdingOf({ isServing, secondCopy, record }: HeldEntity): Holding {
-    const contents = record === undefined ? null : this.#contentsOf(record)
-    return { holder: this.gossip.name, isServing, secondCopy, contents }
+  #queueOf(id: string): QueueStatus | null {
+    const pending = this.parts.dispatcher.pendingCommands()
+    const own = pending.filter((command) => command.id === id)
+    const [oldest] = own.sort((a, b) => a.startMs - b.startMs)
+    if (oldest === undefined) return null
+    return {
+      caller: this.gossip.name,
+      count: own.length,
+      others: pending.filter(({ queue }) => queue === oldest.queue).length - own.length,
+      oldest: { name: oldest.name, ageMs: Math.round(this.context.scheduler.now() - oldest.startMs) },
+    }
   }
 
-  #contentsOf({ state, timers, events }: EntityRecord): Contents {
+  #replicaOf({ isServing, durableStorage, record }: HeldEntity): ReplicaStatus {
+    const contents = record === undefined ? null : this.#contentsOf(record)
+    return { node: this.gossip.name, isServing, durableStorage, contents }
+  }
+
+  #contentsOf({ state, timers, events }: EntityRecord): RecordSummary {
     const { clock, showStates } = this.context
     const nowMs = Math.round(clock().wallMs)
     const [first] = events

@@ -3,17 +3,17 @@ import type { Gossip } from '../../index.js'
 import type { CommandCounter } from '../client/command-counter.js'
 import type { EntityReport } from './entity-status.js'
 
-/** What the metrics and the inspector find of the entities of a node, by type. They need not load the code of entities for that. */
-export interface Registry {
+/** Lets the metrics and the inspector find a node's entity types without importing the implementation of entities. */
+export interface EntityTypeRegistry {
   /** A counter outlives the `close` of its entities, so its totals only rise. */
   readonly counters: Map<string, CommandCounter>
-  /** Of the types that are open. */
+  /** Contains only the types that have not been closed. */
   readonly lookUps: Map<string, { report$(id: string): Observable<EntityReport> }>
 }
 
-const registries = new WeakMap<Gossip, Registry>()
+const registries = new WeakMap<Gossip, EntityTypeRegistry>()
 
-export const registryOf = (gossip: Gossip): Registry => {
+export const registryOf = (gossip: Gossip): EntityTypeRegistry => {
   const registry = registries.get(gossip) ?? { counters: new Map(), lookUps: new Map() }
   registries.set(gossip, registry)
   return registry

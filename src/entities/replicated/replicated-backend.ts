@@ -60,7 +60,7 @@ export class ReplicatedBackend implements Backend {
     const backup = backupIn(config?.replicaSet ?? [])
     return of({
       isServing: owner !== undefined,
-      secondCopy: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
+      durableStorage: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
       record: replica.entities.get(id) ?? absent,
     })
   }

@@ -1,6 +1,7 @@
 /** The wire format of a command and of its result. Both are JSON strings. */
+import { SchemaError } from '../../api/schema.js'
 import type { Json } from '../../index.js'
-import { show } from '../../lib/show.js'
+import { reasonOf, show } from '../../lib/show.js'
 import type { RemoteError } from '../../messages/index.js'
 import { EntityError, type Refusal } from '../errors.js'
 import { toJsonString } from './json-string.js'
@@ -35,14 +36,26 @@ export type Result =
 export interface Failure {
   readonly code: EntityError['code']
   readonly cause: RemoteError | string
+  readonly issues?: EntityError['issues']
+}
+
+/** A long array can have an issue for each item, and the owner's issues travel to the caller. */
+const maxIssues = 100
+
+/** @param thrown The error of the validation. */
+export const invalidInput = (thrown: unknown): Failure => {
+  const cause = reasonOf(thrown)
+  const issues = thrown instanceof SchemaError ? thrown.issues.slice(0, maxIssues) : [{ message: cause, path: [] }]
+  return { code: 'INVALID_INPUT', cause, issues }
 }
 
 /** @param call Names what has failed, such as `the command "join"`. */
-export const errorOf = ({ code, cause }: Failure, call: string, id: string | undefined): EntityError => {
+export const errorOf = ({ code, cause, issues = [] }: Failure, call: string, id: string | undefined): EntityError => {
   const subject = id === undefined ? call : `${call} of the entity ${show(id)}`
+  const facts = { code, id, issues, isRetrySafe: code !== 'OUTCOME_UNKNOWN' }
   return typeof cause === 'string'
-    ? new EntityError(`${subject} failed: ${cause}`, { code, id })
-    : new EntityError(`${subject} failed: ${cause.message}`, { code, id }, cause)
+    ? new EntityError(`${subject} failed: ${cause}`, facts)
+    : new EntityError(`${subject} failed: ${cause.message}`, facts, cause)
 }
 
 /** In UTF-8. An index of PostgreSQL cannot hold 1,000 characters of three bytes each, so the bytes have their own limit. */
@@ -56,5 +69,5 @@ export const checkId = (id: string, call: string): void => {
   const fits = (): boolean => id.length > 0 && id.length <= maxIdLength && Buffer.byteLength(id) <= maxIdBytes
   if (typeof id === 'string' && fits() && !notPlainText.test(id)) return
   const cause = `an id must be a string of 1 to ${maxIdLength} characters and at most ${maxIdBytes} bytes, without NUL or a lone surrogate`
-  throw errorOf({ code: 'INVALID_INPUT', cause }, call, id)
+  throw errorOf(invalidInput(new Error(cause)), call, id)
 }

@@ -7,7 +7,7 @@ import { isThenable } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { remoteErrorOf } from '../../messages/calls/request-error.js'
 import { Refusal } from '../errors.js'
-import type { Failure } from './commands.js'
+import { type Failure, invalidInput } from './commands.js'
 import { toJsonString } from './json-string.js'
 import type { Settings } from '../settings.js'
 import type { CommandContext, Outcome } from '../types.js'
@@ -28,6 +28,7 @@ export class CommandFailure extends Error {
 
   get failure(): Failure {
     const { code, message, cause } = this
+    if (code === 'INVALID_INPUT') return invalidInput(cause)
     if (cause === undefined) return { code, cause: message }
     try {
       return { code, cause: JSON.parse(toJsonString(remoteErrorOf(cause))) as Failure['cause'] }
@@ -71,7 +72,7 @@ export const effectOf = (
   try {
     decoded = command.codec.decode(input as Json)
   } catch (thrown) {
-    throw new CommandFailure('INVALID_INPUT', reasonOf(thrown))
+    throw CommandFailure.because('INVALID_INPUT', thrown)
   }
   const givenJson = state === null ? settings.initialJson : migrated(state, settings)
   const given: unknown = JSON.parse(givenJson)

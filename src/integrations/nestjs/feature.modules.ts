@@ -1,7 +1,6 @@
 import { type DynamicModule, type FactoryProvider, Inject, Module, type Type } from '@nestjs/common'
-import { defer } from 'rxjs'
 import { type Commands, createEntities, type EntitiesOptions } from '../../entities/index.js'
-import { delayReadyIfStarting } from '../../lib/readiness.js'
+import type { NoSchema } from '../../entities/types.js'
 import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
 import type { AsyncOptions } from './options.js'
 import { GossipService } from './services.js'
@@ -50,26 +49,26 @@ export const InjectEntities = (type: string): ReturnType<typeof Inject> => Injec
  * Provides entities to the whole application. Import it once for each type. The node is not ready before the entities are, and a
  * shutdown hands them over to the other processes.
  *
- * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { initial: 0, commands })]
+ * @example imports: [GossipModule.forRoot(options), EntitiesModule.forRoot('counter', { store, initial: 0, commands })]
  */
 @Module({})
 export class EntitiesModule {
   /** The parameters are those of `createEntities`. */
-  static forRoot<S, C extends Commands<S>>(type: string, options: EntitiesOptions<S, C>): DynamicModule {
-    return EntitiesModule.forRootAsync(type, { useFactory: () => options })
+  static forRoot<S, C extends Commands<S, V>, V = NoSchema>(
+    type: string,
+    options: EntitiesOptions<S, C, V>,
+  ): DynamicModule {
+    return EntitiesModule.forRootAsync<S, C, V>(type, { useFactory: () => options })
   }
 
   /** Like `forRoot`, with options that depend on other providers. */
-  static forRootAsync<S, C extends Commands<S>>(
+  static forRootAsync<S, C extends Commands<S, V>, V = NoSchema>(
     type: string,
-    asyncOptions: AsyncOptions<EntitiesOptions<S, C>>,
+    asyncOptions: AsyncOptions<EntitiesOptions<S, C, V>>,
   ): DynamicModule {
-    return featureModule(EntitiesModule, entitiesToken(type), asyncOptions, (gossip, options) => {
-      const entities = createEntities(gossip, type, options)
-      const ready$ = defer(() => entities.ready())
-      delayReadyIfStarting(gossip, `the entities ${type}`, ready$)
-      return entities
-    })
+    return featureModule(EntitiesModule, entitiesToken(type), asyncOptions, (gossip, options) =>
+      createEntities<S, C, V>(gossip, type, options),
+    )
   }
 }
 

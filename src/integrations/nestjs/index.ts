@@ -15,6 +15,7 @@ export type {
   ShutdownOptions,
 } from './options.js'
 export { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
+export { EntitiesExceptionFilter } from './entities.filter.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate, ScheduledJob } from './handlers.js'
 export {

@@ -1,7 +1,7 @@
 import type { Store } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
 import { EMPTY } from 'rxjs'
-import { commands } from '../games.js'
+import { commands, initial } from '../games.js'
 import { StoredGames } from './stored-games.js'
 
 const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
@@ -90,7 +90,7 @@ describe('a database that is down', () => {
     const games = new StoredGames({ timeoutMs: 3000 })
     const seen: number[] = []
     await games.settle(games.note('a', 'x', 'one'))
-    games.latest.state$('x').subscribe(({ log }) => seen.push(log.length))
+    games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.length))
     await games.cluster.advanceByAsync(100)
     games.fateOf = () => 'refused'
     const failed = { code: 'STORE_FAILED', message: expect.stringContaining('the database refuses') as string }
@@ -133,7 +133,7 @@ describe('a database that is down', () => {
     games
       .on(owner)
       .state$('x')
-      .subscribe(({ log }) => seen.push(log.length))
+      .subscribe(({ log } = initial) => seen.push(log.length))
     await games.cluster.advanceByAsync(100)
     games.fateOf = ({ host }) => (host === owner ? 'refused' : undefined)
     for (const host of games.cluster.names) await games.settle(games.note(host, 'x', host))

@@ -199,5 +199,7 @@ test.each<[GameOptions, string]>([
   [{ store: { query: () => [] } as never }, 'option "store" must be a store such as postgresStore(pool)'],
 ])('createEntities refuses %j', (options, message) => {
   const gossip = new SimulatedCluster().start('a')
-  expect(() => createEntities(gossip, 'game', { initial, commands, store: memoryStore(), ...options })).toThrow(message)
+  expect(() =>
+    createEntities(gossip, 'game', { initial, commands, store: memoryStore(), onEvent: undefined, ...options }),
+  ).toThrow(message)
 })

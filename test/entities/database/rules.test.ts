@@ -1,7 +1,7 @@
 // Each test fails without the rule in its title. docs/internals/how-a-store-commits.md lists them.
 import { Refusal } from 'grapevine-rx/entities'
 import { NEVER } from 'rxjs'
-import { commands, type Game } from '../games.js'
+import { commands, type Game, initial } from '../games.js'
 import { StoredGames } from './stored-games.js'
 
 /** Two clusters of one process each. They share nothing but the database. */
@@ -213,7 +213,7 @@ test('after a failed save, each row is saved alone', async () => {
 test('a watched row is read again each second, so subscribers see a manual change', async () => {
   const games = new StoredGames()
   const seen: string[] = []
-  games.latest.state$('x').subscribe(({ log }) => seen.push(log.join()))
+  games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.join()))
   await games.settle(games.note('a', 'x', 'one'))
   await games.cluster.advanceByAsync(100)
   games.database.edit('game', 'x', { state: '{"log":["edited"],"endsAtMs":null}' })

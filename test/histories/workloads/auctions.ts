@@ -94,7 +94,7 @@ export class Auctions {
     this.#lastStates.set(process, states)
     const watched = dice.one(auctionIds)
     const states$ = auctions.state$(watched).pipe(takeUntil(process.ended$))
-    states$.subscribe((auction) => {
+    states$.subscribe((auction = initial) => {
       states.set(watched, auction)
       this.#shown.push(auction.bids)
     })

@@ -101,7 +101,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
       }
       for (const id of ids) {
         const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
-        states$.subscribe(({ bids }) => see(id, bids))
+        states$.subscribe(({ bids } = initial) => see(id, bids))
       }
       const bid = auctions.start(process, lists)
       const send = async ({ id, token }: Operation): Promise<number> =>

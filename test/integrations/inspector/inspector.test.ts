@@ -57,7 +57,7 @@ it('looks up an entity for a reader, and serves the metrics of its commands', as
   const get = (path: string, headers = {}) => fetch(inspector.url + path, { headers })
   expect(await (await get('entity?type=cart&id=a%2Fb', login)).json()).toMatchObject({
     owner: 'ada',
-    holding: { isServing: true, secondCopy: { name: null }, contents: { stateBytes: 5, state: null } },
+    replica: { isServing: true, durableStorage: { name: null }, contents: { stateBytes: 5, state: null } },
   })
   expect((await get('entity?type=cart&id=1')).status).toBe(401)
   expect((await get('entity?type=cart', login)).status).toBe(400)
@@ -69,18 +69,18 @@ it('looks up an entity for a reader, and serves the metrics of its commands', as
   )
 })
 
-it('closes the oldest of more than 64 silent connections, and still serves its users [slow]', async () => {
+it('closes the oldest of more than 64 unresponsive connections, and still serves its users [slow]', async () => {
   const { gossip, inspector } = await inspected({ token })
   const events = (await fetch(`${inspector.url}events`, { headers: bearer }))
     .body!.pipeThrough(new TextDecoderStream())
     .getReader()
-  const silent = Array.from({ length: 65 }, () => connect(Number(new URL(inspector.url).port), '127.0.0.1'))
-  await Promise.race(silent.map((socket) => once(socket.resume(), 'close')))
+  const unresponsive = Array.from({ length: 65 }, () => connect(Number(new URL(inspector.url).port), '127.0.0.1'))
+  await Promise.race(unresponsive.map((socket) => once(socket.resume(), 'close')))
   expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
-  expect(silent.filter(({ destroyed }) => destroyed).length).toBeLessThanOrEqual(2)
+  expect(unresponsive.filter(({ destroyed }) => destroyed).length).toBeLessThanOrEqual(2)
   gossip.set('still', 'streaming')
   while (!(await events.read()).value!.includes('streaming'));
-  for (const socket of silent) socket.destroy()
+  for (const socket of unresponsive) socket.destroy()
 })
 
 describe('/metrics', () => {

@@ -6,7 +6,8 @@ import { Dispatcher } from '../../../src/entities/client/dispatcher.js'
 
 afterEach(() => jest.restoreAllMocks())
 
-const errorOf = (code: EntityError['code']) => new EntityError('injected', { code, id: undefined })
+const errorOf = (code: EntityError['code']) =>
+  new EntityError('injected', { code, id: undefined, isRetrySafe: code !== 'OUTCOME_UNKNOWN', issues: [] })
 
 /** A limit of 4 with an allowance of 2. */
 const start = (tolerance = 0.5) => {

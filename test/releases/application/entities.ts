@@ -38,7 +38,7 @@ const createCounters = (gossip: Gossip, type: CounterType, store: Store | Replic
     store,
     timeoutMs: patientMs,
   })
-  counters.state$(watchedId).subscribe(({ count }) => note(`state of ${type}`, count))
+  counters.state$(watchedId).subscribe(({ count } = initial) => note(`state of ${type}`, count))
   return counters
 }
 

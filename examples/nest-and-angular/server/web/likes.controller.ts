@@ -22,6 +22,6 @@ export class LikesController {
   @Sse()
   count(@Param('room') room: string) {
     if (!rooms.includes(room)) throw new BadRequestException()
-    return this.likes.state$(room).pipe(map((count) => ({ data: { count } })))
+    return this.likes.state$(room).pipe(map((count = 0) => ({ data: { count } })))
   }
 }
