@@ -97,14 +97,13 @@ export class EntityNode {
 
   #start(): void {
     const { gossip, context } = this
-    const { placement, reports } = context
+    const { placement } = context
     const lookUp = new LookUp(gossip, this.type, { backend: this.#backend, dispatcher: this.dispatcher }, context)
     const lookUps$ = context.isLossy ? EMPTY : lookUp.serve$()
     const serve$ = this.#keys.membersKnown$.pipe(
       switchMap(() => merge(placement.follow$(), this.#backend.work$(), lookUps$)),
     )
     const handover = `the handover of the entities ${show(this.type)}`
-    this.#subscriptions.add(reports.work$().subscribe())
     this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
     this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
@@ -153,9 +152,8 @@ export class EntityNode {
   }
 
   #end(): void {
-    const { reports, messages } = this.context
+    const { messages } = this.context
     this.#subscriptions.unsubscribe()
-    reports.flush()
     this.#retire()
     this.#backend.end()
     this.dispatcher.close()
@@ -167,14 +165,14 @@ export class EntityNode {
 
 const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Settings): EntitiesContext => {
   const { scheduler, clock, random } = keys
-  const messages = new TypeMessages(gossip, type)
   const placement = new Placement(gossip, keys, type, settings)
   const report: Namespace['report'] = (problem) => {
     if (!settings.isLossy || problem.kind === 'unknown-format') keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
+  const messages = new TypeMessages(gossip, type, (peer, name) => reports.noteUnreadableRpc(peer, name))
   const rpcTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
-  const rpcs = new RpcBatcher(messages, scheduler, () => placement.self, reports, rpcTimeoutMs)
+  const rpcs = new RpcBatcher(messages, scheduler, () => placement.self, rpcTimeoutMs)
   return { ...settings, scheduler, clock, random, messages, placement, rpcs, reports, newKey: uniqueKeys() }
 }
 

@@ -84,14 +84,17 @@ test.each<[Json, string]>([
   expect(String(await games.settle(games.latest.ready()))).toContain(problem)
 })
 
-test.each(['migrate', 'toString'])('the unknown step %s is refused and reported', async (kind) => {
-  const games = new Games({}, ['a'])
-  const later = createMessages(games.cluster.start('later'), { namespace: 'entities' })
-  await games.settle(games.on('a').dispatch('a', 'note', 'one'))
-  const { process: to } = games.cluster.gossip('a').namespace('entities').get('process/game') as { process: string }
-  const answers = await games.cluster.settle(later.request('a:7000', 'game/rpcs', { to, kind, requests: [{}] }))
-  expect([answers, games.messagesOf('unknown-format')]).toEqual([
-    [{ kind: 'refused' }],
-    [expect.stringContaining(`the step "${kind}" of later:7000 names version 1`)],
-  ])
-})
+test.each(['migrate', 'toString', 'prepare'])(
+  'the unknown or malformed RPC %s is refused and reported',
+  async (kind) => {
+    const games = new Games({}, ['a'])
+    const later = createMessages(games.cluster.start('later'), { namespace: 'entities' })
+    await games.settle(games.on('a').dispatch('a', 'note', 'one'))
+    const { process: to } = games.cluster.gossip('a').namespace('entities').get('process/game') as { process: string }
+    const answers = await games.cluster.settle(later.request('a:7000', 'game/rpcs', { to, kind, requests: [{}] }))
+    expect([answers, games.messagesOf('unknown-format')]).toEqual([
+      [{ kind: 'refused' }],
+      [expect.stringContaining(`the RPC "${kind}" of later:7000 names version 1`)],
+    ])
+  },
+)

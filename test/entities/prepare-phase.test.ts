@@ -1,4 +1,4 @@
-import type { Vote } from '../../src/entities/cluster/rpcs.js'
+import type { Vote } from '../../src/entities/replicated/rpcs.js'
 import { PreparePhase } from '../../src/entities/replicated/failover/prepare-phase.js'
 
 const a = 'id a'
@@ -29,9 +29,9 @@ test.each([
 test('a prepare phase asks only the replicas, and asks on when a vote shows a newer configuration', () => {
   const phase = new PreparePhase({ replicaSet: [a, b, c], live: [a, b, c, d], mustAskAll: false, knownVoters: [] })
   promise(phase, a, { config: configOf(1, [a, b, c]) })
-  expect(phase.nextMove()).toEqual({ kind: 'ask', processes: [b] })
+  expect(phase.nextAction()).toEqual({ kind: 'ask', processes: [b] })
   promise(phase, b, { config: configOf(2, [d, b, c]) })
-  expect(phase.nextMove()).toEqual({ kind: 'ask', processes: [d] })
+  expect(phase.nextAction()).toEqual({ kind: 'ask', processes: [d] })
   promise(phase, d, { config: configOf(2, [d, b, c]) })
-  expect(phase.nextMove()).toEqual({ kind: 'end' })
+  expect(phase.nextAction()).toEqual({ kind: 'end' })
 })

@@ -5,7 +5,8 @@ import { registryOf } from '../../src/entities/inspection/registry.js'
 import { decodeCall, encodeCall } from '../../src/entities/runtime/commands.js'
 import { entitiesFormat } from '../../src/entities/cluster/registration.js'
 import { applyUpdate, type Patch } from '../../src/entities/runtime/patches.js'
-import type { Topics } from '../../src/entities/cluster/rpcs.js'
+import type { batchTopic } from '../../src/entities/cluster/rpc-batcher.js'
+import type { RequestOf } from '../../src/entities/cluster/rpcs.js'
 import { nameOf, shardCount, shardOf } from '../../src/entities/cluster/replica-set.js'
 import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
 import { settingsOf } from '../../src/entities/settings.js'
@@ -92,13 +93,13 @@ describe('the traffic of entities', () => {
     watch.unsubscribe()
   }
 
-  /** Without a release, the voters of a failover must ask for it. */
-  const dropReleases = (): void => {
+  /** Without `learn`, the voters of a failover must send catch-up requests. */
+  const dropLearnRpcs = (): void => {
     const request$ = jest.mocked(Reflect.get(TypeMessages.prototype, 'request$'))
     const send = request$.getMockImplementation()!
     request$.mockImplementation(function (this: TypeMessages, peer, topic, request) {
-      const isRelease = (request as Topics['rpcs']['request']).kind === 'learn'
-      return isRelease ? throwError(() => new Error('dropped')) : send.call(this, peer, topic, request)
+      const isLearn = (request as RequestOf<typeof batchTopic>).kind === 'learn'
+      return isLearn ? throwError(() => new Error('dropped')) : send.call(this, peer, topic, request)
     })
   }
 
@@ -109,7 +110,7 @@ describe('the traffic of entities', () => {
     expect(Object.keys(examples)).toEqual(expect.arrayContaining([...traffic.byTopic.keys()]))
   }
 
-  test('with a backup has the golden examples, and no other topic or step', async () => {
+  test('with a backup has the golden examples, and no other topic or RPC', async () => {
     const traffic = new EntityTraffic()
     let canDeliver = false
     const news = (): Promise<void> => (canDeliver ? Promise.resolve() : Promise.reject(new Error('not yet')))
@@ -119,7 +120,7 @@ describe('the traffic of entities', () => {
     await games.cluster.advanceByAsync(2000)
     canDeliver = true
     await games.cluster.advanceByAsync(5000)
-    dropReleases()
+    dropLearnRpcs()
     games.start('c')
     await games.settle(games.on('c').dispatch(id, 'finish'))
     await games.cluster.advanceByAsync(5000)
@@ -128,7 +129,7 @@ describe('the traffic of entities', () => {
     expectExamples(traffic, 'with a backup')
   })
 
-  test('with a store has the golden examples, and no other topic or step', async () => {
+  test('with a store has the golden examples, and no other topic or RPC', async () => {
     const traffic = new EntityTraffic()
     const games = new Games({ ...release, store: memoryStore() }, ['a', 'b'])
     await play(games, [['start', 2000]])

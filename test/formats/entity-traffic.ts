@@ -1,15 +1,16 @@
 import { type Observable, tap } from 'rxjs'
 import type { Json } from '../../src/index.js'
-import type { Topics } from '../../src/entities/cluster/rpcs.js'
+import type { batchTopic } from '../../src/entities/cluster/rpc-batcher.js'
+import type { RequestOf, ResponseOf, Topic } from '../../src/entities/cluster/rpcs.js'
 import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
 
-/** A request with one of its responses. For a step, these are its parts of the bundle and of the answers. */
+/** A request with one of its responses. For an RPC, these are its parts of the batch and of the answers. */
 export interface Exchange {
   readonly request: Json
   readonly response: Json
 }
 
-type Send = (peer: string, topic: keyof Topics, request: never) => Observable<unknown>
+type Send = (peer: string, topic: Topic, request: never) => Observable<unknown>
 
 /** The numbers that depend on a clock or on chance, and what stands for them in the examples. */
 const fixedNumbers: Readonly<Record<string, number>> = {
@@ -34,7 +35,7 @@ const fixed = (key: string, value: unknown): unknown => {
 /** The JSON of a value, with fixed values in the place of random ids and of times. */
 export const exampleOf = (value: unknown): Json => JSON.parse(JSON.stringify(value, fixed)) as Json
 
-/** Records what the entities of all nodes send, until Jest restores its spies. Each kind of step counts as a topic. */
+/** Records what the entities of all nodes send, until Jest restores its spies. Each kind of RPC counts as a topic. */
 export class EntityTraffic {
   readonly byTopic = new Map<string, Exchange[]>()
 
@@ -44,7 +45,7 @@ export class EntityTraffic {
     for (const method of ['request$', 'stream$'] as const) {
       const send = Reflect.get(prototype, method) as Send
       const spy: Send = function (this: TypeMessages, peer, topic, request) {
-        return send.call(this, peer, topic, request).pipe(tap((response) => record(topic, request, response)))
+        return send.call(this, peer, topic, request).pipe(tap((response) => record(topic.name, request, response)))
       }
       jest.spyOn(prototype, method).mockImplementation(spy as never)
     }
@@ -55,7 +56,7 @@ export class EntityTraffic {
     exchanges.push({ request: exampleOf(request), response: exampleOf(response) })
     this.byTopic.set(topic, exchanges)
     if (topic !== 'rpcs') return
-    const { kind, requests } = request as Topics['rpcs']['request']
-    requests.forEach((step, i) => this.#record(kind, step, (response as Topics['rpcs']['response'])[i] ?? null))
+    const { kind, requests } = request as RequestOf<typeof batchTopic>
+    requests.forEach((one, i) => this.#record(kind, one, (response as ResponseOf<typeof batchTopic>)[i] ?? null))
   }
 }

@@ -20,18 +20,19 @@ export const breakingChanges: readonly BreakingChange[] = [
     feature: 'shared map',
   },
   {
-    change: 'one more step in a takeover',
+    change: 'one more RPC in a failover',
     edits: [
       {
-        file: 'entities/backup/takeover/takeover.ts',
+        file: 'entities/replicated/failover/failover.ts',
         before: 'this.#install$({ config, branch, sources }),',
-        after: `merge(...holdersIn(team).map((holder) => bundles.ask$(holder, 'prepare', config))),
+        after: `merge(...replicasIn(replicaSet).map((to) => rpcs.ask$(to, { ...acceptRpc, name: 'reserve' }, config))),
           this.#install$({ config, branch, sources }),`,
       },
       {
-        file: 'entities/backup/holder/holder.ts',
-        before: 'bundles.answer({',
-        after: "bundles.answer({ prepare: (_, respond) => respond({ kind: 'done' }),",
+        file: 'entities/replicated/shards/shard-host.ts',
+        before: 'rpcs.answer(runRpc,',
+        after: `rpcs.answer({ ...acceptRpc, name: 'reserve' }, (_, respond) => respond({ kind: 'done' }))
+          rpcs.answer(runRpc,`,
       },
     ],
     stage: 'upgrade of a',
@@ -40,7 +41,11 @@ export const breakingChanges: readonly BreakingChange[] = [
   {
     change: 'other bits of the hash in shardOf',
     edits: [
-      { file: 'entities/protocol/teams.ts', before: 'mixed(fnv(id)) % shardCount', after: 'mixed(fnv(id)) >>> 26' },
+      {
+        file: 'entities/cluster/replica-set.ts',
+        before: 'mixed(fnv(id)) % shardCount',
+        after: 'mixed(fnv(id)) >>> 26',
+      },
     ],
     stage: 'upgrade of a',
     feature: 'entities with a backup',

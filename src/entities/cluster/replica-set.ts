@@ -1,10 +1,13 @@
 /** The terms that all parts of entities share: shards, processes and replica sets. docs/internals/how-an-entity-moves.md explains them. */
+import * as t from 'io-ts'
 import type { PeerName } from '../../index.js'
 import { fnv, mixed } from '../../lib/hash.js'
 import { randomId } from '../../lib/random.js'
 
 /** Entities move in groups, because one failover for each would take too long. */
 export const shardCount = 64
+
+export const ShardNumber = t.refinement(t.number, (n) => Number.isInteger(n) && n >= 0 && n < shardCount)
 
 export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
 
@@ -13,6 +16,7 @@ export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
  * holds nothing. It is a text, so that it can be compared and be a key.
  */
 export type Process = string
+export const Process = t.string
 
 export const newProcess = (name: PeerName): Process => `${randomId(6)} ${name}`
 
@@ -20,6 +24,7 @@ export const nameOf = (process: Process): PeerName => process.slice(process.inde
 
 /** The voters of a shard, in this order: its owner, its backup, and a witness without a replica. A small cluster lacks the last ones. */
 export type ReplicaSet = readonly Process[]
+export const ReplicaSet = t.readonlyArray(Process)
 
 export const replicaSetSize = 3
 

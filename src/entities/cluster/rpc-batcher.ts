@@ -1,3 +1,4 @@
+import * as t from 'io-ts'
 import {
   AsyncSubject,
   bindCallback,
@@ -13,136 +14,158 @@ import {
 } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
-import { type Answer, fullLength, refused, type ReplicationRpcs, inDoubt } from './rpcs.js'
 import { nameOf, type Process } from './replica-set.js'
+import {
+  type Answer,
+  fullLength,
+  inDoubt,
+  refused,
+  type RequestOf,
+  type ResponseOf,
+  type Rpc,
+  struct,
+  type Topic,
+} from './rpcs.js'
 import type { TypeMessages } from './type-messages.js'
 
-type Kind = keyof ReplicationRpcs
-type RequestOf<K extends Kind> = ReplicationRpcs[K]['request']
-export type AnswerTo<K extends Kind> = Answer<ReplicationRpcs[K]['response']>
+export type AnswerTo<R extends Rpc> = Answer<ResponseOf<R>>
 
 /**
- * Takes the answer to a step, once. A command waits in this way all along its path, from the caller to the backup. Only bundles and
- * failovers are streams, because a subscription for each of a command's steps would take about a quarter of the CPU.
+ * Receives the answer to an RPC, once. Commands use callbacks all the way from the caller to the backup, because a
+ * subscription for each of their RPCs would take about a quarter of the CPU.
  */
-export type Respond<K extends Kind> = (answer: AnswerTo<K>) => void
+export type Respond<R extends Rpc> = (answer: AnswerTo<R>) => void
 
-/** What a process does with each kind of step. A handler may return the subscription of its work. */
-export type RpcHandlers = { readonly [K in Kind]?: (request: RequestOf<K>, respond: Respond<K>) => TeardownLogic }
+/** A handler may return the subscription of its work. */
+type RpcHandler<R extends Rpc> = (request: RequestOf<R>, respond: Respond<R>) => TeardownLogic
 
-/** How a step is bundled. */
-interface Packing {
-  /** The characters of the step's texts. */
+interface BatchOptions {
+  /** The total length of the request's strings, in characters. */
   readonly length?: number
-  /** A bundle is answered as a whole. So steps that wait for different third processes belong in different groups. */
+  /** A batch is answered as a whole. So RPCs that wait for different third processes belong in different groups. */
   readonly group?: string | undefined
-  /** How long a new bundle collects further steps. By default, that is the rest of this turn of the event loop. */
+  /** How long a new batch collects more RPCs. Default: the rest of this turn of the event loop. */
   readonly collectMs?: number
 }
 
-interface Bundle {
+interface RpcBatch {
   readonly key: string
   readonly to: Process
-  readonly kind: Kind
+  readonly rpc: Rpc
   readonly requests: unknown[]
-  readonly waiting: ((answer: Answer<never>) => void)[]
+  readonly callbacks: Respond<Rpc>[]
   length: number
-  /** The wait before it is sent. */
-  timer: Subscription
+  sendTimer: Subscription
 }
 
-/** In characters. It keeps a response far below the largest payload. */
+export const batchTopic = {
+  name: 'rpcs',
+  request: struct({ to: t.string, kind: t.string, requests: t.UnknownArray }),
+  response: t.readonlyArray(struct({ kind: t.keyof({ done: null, refused: null, inDoubt: null, gone: null }) })),
+} satisfies Topic
+
+/** In characters. This keeps a response far below the largest payload. */
 const maxResultsLength = 2 * 1024 * 1024
-/** The longest time for which commands wait for the response to those before them. */
-const maxFillMs = 2
 
-/** Sends the steps that one turn of the event loop has for a process in one request, because a request costs more than a step. */
+/** Sends the RPCs of one turn of the event loop in one request for each receiver, because a request costs more than an RPC. */
 export class RpcBatcher {
-  readonly #open = new Map<string, Bundle>()
-  /** The response to the last bundle with each key, while it is in flight. */
+  readonly #open = new Map<string, RpcBatch>()
+  /** The response to the last batch with each key, while that batch is in flight. */
   readonly #inFlight = new Map<string, Observable<unknown>>()
+  readonly #handlers = new Map<string, { readonly rpc: Rpc; readonly handler: RpcHandler<Rpc> }>()
 
-  /** @param timeoutMs Steps without an answer count as `inDoubt` after this time. */
+  /** @param timeoutMs An RPC without an answer is `inDoubt` after this time. */
   constructor(
     private readonly messages: TypeMessages,
     private readonly scheduler: SchedulerLike,
     private readonly self: () => Process,
-    private readonly reports: { noteUnknownRpc(peer: PeerName, kind: string): void },
     private readonly timeoutMs?: number,
-  ) {}
-
-  /** Sends a step. Steps with the same receiver, kind and group keep their order. */
-  ask<K extends Kind>(to: Process, kind: K, request: RequestOf<K>, respond: Respond<K>, packing: Packing = {}): void {
-    const { length = 0, group = '', collectMs = 0 } = packing
-    const key = kind + to + group
-    const bundle = this.#open.get(key) ?? this.#begin(key, to, kind, collectMs)
-    bundle.requests.push(request)
-    bundle.waiting.push(respond)
-    bundle.length += length
-    if (bundle.length >= fullLength) this.#send(bundle)
+  ) {
+    messages.answer(batchTopic, (batch, { peer }) => this.#receive(batch, peer))
   }
 
-  /** Sends a step at the first subscription, and emits the answer. */
-  ask$<K extends Kind>(to: Process, kind: K, request: RequestOf<K>, packing?: Packing): Observable<AnswerTo<K>> {
-    return bindCallback((respond: Respond<K>) => this.ask(to, kind, request, respond, packing))()
+  /** Sends an RPC. RPCs with the same receiver, name and group keep their order. */
+  ask<R extends Rpc>(
+    to: Process,
+    rpc: R,
+    request: RequestOf<R>,
+    respond: Respond<R>,
+    options: BatchOptions = {},
+  ): void {
+    const { length = 0, group = '', collectMs = 0 } = options
+    const key = rpc.name + to + group
+    const batch = this.#open.get(key) ?? this.#openBatch(key, to, rpc, collectMs)
+    batch.requests.push(request)
+    batch.callbacks.push(respond as Respond<Rpc>)
+    batch.length += length
+    if (batch.length >= fullLength) this.#send(batch)
   }
 
-  /** Answers the steps that are meant for this process, and refuses those for an earlier one with its name. */
-  answer(handlers: RpcHandlers): void {
-    this.messages.answer('rpcs', ({ to, kind, requests }, { peer }) => {
-      if (to !== this.self()) return requests.map(() => refused)
-      if (Object.hasOwn(handlers, kind)) return answersTo$(requests, handlers[kind] as RequestHandler)
-      this.reports.noteUnknownRpc(peer, kind)
-      return requests.map(() => refused)
-    })
+  /** Sends an RPC at the first subscription, and emits the answer. */
+  ask$<R extends Rpc>(to: Process, rpc: R, request: RequestOf<R>, options?: BatchOptions): Observable<AnswerTo<R>> {
+    return bindCallback((respond: Respond<R>) => this.ask(to, rpc, request, respond, options))()
   }
 
-  #begin(key: string, to: Process, kind: Kind, collectMs: number): Bundle {
-    const bundle: Bundle = { key, to, kind, requests: [], waiting: [], length: 0, timer: Subscription.EMPTY }
+  answer<R extends Rpc>(rpc: R, handler: RpcHandler<R>): void {
+    this.#handlers.set(rpc.name, { rpc, handler: handler as RpcHandler<Rpc> })
+  }
+
+  #receive({ to, kind, requests }: RequestOf<typeof batchTopic>, peer: PeerName) {
+    // The batch may be meant for an earlier process with the same name.
+    if (to !== this.self()) return requests.map(() => refused)
+    const known = this.#handlers.get(kind)
+    if (known !== undefined && requests.every(known.rpc.request.is)) return answersTo$(requests, known.handler)
+    this.messages.reportUnreadable(peer, kind)
+    return requests.map(() => refused)
+  }
+
+  #openBatch(key: string, to: Process, rpc: Rpc, collectMs: number): RpcBatch {
+    const batch: RpcBatch = { key, to, rpc, requests: [], callbacks: [], length: 0, sendTimer: Subscription.EMPTY }
+    batch.sendTimer = this.#due$(batch, collectMs).subscribe(() => this.#send(batch))
+    this.#open.set(key, batch)
+    return batch
+  }
+
+  #due$({ key, rpc: { maxDelayMs } }: RpcBatch, collectMs: number): Observable<unknown> {
     const collected$ = timer(collectMs, this.scheduler)
-    const before$ = this.#inFlight.get(key)
-    const due$ = before$ === undefined ? collected$ : this.#after$(before$, kind, collected$)
-    bundle.timer = due$.subscribe(() => this.#send(bundle))
-    this.#open.set(key, bundle)
-    return bundle
+    const previous$ = this.#inFlight.get(key)
+    if (previous$ === undefined || maxDelayMs === 0) return collected$
+    const answered$ = previous$.pipe(switchMap(() => collected$))
+    return maxDelayMs === Infinity ? answered$ : race(answered$, timer(maxDelayMs, this.scheduler))
   }
 
-  /** Steps collect while those before them are in flight. So a slow peer gets fewer and larger requests. */
-  #after$(before$: Observable<unknown>, kind: Kind, collected$: Observable<unknown>): Observable<unknown> {
-    // A change is as urgent as its commands, and an installation may last for seconds.
-    if (kind === 'append' || kind === 'install') return collected$
-    const answered$ = before$.pipe(switchMap(() => collected$))
-    const isUrgent = kind === 'run' || kind === 'submit' || kind === 'wake'
-    return isUrgent ? race(answered$, timer(maxFillMs, this.scheduler)) : answered$
-  }
-
-  #send({ key, to, kind, requests, waiting, timer }: Bundle): void {
-    const answered = new AsyncSubject<readonly Answer<unknown>[]>()
-    timer.unsubscribe()
+  #send(batch: RpcBatch): void {
+    const { key, to, rpc, requests, callbacks } = batch
+    const answered = new AsyncSubject<ResponseOf<typeof batchTopic>>()
+    batch.sendTimer.unsubscribe()
     this.#open.delete(key)
     this.#inFlight.set(key, answered)
     answered.subscribe((answers) => {
       if (this.#inFlight.get(key) === answered) this.#inFlight.delete(key)
-      waiting.forEach((respond, i) => respond((answers[i] ?? inDoubt) as Answer<never>))
+      callbacks.forEach((respond, i) => respond(this.#checked((answers[i] ?? inDoubt) as Answer<unknown>, batch)))
     })
     this.messages
-      .request$(nameOf(to), 'rpcs', { to, kind, requests }, this.timeoutMs)
+      .request$(nameOf(to), batchTopic, { to, kind: rpc.name, requests }, this.timeoutMs)
       .pipe(catchError((error: unknown) => of(requests.map(() => answerFor(error)))))
       .subscribe(answered)
   }
+
+  #checked(answer: Answer<unknown>, { to, rpc }: RpcBatch): Answer<unknown> {
+    if (answer.kind !== 'done' || rpc.response.is(answer.response)) return answer
+    this.messages.reportUnreadable(nameOf(to), rpc.name)
+    return inDoubt
+  }
 }
 
-/** What the failure of a request means for its steps. */
+/** The outcome of the RPCs in a request that has failed. */
 const answerFor = (error: unknown): Answer<never> => {
   if (!(error instanceof RequestError)) return inDoubt
   if (error.isRetrySafe) return refused
   return error.code === 'UNAVAILABLE' ? { kind: 'gone' } : inDoubt
 }
 
-type RequestHandler = (request: unknown, respond: (answer: Answer<unknown>) => void) => TeardownLogic
-
-/** Emits the answers to all steps of a bundle together. */
-const answersTo$ = (requests: readonly unknown[], handler: RequestHandler) =>
+/** Emits the answers to all RPCs of a batch together. */
+const answersTo$ = (requests: readonly unknown[], handler: RpcHandler<Rpc>) =>
   new Observable<readonly Answer<unknown>[]>((subscriber) => {
     const answers: Answer<unknown>[] = requests.map(() => inDoubt)
     let unanswered = requests.length
@@ -158,7 +181,7 @@ const answersTo$ = (requests: readonly unknown[], handler: RequestHandler) =>
     })
   })
 
-/** Leaves out the results of batches that do not fit into one response. The sender takes a missing answer as `inDoubt`, and asks again. */
+/** Omits the command results that do not fit into one response. The sender treats a missing answer as `inDoubt`, and retries. */
 const withinLimit = (answers: readonly Answer<unknown>[]): readonly Answer<unknown>[] => {
   let length = 0
   for (const [i, answer] of answers.entries()) {

@@ -1,14 +1,16 @@
-import { type Observable, Subscription } from 'rxjs'
+import { map, type Observable, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type PeerName } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import { maxEnvelopeBytes } from '../../messages/delivery/envelope.js'
-import { createMessages, type Messages, type RequestHandler, type StreamHandler } from '../../messages/index.js'
-import type { Topics } from './rpcs.js'
-
-type Topic = keyof Topics
-type RequestOf<T extends Topic> = Topics[T]['request']
-type ResponseOf<T extends Topic> = Topics[T]['response']
+import {
+  type Caller,
+  createMessages,
+  type Messages,
+  type RequestHandler,
+  type StreamHandler,
+} from '../../messages/index.js'
+import type { Topic } from './rpcs.js'
 
 /**
  * A slow peer has not failed, so a request waits until gossip or the connection gives its peer up. A repetition would only queue behind
@@ -44,6 +46,8 @@ export class TypeMessages {
   constructor(
     gossip: Gossip,
     private readonly type: string,
+    /** Is called for a payload that does not match its topic. */
+    readonly reportUnreadable: (peer: PeerName, name: string) => void,
   ) {
     this.#shared = sharedOf(gossip)
     const { types } = this.#shared
@@ -62,25 +66,22 @@ export class TypeMessages {
     return this.#shared.messages.ready()
   }
 
-  request$<T extends Topic>(
-    peer: PeerName,
-    topic: T,
-    request: RequestOf<T>,
-    timeoutMs = untilFailureMs,
-  ): Observable<ResponseOf<T>> {
-    return this.#shared.messages.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
+  request$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>, timeoutMs = untilFailureMs): Observable<R> {
+    const response$ = this.#shared.messages.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
+    return response$.pipe(map((json) => (topic.response.is(json) ? json : this.#reject(peer, topic))))
   }
 
-  stream$<T extends Topic>(peer: PeerName, topic: T, request: RequestOf<T>): Observable<ResponseOf<T>> {
-    return this.#shared.messages.stream(peer, this.#fullNameOf(topic), request)
+  stream$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>): Observable<R> {
+    const responses$ = this.#shared.messages.stream(peer, this.#fullNameOf(topic), request)
+    return responses$.pipe(map((json) => (topic.response.is(json) ? json : this.#reject(peer, topic))))
   }
 
-  answer<T extends Topic>(topic: T, handler: RequestHandler<RequestOf<T>, ResponseOf<T>>): void {
-    this.#handlers.add(this.#shared.messages.answer(this.#fullNameOf(topic), handler))
+  answer<Q, R>(topic: Topic<Q, R>, handler: NoInfer<RequestHandler<Q, R>>): void {
+    this.#handlers.add(this.#shared.messages.answer(this.#fullNameOf(topic), this.#guarded(topic, handler)))
   }
 
-  answerStream<T extends Topic>(topic: T, handler: StreamHandler<RequestOf<T>, ResponseOf<T>>): void {
-    this.#handlers.add(this.#shared.messages.answerStream(this.#fullNameOf(topic), handler))
+  answerStream<Q, R>(topic: Topic<Q, R>, handler: NoInfer<StreamHandler<Q, R>>): void {
+    this.#handlers.add(this.#shared.messages.answerStream(this.#fullNameOf(topic), this.#guarded(topic, handler)))
   }
 
   /** Removes the handlers, and frees the name of the type. */
@@ -88,7 +89,17 @@ export class TypeMessages {
     this.#handlers.unsubscribe()
   }
 
+  #guarded<Q, T>(topic: Topic<Q>, handler: (request: Q, caller: Caller) => T) {
+    return (json: unknown, caller: Caller): T =>
+      topic.request.is(json) ? handler(json, caller) : this.#reject(caller.peer, topic)
+  }
+
+  #reject(peer: PeerName, { name }: Topic): never {
+    this.reportUnreadable(peer, name)
+    throw new Error(`the payload of ${show(name)} from ${peer} has an unknown format`)
+  }
+
   #fullNameOf(topic: Topic): string {
-    return `${this.type}/${topic}`
+    return `${this.type}/${topic.name}`
   }
 }

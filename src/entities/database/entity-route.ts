@@ -6,9 +6,9 @@ import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { Failure } from '../runtime/commands.js'
 import { refused, inDoubt } from '../cluster/rpcs.js'
-import type { StoreFailure } from './rpcs.js'
 import { ownerIn, type Process, shardOf } from '../cluster/replica-set.js'
 import type { StoreCaller } from './store-caller.js'
+import { submitRpc, type StoreFailure } from './rpcs.js'
 
 const retryBackoff = { firstMs: 16, maxMs: 1024 }
 /**
@@ -78,8 +78,8 @@ export class EntityRoute implements Route {
       canServe: placement.isSelfLive,
       isSuspect,
     }
-    const packing = { length: batch.length, group: isSuspect ? id : undefined }
-    rpcs.ask(process, 'submit', submission, (answer) => respond(this.#handleAnswer(answer, batch, process)), packing)
+    const batching = { length: batch.length, group: isSuspect ? id : undefined }
+    rpcs.ask(process, submitRpc, submission, (answer) => respond(this.#handleAnswer(answer, batch, process)), batching)
   }
 
   /**
@@ -93,7 +93,7 @@ export class EntityRoute implements Route {
     return owner === this.#failedAt ? this.caller.substituteFor(owner, this.id) : owner
   }
 
-  #handleAnswer(answer: AnswerTo<'submit'>, batch: OpenBatch, process: Process): BatchResponse {
+  #handleAnswer(answer: AnswerTo<typeof submitRpc>, batch: OpenBatch, process: Process): BatchResponse {
     if (answer.kind !== 'done') return this.#fail(process, answer)
     const { response } = answer
     switch (response.kind) {

@@ -19,6 +19,7 @@ import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import { replicasIn, ownerIn, shardOf } from '../cluster/replica-set.js'
 import { type Database, pageSize } from './database.js'
 import type { StoreCaller } from './store-caller.js'
+import { wakeRpc } from './rpcs.js'
 
 const pollMs = 1000
 /** A row that a wake has not helped is left out for this long. */
@@ -80,12 +81,12 @@ export class Poller {
     const { placement, rpcs, scheduler } = this.context
     const owner = ownerIn(placement.replicaSetOf(shardOf(id))) ?? placement.self
     // If the owner is gone, a timer of this row may have crashed it.
-    const orSubstitute$ = (answer: AnswerTo<'wake'>) =>
+    const orSubstitute$ = (answer: AnswerTo<typeof wakeRpc>) =>
       answer.kind === 'done' || answer.kind === 'gone'
         ? of(answer)
-        : rpcs.ask$(this.caller.substituteFor(owner, id), 'wake', id)
+        : rpcs.ask$(this.caller.substituteFor(owner, id), wakeRpc, id)
     this.#leftOut.set(id, Infinity)
-    return rpcs.ask$(owner, 'wake', id).pipe(
+    return rpcs.ask$(owner, wakeRpc, id).pipe(
       switchMap(orSubstitute$),
       perform((answer) => {
         // A row that was not due by the owner's clock would come again at once.

@@ -1,54 +1,70 @@
 /** The RPCs of the database backend. docs/internals/how-a-store-commits.md explains them. */
-import type { StateUpdate } from '../runtime/patches.js'
-import type { Process } from '../cluster/replica-set.js'
+import * as t from 'io-ts'
+import { StateUpdate } from '../runtime/patches.js'
+import { Process } from '../cluster/replica-set.js'
+import { commandDelayMs, type Rpc, struct, type Topic } from '../cluster/rpcs.js'
 
 /**
  * A batch of one caller's commands for one entity. The caller retries it until it has the results, and only then sends
  * the next.
  */
-export interface Submission {
-  readonly id: string
-  readonly caller: Process
+const Submission = struct({
+  id: t.string,
+  caller: Process,
   /** Rises with each batch of the caller, and is at least its wall clock in microseconds. */
-  readonly number: number
+  number: t.number,
   /** Each is an encoded `Call`. */
-  readonly calls: readonly string[]
+  calls: t.readonlyArray(t.string),
   /** Whether an earlier attempt may have been applied, or still may be. */
-  readonly isRetry: boolean
+  isRetry: t.boolean,
   /** Whether the caller could serve the batch itself. */
-  readonly canServe: boolean
+  canServe: t.boolean,
   /** Whether the store has failed for this entity. Such a batch shares neither its request nor its save with others. */
-  readonly isSuspect: boolean
-}
+  isSuspect: t.boolean,
+})
+export type Submission = t.TypeOf<typeof Submission>
 
 /** The store has failed, and has not written the batch unless `isInDoubt`. */
-export interface StoreFailure {
-  readonly kind: 'store-failed'
-  readonly reason: string
-  readonly isInDoubt: boolean
+const StoreFailure = struct({
+  kind: t.literal('store-failed'),
+  reason: t.string,
+  isInDoubt: t.boolean,
   /** Whether this row may have caused the failure. That is false for a timeout in the queue, and for a conflict. */
-  readonly isSuspect: boolean
-}
+  isSuspect: t.boolean,
+})
+export type StoreFailure = t.TypeOf<typeof StoreFailure>
 
-export type SubmitResponse =
+const SubmitResponse = t.union([
   /** The JSON of a `Result[]`, for the first commands of the batch. The others have not been applied. */
-  | { readonly kind: 'results'; readonly results: string }
+  struct({ kind: t.literal('results'), results: t.string }),
   /** The row no longer knows whether it has applied a batch with a number up to `watermark`. This attempt has not been applied. */
-  | { readonly kind: 'too-old'; readonly watermark: number }
+  struct({ kind: t.literal('too-old'), watermark: t.number }),
   /** The receiver's release lacks a command of the batch. Nothing was applied, and the caller should run the batch itself. */
-  | { readonly kind: 'unknown-command' }
+  struct({ kind: t.literal('unknown-command') }),
   /** The store has failed for this entity before. The caller must send the batch again, with `isSuspect`. */
-  | { readonly kind: 'suspect' }
-  | StoreFailure
+  struct({ kind: t.literal('suspect') }),
+  StoreFailure,
+])
+export type SubmitResponse = t.TypeOf<typeof SubmitResponse>
 
-/** The RPCs that `RpcBatcher` sends. */
-export interface DatabaseRpcs {
-  submit: { request: Submission; response: SubmitResponse }
-  /** Asks for a turn of the entity with this id, whose row the sender has found due. */
-  wake: { request: string; response: { readonly wasDue: boolean } }
-}
+export const submitRpc = {
+  name: 'submit',
+  request: Submission,
+  response: SubmitResponse,
+  maxDelayMs: commandDelayMs,
+} satisfies Rpc
 
-export interface DatabaseTopics {
-  /** A stream of the committed states of the entity with this id. The first one is whole. It ends after a failure. */
-  follow: { request: string; response: { readonly kind: 'state'; readonly update: StateUpdate } | StoreFailure }
-}
+/** Asks for a turn of the entity with this id, whose row the sender has found due. */
+export const wakeRpc = {
+  name: 'wake',
+  request: t.string,
+  response: struct({ wasDue: t.boolean }),
+  maxDelayMs: commandDelayMs,
+} satisfies Rpc
+
+/** A stream of the committed states of the entity with this id. The first state is never a patch. The stream ends after a failure. */
+export const followTopic = {
+  name: 'follow',
+  request: t.string,
+  response: t.union([struct({ kind: t.literal('state'), update: StateUpdate }), StoreFailure]),
+} satisfies Topic

@@ -19,8 +19,7 @@ import type { EntitiesContext } from '../context.js'
 import { Alarms } from '../runtime/alarms.js'
 import type { Respond } from '../cluster/rpc-batcher.js'
 import { updateBetween } from '../runtime/patches.js'
-import { refused } from '../cluster/rpcs.js'
-import type { DatabaseTopics, Submission, SubmitResponse } from './rpcs.js'
+import { refused, type ResponseOf } from '../cluster/rpcs.js'
 import { ownerIn, shardOf } from '../cluster/replica-set.js'
 import type { Database } from './database.js'
 import { Deliveries } from './deliveries.js'
@@ -29,8 +28,9 @@ import { noRow, type Row } from './row.js'
 import { type TurnRequest, type ReadResponse, newCacheEntry, type CacheEntry } from './cache-entry.js'
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
+import { followTopic, submitRpc, wakeRpc, type Submission, type SubmitResponse } from './rpcs.js'
 
-type Notification = DatabaseTopics['follow']['response']
+type Notification = ResponseOf<typeof followTopic>
 
 const tickMs = 1000
 const maxSweepIntervalMs = 30_000
@@ -64,11 +64,9 @@ export class Server implements TurnListener {
     this.#lone = new TurnQueue(loneTurns, database, this, context)
     this.#deliveries = new Deliveries(context)
     this.#alarms = new Alarms(context)
-    context.rpcs.answer({
-      submit: (batch, respond) => this.#submit(batch, respond),
-      wake: (id, respond) => this.#wake(id, respond),
-    })
-    context.messages.answerStream('follow', (id) => defer(() => (this.#canServe ? this.#follow$(id) : EMPTY)))
+    context.rpcs.answer(submitRpc, (batch, respond) => this.#submit(batch, respond))
+    context.rpcs.answer(wakeRpc, (id, respond) => this.#wake(id, respond))
+    context.messages.answerStream(followTopic, (id) => defer(() => (this.#canServe ? this.#follow$(id) : EMPTY)))
   }
 
   /** Whether this process could end without delaying a command or repeating an event. */
@@ -117,7 +115,7 @@ export class Server implements TurnListener {
     return !this.#isRetired && this.context.placement.isSelfLive
   }
 
-  #submit(batch: Submission, respond: Respond<'submit'>): void {
+  #submit(batch: Submission, respond: Respond<typeof submitRpc>): void {
     if (!this.#canServe) return respond(refused)
     const entry = this.#use(batch.id)
     // Batched RPCs share one response, so a row that hangs would delay the other entities in it.
@@ -129,7 +127,7 @@ export class Server implements TurnListener {
     this.#add(entry, batch, (response) => respond({ kind: 'done', response: response as SubmitResponse }))
   }
 
-  #wake(id: string, respond: Respond<'wake'>): void {
+  #wake(id: string, respond: Respond<typeof wakeRpc>): void {
     if (!this.#canServe) return respond(refused)
     this.#read(this.#use(id), (response) =>
       respond(response.kind === 'read' ? { kind: 'done', response: { wasDue: response.wasDue } } : refused),

@@ -17,10 +17,10 @@ import type { EntitiesContext } from '../context.js'
 import type { IdList } from '../backend.js'
 import type { Failure } from '../runtime/commands.js'
 import { applyUpdate } from '../runtime/patches.js'
-import type { IdsPage } from '../cluster/rpcs.js'
-import type { DatabaseTopics } from './rpcs.js'
+import type { IdsPage, ResponseOf } from '../cluster/rpcs.js'
 import { backupIn, nameOf, type Process, shardOf } from '../cluster/replica-set.js'
 import { type Database, pageSize } from './database.js'
+import { followTopic } from './rpcs.js'
 
 const retryMs = 1000
 /** A substitute sees the owner's changes up to a second late, so a subscriber tries the owner again after this time. */
@@ -99,17 +99,14 @@ export class StoreCaller implements IdList {
   #statesFrom$(process: Process, id: string): Observable<string | null> {
     return defer(() => {
       let state: string | null = null
-      const takeNotification = (
-        notification: DatabaseTopics['follow']['response'],
-        emit: Emit<string | null>,
-      ): void => {
+      const takeNotification = (notification: ResponseOf<typeof followTopic>, emit: Emit<string | null>): void => {
         if (notification.kind === 'store-failed') return this.noteFailure(notification)
         const next = applyUpdate(state, notification.update)
         if (next === undefined) throw new Error('a patch does not fit')
         state = next
         emit(state)
       }
-      return this.context.messages.stream$(nameOf(process), 'follow', id).pipe(handle(takeNotification))
+      return this.context.messages.stream$(nameOf(process), followTopic, id).pipe(handle(takeNotification))
     }).pipe(catchError(() => EMPTY))
   }
 }

@@ -42,10 +42,11 @@ const ReplicaStatus = t.type({
 export type ReplicaStatus = t.TypeOf<typeof ReplicaStatus>
 
 /** What one process knows about the entity. */
-export interface EntityStatus {
-  readonly queue: QueueStatus | null
-  readonly replica: ReplicaStatus | null
-}
+const EntityStatus = t.type({ queue: orNull(QueueStatus), replica: orNull(ReplicaStatus) })
+export type EntityStatus = t.TypeOf<typeof EntityStatus>
+
+/** Asks a process for the status of the entity with this id. */
+export const statusTopic = { name: 'status', request: t.string, response: EntityStatus }
 
 /** The result of a look-up. */
 export const EntityReport = t.type({

@@ -30,6 +30,7 @@ import {
   lookUpService,
   lookUpTimeoutMs,
   type EntityStatus,
+  statusTopic,
 } from './entity-status.js'
 import { nameOf, ownerIn, shardOf } from '../cluster/replica-set.js'
 import type { EntityEvent } from '../types.js'
@@ -63,7 +64,7 @@ export class LookUp {
     const { gossip, type, context } = this
     const { lookUps } = registryOf(gossip)
     const served$ = new Observable<never>((subscriber) => {
-      context.messages.answer('status', (id) => this.#ownStatus$(id))
+      context.messages.answer(statusTopic, (id) => this.#ownStatus$(id))
       lookUps.set(type, this)
       subscriber.add(() => lookUps.delete(type))
       // No member can connect to an observer, so it cannot use messages.
@@ -106,7 +107,7 @@ export class LookUp {
   #ask$(member: PeerName, id: string): Observable<StatusReply> {
     const { messages, scheduler } = this.context
     const hasOtherTypes = (error: unknown): boolean => error instanceof RequestError && error.code === 'NO_HANDLER'
-    return messages.request$(member, 'status', id).pipe(
+    return messages.request$(member, statusTopic, id).pipe(
       timeout({ first: lookUpTimeoutMs, scheduler }),
       catchError((error: unknown) => of(hasOtherTypes(error) ? nothing : undefined)),
       map((status) => ({ member, status })),

@@ -11,6 +11,8 @@ import type { Deregistration } from '../cluster/registration.js'
 import { absent } from '../runtime/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
 import { placeShards$ } from './failover/place-shards.js'
+import type { ReplicatedContext } from './context.js'
+import { LossReports } from './loss-reports.js'
 
 /** The counts wait until no shard has moved for this long. Each write causes gossip, which would slow down moves that are late already. */
 const countsDelayMs = 3000
@@ -18,6 +20,7 @@ const countsDelayMs = 3000
 /** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
 export class ReplicatedBackend implements Backend {
   readonly changed$: Observable<unknown>
+  readonly #context: ReplicatedContext
   readonly #host: ShardHost
   readonly #routes: readonly ShardRoute[]
   readonly #queues: readonly CommandQueue[]
@@ -26,8 +29,10 @@ export class ReplicatedBackend implements Backend {
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly context: EntitiesContext,
+    shared: EntitiesContext,
   ) {
+    const context = { ...shared, losses: new LossReports(shared.reports, shared.scheduler) }
+    this.#context = context
     this.#host = new ShardHost(context)
     this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
     this.#queues = this.#routes.map((route) => new CommandQueue(route, context))
@@ -67,11 +72,11 @@ export class ReplicatedBackend implements Backend {
 
   work$(): Observable<unknown> {
     const counts$ = this.#host.changed$.pipe(
-      debounceTime(countsDelayMs, this.context.scheduler),
+      debounceTime(countsDelayMs, this.#context.scheduler),
       switchMap(() => written$(this.keys, () => this.#publishCounts(this.#host.counts))),
     )
     // The counts come first, because a lone process takes its shards in the turn in which it begins.
-    return merge(counts$, placeShards$(this.#host.shards, this.context))
+    return merge(counts$, this.#context.losses.work$(), placeShards$(this.#host.shards, this.#context))
   }
 
   retire(): void {
@@ -79,9 +84,10 @@ export class ReplicatedBackend implements Backend {
   }
 
   end(): void {
+    this.#context.losses.flush()
     if (this.#host.hasEntities) {
       const detail = 'this process ends, and no other process has taken all of them'
-      this.context.reports.warn('not-handed-over', detail)
+      this.#context.reports.warn('not-handed-over', detail)
     }
     if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
   }

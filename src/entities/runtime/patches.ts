@@ -3,6 +3,7 @@
  * knowledge of commands, so the sender and the receiver may run different releases.
  */
 import { createHash } from 'node:crypto'
+import * as t from 'io-ts'
 
 /** A part of the earlier string: where it begins, and its length. */
 type Span = readonly [from: number, length: number]
@@ -16,6 +17,11 @@ export interface Patch {
 
 /** A whole string, a patch of the one before, or `null` for an entity that does not exist. */
 export type StateUpdate = string | Patch | null
+export const StateUpdate = t.union([
+  t.string,
+  t.null,
+  t.type({ parts: t.readonlyArray(t.union([t.string, t.readonly(t.tuple([t.number, t.number]))])), digest: t.string }),
+])
 
 /** A state with fewer characters is sent in full. */
 const minPatchedLength = 1024

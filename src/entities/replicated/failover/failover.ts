@@ -26,19 +26,8 @@ import {
 } from 'rxjs'
 import { type Emit, handle } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
-import type { EntitiesContext } from '../../context.js'
+import type { ReplicatedContext } from '../context.js'
 import type { Shard } from '../shards/shard.js'
-import {
-  type Answer,
-  type Branch,
-  type Config,
-  type Head,
-  type InEpoch,
-  type Installation,
-  type PromiseResponse,
-  refused,
-  replicaSetsOf,
-} from '../../cluster/rpcs.js'
 import {
   backupIn,
   replicasIn,
@@ -47,7 +36,21 @@ import {
   type Process,
   type ReplicaSet,
 } from '../../cluster/replica-set.js'
-import { type Move, PreparePhase } from './prepare-phase.js'
+import { type NextAction, PreparePhase } from './prepare-phase.js'
+import { type Answer, refused } from '../../cluster/rpcs.js'
+import {
+  acceptRpc,
+  type Head,
+  type InEpoch,
+  type Installation,
+  installRpc,
+  learnRpc,
+  type PrepareResponse,
+  prepareRpc,
+  replicaSetsOf,
+  type ShardConfig,
+} from '../rpcs.js'
+import type { Branch } from '../shard-data.js'
 
 export const firstRetryMs = 20
 const maxRetryMs = 1000
@@ -79,7 +82,7 @@ export class Failover {
 
   constructor(
     private readonly shard: Shard,
-    private readonly context: EntitiesContext,
+    private readonly context: ReplicatedContext,
   ) {}
 
   /** Emits the replica set once it serves, and completes. */
@@ -118,24 +121,24 @@ export class Failover {
   #collectPromises$(request: InEpoch, phase: PreparePhase): Observable<never> {
     const { shard } = this
     const { placement, rpcs } = this.context
-    const take = (process: Process, answer: Answer<PromiseResponse>): void => {
+    const take = (process: Process, answer: Answer<PrepareResponse>): void => {
       phase.noteAnswer(process, answer)
       if (answer.kind === 'done' && answer.response.kind === 'promised')
         shard.quorumTimeout.adopt(answer.response.vote.wait)
     }
-    const ask$ = (process: Process): Observable<Move> => {
+    const ask$ = (process: Process): Observable<NextAction> => {
       phase.noteAsked(process)
       return rpcs
-        .ask$(process, 'prepare', { ...request, replicaSet: phase.replicaSet, wait: shard.quorumTimeout.wait })
+        .ask$(process, prepareRpc, { ...request, replicaSet: phase.replicaSet, wait: shard.quorumTimeout.wait })
         .pipe(
           tap((answer) => take(process, answer)),
-          map(() => phase.nextMove()),
+          map(() => phase.nextAction()),
         )
     }
     phase.noteAsked(placement.self)
     take(placement.self, shard.prepare({ ...request, replicaSet: phase.replicaSet }))
-    return of(phase.nextMove()).pipe(
-      expand((move) => (move.kind === 'ask' ? merge(...move.processes.map(ask$)) : EMPTY)),
+    return of(phase.nextAction()).pipe(
+      expand((action) => (action.kind === 'ask' ? merge(...action.processes.map(ask$)) : EMPTY)),
       takeWhile(({ kind }) => kind === 'ask'),
       ignoreElements(),
     )
@@ -168,7 +171,7 @@ export class Failover {
     return [...new Set([...live.filter((process) => !present.includes(process)).map(nameOf), ...awaited])]
   }
 
-  #decideWhileBlocked(config: Config | undefined, awaited: readonly PeerName[]): Decision {
+  #decideWhileBlocked(config: ShardConfig | undefined, awaited: readonly PeerName[]): Decision {
     const { shard } = this
     const { placement, quorumTimeoutMs, isLossy, reports } = this.context
     const reason = `these processes do not answer: ${awaited.join(', ')}`
@@ -178,7 +181,7 @@ export class Failover {
     // Lossy entities do, because their first caller could not wait for the next attempt.
     const isNeeded = isLossy || shard.isWanted || !placement.isMinority
     if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerReplicaSets: [], reason }
-    // Widening circles would make each further attempt take several round trips.
+    // Widening groups would make each further attempt take several round trips.
     shard.mustAskAll = true
     if (waitedMs >= longWaitMs)
       reports.warn('entities-waiting', `commands wait for up to ${quorumTimeoutMs} ms, because ${reason}`)
@@ -188,8 +191,8 @@ export class Failover {
   /** Fills both replicas, has the other processes accept them, and serves. Emits whether all of that has succeeded. */
   #establish$(request: InEpoch, { replicaSet, heads, present }: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
-    const { rpcs, reports, random } = this.context
-    if (decision.kind === 'branch') reports.noteLoss(request.shard, decision.reason)
+    const { rpcs, losses, random } = this.context
+    if (decision.kind === 'branch') losses.noteLoss(request.shard, decision.reason)
     const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
     const branch = continued?.branch ?? Math.floor(random() * branchCount)
     const config = { ...request, replicaSet, formerReplicaSets: decision.formerReplicaSets }
@@ -197,7 +200,7 @@ export class Failover {
     const others = present.filter((process) => !replicasIn(replicaSet).includes(process))
     return concat(
       this.#install$({ config, branch, sources }),
-      defer(() => merge(...others.map((process) => rpcs.ask$(process, 'accept', config)))),
+      defer(() => merge(...others.map((process) => rpcs.ask$(process, acceptRpc, config)))),
       defer(() => of(this.#serve(config, branch))),
     ).pipe(every(({ kind }) => kind === 'done'))
   }
@@ -210,7 +213,7 @@ export class Failover {
     const own$ = defer(() => this.shard.install$(installation))
     if (backup === undefined) return own$
     const backup$ = (from: readonly Head[]): Observable<Answer> =>
-      rpcs.ask$(backup, 'install', { ...installation, sources: from }, { group: from[0]?.process })
+      rpcs.ask$(backup, installRpc, { ...installation, sources: from }, { group: from[0]?.process })
     if (sources.length <= 1) {
       this.shard.offeredReplicaSet = config.replicaSet
       // The backup may have ended since its promise. A configuration with it would make the next failover wait for it.
@@ -226,16 +229,16 @@ export class Failover {
     return concat(own$, backup$([merged]))
   }
 
-  /** Serves, and releases the former replica sets. It does not wait for the answers, because a voter that misses the release asks for it. */
-  #serve(config: Config, branch: Branch): Answer {
+  /** Serves, and releases the former replica sets. It does not wait for the answers, because a voter that misses the chosen asks for it. */
+  #serve(config: ShardConfig, branch: Branch): Answer {
     const { rpcs, placement } = this.context
     const answer = this.shard.serve(config)
     if (answer.kind !== 'done') return answer
-    const release = { config: { ...config, formerReplicaSets: [] }, branch }
+    const chosen = { config: { ...config, formerReplicaSets: [] }, branch }
     const voters = replicaSetsOf(config).flat()
-    this.shard.learn(release)
+    this.shard.learn(chosen)
     for (const process of placement.live) {
-      if (process !== placement.self && voters.includes(process)) rpcs.ask(process, 'learn', release, () => undefined)
+      if (process !== placement.self && voters.includes(process)) rpcs.ask(process, learnRpc, chosen, () => undefined)
     }
     return answer
   }

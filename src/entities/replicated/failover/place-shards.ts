@@ -20,10 +20,11 @@ import {
   timer,
 } from 'rxjs'
 import { perform } from '../../../core/lib/operators.js'
-import type { EntitiesContext } from '../../context.js'
+import type { ReplicatedContext } from '../context.js'
 import type { Shard } from '../shards/shard.js'
 import { isSameReplicaSet, ownerIn, type ReplicaSet } from '../../cluster/replica-set.js'
 import { firstRetryMs, Failover } from './failover.js'
+import { catchUpRpc } from '../rpcs.js'
 
 const tickMs = 2000
 
@@ -31,9 +32,9 @@ const tickMs = 2000
 const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
 
 /** Keeps all shards where the placement wants them. Never completes. */
-export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext): Observable<never> => {
+export const placeShards$ = (shards: readonly Shard[], context: ReplicatedContext): Observable<never> => {
   const { placement, scheduler } = context
-  // One timer serves all shards, so that their catch-up requests share requests. It waits while shards still move, because their owners are at work.
+  // One timer serves all shards, so that their catch-up requests share requests. It waits while shards still action, because their owners are at work.
   const ticks$ = merge(...shards.map(({ changed$ }) => changed$)).pipe(
     startWith(undefined),
     switchMap(() => interval(tickMs, scheduler)),
@@ -52,7 +53,7 @@ export const placeShards$ = (shards: readonly Shard[], context: EntitiesContext)
  * Takes the shard over, and again whenever its replica set has changed or this process has resigned. A change of the replica set does not end a
  * failover. The next one covers all changes since, so a slow process makes fewer failovers.
  */
-const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
+const own$ = (shard: Shard, context: ReplicatedContext): Observable<never> => {
   const { placement, scheduler } = context
   const replaced$ = (replicaSet: ReplicaSet) =>
     placement.replicaSetOf$(shard.number).pipe(first((next) => !isSameReplicaSet(next, replicaSet)))
@@ -78,7 +79,7 @@ const own$ = (shard: Shard, context: EntitiesContext): Observable<never> => {
 }
 
 /** The owner does not know of a voter that has missed its failover, for example in a partition. So that voter asks, one catch-up request at a time. */
-const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: EntitiesContext): Observable<never> => {
+const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: ReplicatedContext): Observable<never> => {
   const { placement, rpcs } = context
   const due$ = merge(ticks$.pipe(filter((_, index) => isCatchUpDue(index + 1))), placement.returned$)
   const catchUps$ = (replicaSet: ReplicaSet): Observable<never> => {
@@ -87,7 +88,7 @@ const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: EntitiesCon
     if (shard.replicaSets.every((other) => isSameReplicaSet(other, replicaSet))) return EMPTY
     return due$.pipe(
       exhaustMap(() =>
-        rpcs.ask$(owner, 'catchUp', { shard: shard.number, epoch: shard.promised, branch: shard.replica?.branch }),
+        rpcs.ask$(owner, catchUpRpc, { shard: shard.number, epoch: shard.promised, branch: shard.replica?.branch }),
       ),
       perform((answer) => {
         if (answer.kind === 'done') shard.learn(answer.response)

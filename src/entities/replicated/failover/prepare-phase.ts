@@ -1,23 +1,17 @@
-import {
-  type Answer,
-  type Config,
-  type Head,
-  type PromiseResponse,
-  replicaSetsOf,
-  type Vote,
-} from '../../cluster/rpcs.js'
 import { replicasIn, nameOf, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
 import type { PeerName } from '../../../index.js'
+import type { Answer } from '../../cluster/rpcs.js'
+import { type Head, type PrepareResponse, replicaSetsOf, type ShardConfig, type Vote } from '../rpcs.js'
 
 /** What a prepare phase does next. */
-export type Move =
+export type NextAction =
   /** Ask these processes, and wait for the next answer. The list is empty if the prepare phase only waits. */
   | { readonly kind: 'ask'; readonly processes: readonly Process[] }
   /** No further answer is needed, or none can come. */
   | { readonly kind: 'end' }
 
 /** What a prepare phase knows before it asks. */
-export interface Start {
+export interface PrepareInput {
   /** The new replica set. */
   readonly replicaSet: ReplicaSet
   /** The processes that may be asked. */
@@ -41,7 +35,7 @@ export class PreparePhase {
   readonly #asked = new Set<Process>()
   readonly #unanswered = new Set<Process>()
 
-  constructor(private readonly start: Start) {}
+  constructor(private readonly start: PrepareInput) {}
 
   get replicaSet(): ReplicaSet {
     return this.start.replicaSet
@@ -53,7 +47,7 @@ export class PreparePhase {
   }
 
   /** The newest configuration in the votes. Within an epoch, that is the one without the former replica sets. */
-  get config(): Config | undefined {
+  get config(): ShardConfig | undefined {
     const configs = [...this.#votes.values()].flatMap(({ config }) => config ?? [])
     return configs.sort((a, b) => b.epoch - a.epoch || a.formerReplicaSets.length - b.formerReplicaSets.length)[0]
   }
@@ -89,7 +83,7 @@ export class PreparePhase {
     this.#unanswered.add(process)
   }
 
-  noteAnswer(process: Process, answer: Answer<PromiseResponse>): void {
+  noteAnswer(process: Process, answer: Answer<PrepareResponse>): void {
     this.#unanswered.delete(process)
     if (answer.kind !== 'done') return
     const { response } = answer
@@ -97,8 +91,8 @@ export class PreparePhase {
     else this.rivalEpoch = Math.max(response.epoch, this.rivalEpoch ?? 0)
   }
 
-  /** Asks in widening circles: the old and the new replicas; if a majority is missing, the other voters; and then all. */
-  nextMove(): Move {
+  /** Asks in widening groups: the old and the new replicas; if a majority is missing, the other voters; and then all. */
+  nextAction(): NextAction {
     if (this.rivalEpoch !== undefined) return { kind: 'end' }
     const { config, voters } = this
     const { replicaSet, live, mustAskAll } = this.start
@@ -106,10 +100,10 @@ export class PreparePhase {
     const isEnough = config !== undefined && this.#absentVoters.length === 0
     // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
     const replicas = [...replicasIn(replicaSet), ...replicasIn(config?.replicaSet ?? [])]
-    const circles = [mayHaveBranches ? live : replicas, ...(isEnough ? [] : [voters, live])]
-    for (const circle of circles) {
-      const processes = live.filter((process) => circle.includes(process) && !this.#asked.has(process))
-      const isOpen = processes.length > 0 || circle.some((process) => this.#unanswered.has(process))
+    const groups = [mayHaveBranches ? live : replicas, ...(isEnough ? [] : [voters, live])]
+    for (const group of groups) {
+      const processes = live.filter((process) => group.includes(process) && !this.#asked.has(process))
+      const isOpen = processes.length > 0 || group.some((process) => this.#unanswered.has(process))
       if (isOpen) return { kind: 'ask', processes }
     }
     return { kind: 'end' }

@@ -18,27 +18,19 @@ import {
   takeWhile,
 } from 'rxjs'
 import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
-import type { EntitiesContext } from '../../context.js'
+import type { ReplicatedContext } from '../context.js'
 import { Alarms } from '../../runtime/alarms.js'
 import { Outbox } from '../../runtime/outbox.js'
 import { firstTimerMs, lengthOfEvents } from '../../runtime/record.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
-import {
-  type Answer,
-  type CommandBatch,
-  type Change,
-  done,
-  fullLength,
-  refused,
-  type StateNotification,
-  type IdsPage,
-  inDoubt,
-} from '../../cluster/rpcs.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 import { sweepOf } from './sweep.js'
-import { Turn } from './turn.js'
+import { ShardTurn } from './turn.js'
+import { type Answer, done, fullLength, type IdsPage, inDoubt, refused, type RequestOf } from '../../cluster/rpcs.js'
+import { appendRpc, type runRpc, type StateNotification } from '../rpcs.js'
+import type { ShardChange } from '../shard-data.js'
 
 const maxSweepIntervalMs = 30_000
 const maxAlarmsPerTurn = 200
@@ -67,7 +59,7 @@ export class Owner {
     private readonly shard: number,
     private readonly replica: ShardReplica,
     readonly backup: Process | undefined,
-    private readonly context: EntitiesContext,
+    private readonly context: ReplicatedContext,
     private readonly resign: () => void,
   ) {
     const { idleMs, scheduler } = context
@@ -92,11 +84,11 @@ export class Owner {
   }
 
   /** Applies a batch unless it is a repetition, and responds with its results. */
-  run(batch: CommandBatch, respond: Respond<'run'>): void {
+  run(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {
     const { replica, context } = this
     const last = replica.deduplicationRecords.get(batch.caller)?.deduplicationRecord
     if (last !== undefined && batch.number < last.number) return respond(inDoubt) // the caller has given it up
-    const turn = new Turn(replica, context)
+    const turn = new ShardTurn(replica, context)
     const { caller, number, calls } = batch
     const deduplicationRecord = number === last?.number ? last : { caller, number, results: turn.run(calls) }
     this.#setAlarms(turn)
@@ -121,7 +113,7 @@ export class Owner {
     const { replica, context } = this
     const changes$ = this.#committed.of$(id)
     const updates$ = defer(() => {
-      const turn = new Turn(replica, context)
+      const turn = new ShardTurn(replica, context)
       turn.fireTimers(id)
       const state = turn.activations.get(id)?.record.state ?? null
       this.#setAlarms(turn)
@@ -142,7 +134,7 @@ export class Owner {
   }
 
   #fireDueTimers$(): Observable<unknown> {
-    const turn = new Turn(this.replica, this.context)
+    const turn = new ShardTurn(this.replica, this.context)
     while (!turn.isFull && turn.activations.size < maxAlarmsPerTurn) {
       const id = this.#alarms.takeDue()
       if (id === undefined) break
@@ -154,19 +146,19 @@ export class Owner {
     return written.length === 0 ? EMPTY : this.#commit$({ written })
   }
 
-  #setAlarms({ activations }: Turn): void {
+  #setAlarms({ activations }: ShardTurn): void {
     for (const [id, { dueMs }] of activations) this.#alarms.set(id, dueMs)
   }
 
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
-  #commit(whole: Change, respond: Respond<'append'>): void {
+  #commit(whole: ShardChange, respond: Respond<typeof appendRpc>): void {
     if (this.#isStopped) return respond(refused)
     const { shard, replica, backup, context } = this
     const change = replica.asPatches(whole)
     replica.apply(whole, context.scheduler.now())
     const length = lengthOf(whole)
     this.#uncommittedLength += length
-    const takeAnswer: Respond<'append'> = (answer) => {
+    const takeAnswer: Respond<typeof appendRpc> = (answer) => {
       this.#uncommittedLength -= length
       if (answer.kind === 'done') this.#publish(change)
       else if (!this.#isStopped) this.resign()
@@ -175,20 +167,20 @@ export class Owner {
     if (backup === undefined) return takeAnswer(done)
     const request = { shard, epoch: replica.epoch, version: replica.version, change }
     const collectMs = context.waitForBackup ? 0 : lateBackupMs
-    context.rpcs.ask(backup, 'append', request, takeAnswer, { length, collectMs })
+    context.rpcs.ask(backup, appendRpc, request, takeAnswer, { length, collectMs })
   }
 
-  #commit$(change: Change): Observable<Answer> {
-    return bindCallback((respond: Respond<'append'>) => this.#commit(change, respond))()
+  #commit$(change: ShardChange): Observable<Answer> {
+    return bindCallback((respond: Respond<typeof appendRpc>) => this.#commit(change, respond))()
   }
 
   /** Emits if the backup takes the change. Even for an empty change, that proves that this process is still the owner. */
-  #whenCommitted$(change: Change): Observable<unknown> {
+  #whenCommitted$(change: ShardChange): Observable<unknown> {
     return this.#commit$(change).pipe(filter(({ kind }) => kind === 'done'))
   }
 
   /** Passes a committed change to subscribers and handlers. After a stop, the next owner delivers its events. */
-  #publish({ written = [] }: Change<StateUpdate>): void {
+  #publish({ written = [] }: ShardChange<StateUpdate>): void {
     for (const { id, state, events } of written) {
       if (state !== undefined) this.#committed.next(id, state)
       if (events !== undefined && !this.#isStopped) this.#outbox.add(id, events.added)
@@ -221,7 +213,7 @@ export class Owner {
   }
 }
 
-const lengthOf = ({ written = [], deduplicationRecord }: Change): number => {
+const lengthOf = ({ written = [], deduplicationRecord }: ShardChange): number => {
   let length = deduplicationRecord?.results.length ?? 0
   for (const { id, state, events } of written)
     length += id.length + (state?.length ?? 0) + lengthOfEvents(events?.added ?? [])

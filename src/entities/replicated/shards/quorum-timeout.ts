@@ -1,5 +1,5 @@
 import type { SchedulerLike } from 'rxjs'
-import type { Wait } from '../../cluster/rpcs.js'
+import type { QuorumWait } from '../rpcs.js'
 
 /** After this long without a sign of a blocked failover, the wait has ended, even if this process was not told. */
 const maxBreakMs = 20_000
@@ -21,14 +21,14 @@ export class QuorumTimeout {
   constructor(private readonly scheduler: SchedulerLike) {}
 
   /** `undefined` unless failovers are blocked. */
-  get wait(): Wait | undefined {
+  get wait(): QuorumWait | undefined {
     const nowMs = this.scheduler.now()
     if (this.#wait === undefined || nowMs - this.#wait.lastSignMs > maxBreakMs) return undefined
     return { epoch: this.#wait.epoch, forMs: Math.round(nowMs - this.#wait.sinceMs) }
   }
 
   /** Takes the wait of another process, if that is about a newer configuration, or is longer. */
-  adopt(other: Wait | undefined): void {
+  adopt(other: QuorumWait | undefined): void {
     if (other === undefined) return
     const own = this.wait ?? other
     const isAhead = other.epoch > own.epoch || (other.epoch === own.epoch && other.forMs > own.forMs)

@@ -1,10 +1,23 @@
 import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
-import type { EntitiesContext } from '../../context.js'
+import type { ReplicatedContext } from '../context.js'
 import type { Deregistration } from '../../cluster/registration.js'
-import { refused, type Topics } from '../../cluster/rpcs.js'
 import { backupIn, shardCount, shardOf } from '../../cluster/replica-set.js'
 import type { Owner } from './owner.js'
 import { Shard } from './shard.js'
+import { refused, type RequestOf } from '../../cluster/rpcs.js'
+import {
+  acceptRpc,
+  appendRpc,
+  catchUpRpc,
+  idsTopic,
+  installRpc,
+  learnRpc,
+  pageTopic,
+  prepareRpc,
+  runRpc,
+  servingTopic,
+  watchTopic,
+} from '../rpcs.js'
 
 /** How the shards are spread, for the metrics and the dashboard. */
 export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
@@ -16,27 +29,25 @@ export class ShardHost {
   readonly changed$: Observable<unknown>
   readonly #closed = new Subject<void>()
 
-  constructor(private readonly context: EntitiesContext) {
+  constructor(private readonly context: ReplicatedContext) {
     const { messages, rpcs } = context
     this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
     this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
-    rpcs.answer({
-      run: (batch, respond) => {
-        const { owner } = this.#at(batch.shard)
-        if (owner === undefined) respond(refused)
-        else owner.run(batch, respond)
-      },
-      append: (request, respond) => respond(this.#at(request.shard).append(request)),
-      prepare: (request, respond) => respond(this.#at(request.shard).prepare(request)),
-      install: (request, respond) => this.#at(request.config.shard).install$(request).subscribe(respond),
-      accept: (config, respond) => respond(this.#at(config.shard).accept(config)),
-      learn: (release, respond) => respond(this.#at(release.config.shard).learn(release)),
-      catchUp: (request, respond) => respond(this.#at(request.shard).catchUp(request)),
+    rpcs.answer(runRpc, (batch, respond) => {
+      const { owner } = this.#at(batch.shard)
+      if (owner === undefined) respond(refused)
+      else owner.run(batch, respond)
     })
-    messages.answer('page', (request, { peer }) => this.#at(request.shard).page(request, peer))
-    messages.answerStream('serving', (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
-    messages.answerStream('watch', (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
-    messages.answerStream('ids', ({ shard, afterId }) =>
+    rpcs.answer(appendRpc, (request, respond) => respond(this.#at(request.shard).append(request)))
+    rpcs.answer(prepareRpc, (request, respond) => respond(this.#at(request.shard).prepare(request)))
+    rpcs.answer(installRpc, (request, respond) => this.#at(request.config.shard).install$(request).subscribe(respond))
+    rpcs.answer(acceptRpc, (config, respond) => respond(this.#at(config.shard).accept(config)))
+    rpcs.answer(learnRpc, (chosen, respond) => respond(this.#at(chosen.config.shard).learn(chosen)))
+    rpcs.answer(catchUpRpc, (request, respond) => respond(this.#at(request.shard).catchUp(request)))
+    messages.answer(pageTopic, (request, { peer }) => this.#at(request.shard).page(request, peer))
+    messages.answerStream(servingTopic, (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
+    messages.answerStream(watchTopic, (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
+    messages.answerStream(idsTopic, ({ shard, afterId }) =>
       this.#whileServing$(shard, (owner) => owner.ids$(afterId)).pipe(take(1)),
     )
   }
@@ -82,7 +93,7 @@ export class ShardHost {
     return this.shards[shard] as Shard
   }
 
-  #whenServing$({ to, shard }: Topics['serving']['request']): Observable<true> {
+  #whenServing$({ to, shard }: RequestOf<typeof servingTopic>): Observable<true> {
     if (to !== this.context.placement.self) return EMPTY
     return this.#at(shard)
       .wantedOwner$()

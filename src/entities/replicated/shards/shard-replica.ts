@@ -10,8 +10,9 @@ import {
   lengthOfEvents,
 } from '../../runtime/record.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
-import type { Branch, Change, EntityRow, Page, DeduplicationRecord, IdsPage, Written } from '../../cluster/rpcs.js'
 import type { Process } from '../../cluster/replica-set.js'
+import type { IdsPage } from '../../cluster/rpcs.js'
+import type { Branch, DeduplicationRecord, EntityRow, Page, ShardChange, Written } from '../shard-data.js'
 
 /** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
 export interface Entity extends EntityRecord {
@@ -68,7 +69,7 @@ export class ShardReplica {
 
   /** The owner and the backup apply the same changes in the same order. */
   apply(
-    { written = [], used = [], delivered, evicted = [], deduplicationRecord, forgotten = [] }: Change,
+    { written = [], used = [], delivered, evicted = [], deduplicationRecord, expiredCallers = [] }: ShardChange,
     nowMs: number,
   ): void {
     this.version += 1
@@ -81,11 +82,11 @@ export class ShardReplica {
     for (const id of evicted) this.#remove(id)
     if (deduplicationRecord !== undefined)
       this.deduplicationRecords.set(deduplicationRecord.caller, { deduplicationRecord, usedMs: nowMs })
-    for (const caller of forgotten) this.deduplicationRecords.delete(caller)
+    for (const caller of expiredCallers) this.deduplicationRecords.delete(caller)
   }
 
   /** A change for a process that has this replica: each large state is a patch of the present one. */
-  asPatches(change: Change): Change<StateUpdate> {
+  asPatches(change: ShardChange): ShardChange<StateUpdate> {
     const asPatch = (one: Written): Written<StateUpdate> => {
       const state = one.state === undefined ? undefined : updateBetween(this.#stateOf(one.id), one.state)
       return state === one.state ? one : { ...one, state }
@@ -94,7 +95,7 @@ export class ShardReplica {
   }
 
   /** The reverse of `asPatches`. Returns `undefined` if a patch does not fit this replica. */
-  fromPatches(change: Change<StateUpdate>): Change | undefined {
+  fromPatches(change: ShardChange<StateUpdate>): ShardChange | undefined {
     const written: Written[] = []
     for (const one of change.written ?? []) {
       const state = one.state === undefined ? undefined : applyUpdate(this.#stateOf(one.id), one.state)

@@ -15,33 +15,34 @@ import {
 } from 'rxjs'
 import { type Emit, handle, perform } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
-import type { EntitiesContext } from '../../context.js'
-import {
-  type Answer,
-  type Config,
-  done,
-  type Head,
-  type InEpoch,
-  type Installation,
-  type Page,
-  type PromiseResponse,
-  refused,
-  type Release,
-  type ReplicationRpcs,
-  replicaSetsOf,
-  type Vote,
-} from '../../cluster/rpcs.js'
+import type { ReplicatedContext } from '../context.js'
 import { backupIn, replicasIn, nameOf, type ReplicaSet } from '../../cluster/replica-set.js'
 import { ShardReplica } from './shard-replica.js'
 import { Owner } from './owner.js'
 import { QuorumTimeout } from './quorum-timeout.js'
+import { type Answer, done, refused, type RequestOf } from '../../cluster/rpcs.js'
+import {
+  type appendRpc,
+  type catchUpRpc,
+  type ChosenConfig,
+  type Head,
+  type InEpoch,
+  type Installation,
+  pageTopic,
+  type PrepareResponse,
+  type prepareRpc,
+  replicaSetsOf,
+  type ShardConfig,
+  type Vote,
+} from '../rpcs.js'
+import type { Page } from '../shard-data.js'
 
 /** What one process knows and holds of one shard, and how it answers the steps of that shard's owner. */
 export class Shard {
   /** The highest epoch that this process has promised. */
   promised = 0
   /** The configuration of the latest failover that has reached this process. */
-  config: Config | undefined
+  config: ShardConfig | undefined
   /** The replica set that this process has offered to a backup, until it accepts a configuration. The backup may have accepted that replica set. */
   offeredReplicaSet: ReplicaSet | undefined
   /** Exists while this process is a replica in that configuration. */
@@ -70,7 +71,7 @@ export class Shard {
 
   constructor(
     readonly number: number,
-    private readonly context: EntitiesContext,
+    private readonly context: ReplicatedContext,
   ) {
     this.quorumTimeout = new QuorumTimeout(context.scheduler)
   }
@@ -108,7 +109,7 @@ export class Shard {
   // The steps of a failover, in their order.
 
   /** After its promise, the process stops serving, and refuses all steps of lower epochs. So its replica no longer changes. */
-  prepare({ epoch, replicaSet, wait }: ReplicationRpcs['prepare']['request']): Answer<PromiseResponse> {
+  prepare({ epoch, replicaSet, wait }: RequestOf<typeof prepareRpc>): Answer<PrepareResponse> {
     if (this.#isClosed) return refused
     this.quorumTimeout.adopt(wait)
     if (epoch <= this.promised) return { kind: 'done', response: { kind: 'preempted', epoch: this.promised } }
@@ -151,7 +152,7 @@ export class Shard {
   }
 
   /** Both replicas have their replicas before any other process gets this step, so that process can drop its own. */
-  accept(config: Config): Answer {
+  accept(config: ShardConfig): Answer {
     if (config.epoch !== this.promised) return refused
     this.config = config
     this.offeredReplicaSet = undefined
@@ -165,7 +166,7 @@ export class Shard {
   }
 
   /** Makes this process the owner. Only its own failover calls this. */
-  serve({ epoch, replicaSet }: Config): Answer {
+  serve({ epoch, replicaSet }: ShardConfig): Answer {
     if (epoch !== this.promised || this.replica === undefined || this.#isClosed) return refused
     this.mustAskAll = false
     this.owner = new Owner(this.number, this.replica, backupIn(replicaSet), this.context, () => this.resign())
@@ -174,10 +175,10 @@ export class Shard {
   }
 
   /**
-   * Takes the release of the former replica sets. It needs no earlier promise, because the failover has had its majorities. But only a failover
+   * Takes the chosen of the former replica sets. It needs no earlier promise, because the failover has had its majorities. But only a failover
    * may drop the replica of another branch.
    */
-  learn({ config, branch }: Release): Answer {
+  learn({ config, branch }: ChosenConfig): Answer {
     if (config.epoch < this.promised || this.#hasOtherBranchThan(branch)) return refused
     if (config.epoch > this.promised) this.#enterEpoch(config.epoch)
     return this.accept(config)
@@ -186,7 +187,7 @@ export class Shard {
   // The steps between two failovers.
 
   /** The backup takes each change of its epoch, and in order. */
-  append({ epoch, version, change }: ReplicationRpcs['append']['request']): Answer {
+  append({ epoch, version, change }: RequestOf<typeof appendRpc>): Answer {
     if (epoch !== this.promised || this.replica?.version !== version - 1) return refused
     const whole = this.replica.fromPatches(change)
     if (whole === undefined) return refused
@@ -194,8 +195,8 @@ export class Shard {
     return done
   }
 
-  /** Tells a voter the release that it has missed. Only a voter that could not learn it causes another failover. */
-  catchUp({ epoch, branch }: ReplicationRpcs['catchUp']['request']): Answer<Release> {
+  /** Tells a voter the chosen that it has missed. Only a voter that could not learn it causes another failover. */
+  catchUp({ epoch, branch }: RequestOf<typeof catchUpRpc>): Answer<ChosenConfig> {
     const { owner, config, replica } = this
     if (owner === undefined || config === undefined || replica === undefined) return refused
     const canLearn = epoch <= config.epoch && (branch === undefined || branch === replica.branch)
@@ -224,7 +225,7 @@ export class Shard {
     this.resign()
   }
 
-  #hasOtherBranchThan(branch: Release['branch']): boolean {
+  #hasOtherBranchThan(branch: ChosenConfig['branch']): boolean {
     return this.replica !== undefined && this.replica.branch !== branch
   }
 
@@ -240,16 +241,16 @@ export class Shard {
 
   /** Reads the sources one after the other, page by page, and emits the combined replica. */
   #read$({ shard, epoch }: InEpoch, sources: readonly Head[]): Observable<ShardReplica> {
-    const { messages, scheduler, reports } = this.context
+    const { messages, scheduler, losses } = this.context
     const replica = new ShardReplica()
     const pagesOf$ = ({ process }: Head): Observable<Page> =>
-      defer(() => messages.request$(nameOf(process), 'page', { shard, epoch })).pipe(
+      defer(() => messages.request$(nameOf(process), pageTopic, { shard, epoch })).pipe(
         repeat(),
         takeWhile(({ isLast }) => !isLast, true),
       )
     const add = (page: Page): void => {
       const conflicts = replica.merge(page, scheduler.now())
-      if (conflicts.length > 0) reports.noteConflicts(conflicts)
+      if (conflicts.length > 0) losses.noteConflicts(conflicts)
     }
     return concat(...sources.map(pagesOf$)).pipe(perform(add), endWith(replica))
   }

@@ -1,8 +1,8 @@
 /** What an owner removes from its replica as time passes. */
-import type { EntitiesContext } from '../../context.js'
-import type { Change } from '../../cluster/rpcs.js'
+import type { ReplicatedContext } from '../context.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
+import type { ShardChange } from '../shard-data.js'
 
 /** Twice the longest time for which a caller may repeat a batch. */
 const deduplicationTtlMs = 600_000
@@ -14,8 +14,8 @@ const maxEntitiesPerSweep = 200
 export const sweepOf = (
   replica: ShardReplica,
   isWatched: (id: string) => boolean,
-  { scheduler, idleMs, placement }: EntitiesContext,
-): Change | undefined => {
+  { scheduler, idleMs, placement }: ReplicatedContext,
+): ShardChange | undefined => {
   const nowMs = scheduler.now()
   const idle = unusedSince(nowMs - idleMs, replica.entities.keys(), replica)
   // The other side of a partition would bring a deleted entity back, so its tombstone stays while any replica is missing.
@@ -26,8 +26,8 @@ export const sweepOf = (
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
   // These go to the end of the order of use, so the next sweeps do not pass them again.
   const used = idle.filter(isNeeded)
-  const forgotten = callersSilentSince(nowMs - deduplicationTtlMs, replica)
-  return evicted.length + used.length + forgotten.length > 0 ? { evicted, used, forgotten } : undefined
+  const expiredCallers = callersSilentSince(nowMs - deduplicationTtlMs, replica)
+  return evicted.length + used.length + expiredCallers.length > 0 ? { evicted, used, expiredCallers } : undefined
 }
 
 /** @param ids In the order of use. */

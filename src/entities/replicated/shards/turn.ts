@@ -1,15 +1,16 @@
-import type { EntitiesContext } from '../../context.js'
+import type { ReplicatedContext } from '../context.js'
 import { Activation, maxTimerWork } from '../../runtime/activation.js'
 import { absent, diffRecords, isEmptyDiff } from '../../runtime/record.js'
 import { decodeCall } from '../../runtime/commands.js'
-import { type Change, fullLength, type Written } from '../../cluster/rpcs.js'
 import type { ShardReplica } from './shard-replica.js'
+import { fullLength } from '../../cluster/rpcs.js'
+import type { ShardChange, Written } from '../shard-data.js'
 
 /** The owner leaves the rest of a batch to the next one when its commands have produced this much string. */
 const maxOutputLength = 1024 * 1024
 
 /** The commands and timers that an owner runs for one change. The replica stays as it is until the owner applies that change. */
-export class Turn {
+export class ShardTurn {
   /** The entities of this turn. Only the last state of each one travels to the backup. */
   readonly activations = new Map<string, Activation>()
   readonly #nowMs: number
@@ -19,7 +20,7 @@ export class Turn {
 
   constructor(
     private readonly replica: ShardReplica,
-    private readonly context: EntitiesContext,
+    private readonly context: ReplicatedContext,
   ) {
     this.#nowMs = context.clock().wallMs
   }
@@ -50,7 +51,7 @@ export class Turn {
   }
 
   /** What the turn has changed, and the entities that it has only used. */
-  get change(): Pick<Change, 'written' | 'used'> {
+  get change(): Pick<ShardChange, 'written' | 'used'> {
     const written: Written[] = []
     const used: string[] = []
     for (const [id, activation] of this.activations) {
