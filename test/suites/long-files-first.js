@@ -1,6 +1,6 @@
 import Sequencer from '@jest/test-sequencer'
 
-/** Short files that wait for minutes, run whole fuzz runs, or install and build a framework. */
+/** Short files that wait for minutes, simulate many seeds, or install and build a framework. */
 const longFiles =
   /\/(old-suite|histories|fuzz-run|fault-simulation|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
 

@@ -1,5 +1,4 @@
 import { resolve } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { sourceFlags } from '../../support/node-flags.js'
 import { runNode, startNode } from '../../support/processes.js'
 

@@ -38,7 +38,7 @@ const describeSimulation = ({
   ...actions.map(({ atMs, ...fault }) => `  ${String(atMs).padStart(6)} ms ${JSON.stringify(fault)}`),
 ]
 
-/** What a fuzz run has seen. */
+/** Formats the result of a fuzz run. */
 export const describeResult = ({ runs, failed, census, missing, slowestMs }: FuzzRunResult): string => {
   const seen = Object.entries(census).sort(([a], [b]) => (a < b ? -1 : 1))
   return [

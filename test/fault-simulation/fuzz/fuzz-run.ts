@@ -20,7 +20,7 @@ export interface Failed {
   readonly violations: readonly Violation[]
 }
 
-/** What a fuzz run found. */
+/** The result of a fuzz run. */
 export interface FuzzRunResult {
   readonly runs: number
   readonly failed: readonly Failed[]
@@ -31,7 +31,7 @@ export interface FuzzRunResult {
   readonly slowestMs: { readonly defaults: number; readonly others: number }
 }
 
-/** Which seeds a fuzz run runs. */
+/** The seeds and limits of a fuzz run. */
 export interface FuzzRunOptions {
   readonly from: number
   readonly seeds: number
