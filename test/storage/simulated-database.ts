@@ -74,9 +74,9 @@ export class SimulatedDatabase {
     this.#save(type, [{ ...row, version: row.version + 1, ...fields, expectedVersion: row.version }], usual)
   }
 
-  /** Promotes the standby. Returns the number of visible writes that are lost. */
-  failOver(): number {
-    const lost = this.#unreplicated.length
+  /** Promotes the standby. Returns the visible writes that are lost. */
+  failOver(): StoreWrite[] {
+    const lost = this.#unreplicated.map(({ write }) => write)
     this.#unreplicated = []
     this.#store = memoryStore()
     for (const { type, write } of this.#standby.values())

@@ -6,6 +6,8 @@ export interface CacheEntry {
   readonly id: string
   /** The row as this process has last seen it. Another process may have changed it since. */
   row: Row | undefined
+  /** The last version of the row that this process has saved, or 0. Only that version is known to be durable. */
+  savedVersion: number
   /** The requests for the next turn. */
   requests: TurnRequest[]
   /**
@@ -26,6 +28,7 @@ export interface CacheEntry {
 export const newCacheEntry = (id: string): CacheEntry => ({
   id,
   row: undefined,
+  savedVersion: 0,
   requests: [],
   suspectIn: undefined,
   hasHadCommand: false,
@@ -42,7 +45,15 @@ export interface TurnRequest {
   /** When the request arrived, in the time of the scheduler. */
   readonly sinceMs: number
   conflicts: number
+  /**
+   * Whether a save that has reported a conflict may have written the batch. That happens if a database client resends the
+   * save after a lost reply. The next load shows the outcome.
+   */
+  isInDoubt?: boolean
 }
+
+export const failRequest = (request: TurnRequest, failure: StoreFailure): void =>
+  request.respond(request.isInDoubt === true ? { ...failure, isInDoubt: true } : failure)
 
 export type TurnResponse = SubmitResponse | ReadResponse
 

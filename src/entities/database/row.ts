@@ -7,14 +7,20 @@ import type { StoreRow } from '../../storage/store.js'
 export const rowFormat = new Format('entity-row', 1)
 
 /** Lets a retry of a batch get the original results. A row keeps one record for each caller, for its last batch. */
-const deduplicationRecord = t.type({
-  caller: t.string,
-  number: t.number,
-  /** The JSON of a `Result[]`, for the first commands of the batch. */
-  results: t.string,
-  /** When the record expires, in Unix ms. The caller has stopped retrying by then. */
-  untilMs: t.number,
-})
+const deduplicationRecord = t.intersection([
+  t.type({
+    caller: t.string,
+    number: t.number,
+    /** The JSON of a `Result[]`, for the first commands of the batch. */
+    results: t.string,
+    /** When the record expires, in Unix ms. The caller has stopped retrying by then. */
+    untilMs: t.number,
+  }),
+  t.partial({
+    /** Whether the results may contain data of an entity that has been deleted since. */
+    isOfDeletedEntity: t.boolean,
+  }),
+])
 
 const meta = t.intersection([
   t.type({ format: t.literal(rowFormat.version) }),
@@ -37,6 +43,13 @@ export interface Row extends Pick<StoreRow, 'version' | 'dueMs'> {
 
 /** The row of an id that has never been written. */
 export const noRow: Row = { record: absent, version: 0, dueMs: null, deduplicationRecords: [], watermark: 0 }
+
+/**
+ * A batch of this caller with a higher number has certainly not been applied. The caller's own record is newer than all
+ * its expired ones, so the row's watermark applies only to callers without a record.
+ */
+export const watermarkFor = (row: Pick<Row, 'deduplicationRecords' | 'watermark'>, caller: string): number =>
+  row.deduplicationRecords.find((record) => record.caller === caller)?.number ?? row.watermark
 
 /** The empty parts are left out, so an old tombstone has nothing but its watermark. */
 export const encodeRow = (id: string, { version, dueMs, record, watermark, deduplicationRecords }: Row): StoreRow => {

@@ -1,9 +1,10 @@
+import { versionAfter } from '../../storage/row-version.js'
 import type { EntitiesContext } from '../context.js'
 import { Activation, retryMsOf } from '../runtime/activation.js'
 import { diffRecords, eventsAfter, hasEffect, isEmptyDiff } from '../runtime/record.js'
 import { type Call, decodeCall } from '../runtime/commands.js'
 import type { Submission, SubmitResponse } from './rpcs.js'
-import type { Row, RowDeduplicationRecord } from './row.js'
+import { type Row, type RowDeduplicationRecord, watermarkFor } from './row.js'
 
 /** A process has at least this long to deliver an event, before the row is due and another process may begin, too. */
 export const deliveryMs = 5000
@@ -25,6 +26,8 @@ export class Transaction {
   readonly #nowMs: number
 
   #deduplicationRecords: Row['deduplicationRecords']
+  /** Whether a timer or a command has deleted the entity. A later command may have created it again. */
+  #hasDeleted = false
 
   /** @param deliveredKey Names the last event that this process has delivered. The next row lacks the events up to it. */
   constructor(
@@ -38,6 +41,7 @@ export class Transaction {
     this.#deduplicationRecords = row.deduplicationRecords
     this.#activation = new Activation(record, { id, nowMs: this.#nowMs }, context)
     this.#activation.fireTimers()
+    this.#noteDeletion(row.record.state)
   }
 
   /** Whether a command or a timer has changed the entity. */
@@ -64,9 +68,10 @@ export class Transaction {
     const { caller, number } = batch
     const last = this.#deduplicationRecords.find((deduplicationRecord) => deduplicationRecord.caller === caller)
     if (last?.number === number) return { kind: 'results', results: last.results }
-    // A caller's own record is newer than all its expired ones, so the row's watermark applies only to callers without
-    // a record.
-    const watermark = last?.number ?? this.row.watermark
+    const watermark = watermarkFor(
+      { deduplicationRecords: this.#deduplicationRecords, watermark: this.row.watermark },
+      caller,
+    )
     if (number <= watermark) return { kind: 'too-old', watermark }
     const calls = batch.calls.map(decodeCall)
     if (batch.canServe && calls.some(({ name }) => !this.context.commands.has(name))) return { kind: 'unknown-command' }
@@ -84,9 +89,9 @@ export class Transaction {
     const { row } = this
     const { record } = this.#activation
     const isExpired = ({ untilMs }: RowDeduplicationRecord): boolean => untilMs <= this.#nowMs
-    const deduplicationRecords = this.#deduplicationRecords.filter(
-      (deduplicationRecord) => !isExpired(deduplicationRecord),
-    )
+    const unexpired = this.#deduplicationRecords.filter((one) => !isExpired(one))
+    const isDeleted = this.#hasDeleted || record.state === null
+    const deduplicationRecords = isDeleted ? unexpired.map((one) => ({ ...one, isOfDeletedEntity: true })) : unexpired
     const dueMs = this.#dueMsWith(deduplicationRecords)
     const needsNewDueTime = this.wasDue ? dueMs !== row.dueMs : dueMs < (row.dueMs ?? Infinity)
     const isUnchanged =
@@ -96,9 +101,12 @@ export class Transaction {
       row.watermark,
       ...this.#deduplicationRecords.filter(isExpired).map(({ number }) => number),
     )
-    // Versions follow the clock, so a row that is purged and created again reuses none, and a tombstone shows its age.
-    const version = Math.max(row.version + 1, this.#nowMs * 1000)
+    const version = versionAfter(row.version, this.context)
     return { version, record, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
+  }
+
+  #noteDeletion(stateBefore: string | null): void {
+    this.#hasDeleted ||= stateBefore !== null && this.#activation.record.state === null
   }
 
   #resultsOf(calls: readonly Call[]): string {
@@ -106,7 +114,9 @@ export class Transaction {
     let resultsLength = 0
     let outputLength = 0
     for (const call of calls) {
+      const { state } = this.#activation.record
       const result = this.#activation.run(call)
+      this.#noteDeletion(state)
       results.push(result)
       resultsLength += result.length
       outputLength += this.#activation.length
@@ -129,12 +139,16 @@ export class Transaction {
 
   /** When the row next needs a process, or `Infinity`. */
   #dueMsWith(deduplicationRecords: Row['deduplicationRecords']): number {
-    const { state, events } = this.#activation.record
+    const { events } = this.#activation.record
     const timerMs = this.#activation.dueMs
     const [firstEvent] = events
     if (firstEvent !== undefined) return Math.min(timerMs, retryMsOf(firstEvent.atMs, this.#nowMs, deliveryMs))
-    // Deduplication records contain replies, which are user data. So a tombstone is rewritten once they have expired.
-    const isTombstoneWithReplies = state === null && deduplicationRecords.length > 0
-    return isTombstoneWithReplies ? Math.max(...deduplicationRecords.map(({ untilMs }) => untilMs)) : timerMs
+    return Math.min(timerMs, erasureMsOf(deduplicationRecords))
   }
+}
+
+/** Replies are user data. So the row is rewritten when those of a deleted entity have expired, also if its id is in use again. */
+const erasureMsOf = (deduplicationRecords: Row['deduplicationRecords']): number => {
+  const deleted = deduplicationRecords.filter(({ isOfDeletedEntity }) => isOfDeletedEntity)
+  return deleted.length === 0 ? Infinity : Math.max(...deleted.map(({ untilMs }) => untilMs))
 }

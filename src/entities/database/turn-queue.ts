@@ -2,7 +2,7 @@ import { auditTime, finalize, mergeMap, type Observable, Subject } from 'rxjs'
 import { handle } from '../../core/lib/operators.js'
 import type { EntitiesContext } from '../context.js'
 import { type Database, pageSize } from './database.js'
-import type { CacheEntry } from './cache-entry.js'
+import { type CacheEntry, failRequest } from './cache-entry.js'
 import { notSaved, Turn, type TurnListener } from './turn.js'
 
 /** How many turns may run at a time, and how many entities each may have. */
@@ -17,11 +17,15 @@ export const sharedTurns: TurnLimits = { maxTurns: 2, maxEntities: pageSize }
 /** Turns for single rows that may make the store fail. The limit leaves part of a pool of 10 connections to other work. */
 export const loneTurns: TurnLimits = { maxTurns: 4, maxEntities: 1 }
 
+const successesPerExtraEntity = 16
+
 /** The entities that wait for a turn, in the order of their arrival. */
 export class TurnQueue {
   readonly #waiting = new Set<CacheEntry>()
   readonly #changed = new Subject<void>()
   #turns = 0
+  /** How many entities have had a turn since a call last failed, or since the queue was empty. */
+  #successes = 0
 
   constructor(
     private readonly limits: TurnLimits,
@@ -53,7 +57,7 @@ export class TurnQueue {
       entry.requests = entry.requests.filter((request) => request.sinceMs >= sinceMs)
       const isEmpty = entry.requests.length === 0
       if (isEmpty) this.#waiting.delete(entry)
-      for (const request of expired) request.respond(notSaved(reason))
+      for (const request of expired) failRequest(request, notSaved(reason))
       if (isEmpty) this.listener.turnEnded(entry)
     }
   }
@@ -69,12 +73,17 @@ export class TurnQueue {
         if (this.#canBegin) emit(this.#begin())
         this.#planTurns()
       }),
-      mergeMap((turn) => turn.run$().pipe(finalize(() => this.#finish()))),
+      mergeMap((turn) => turn.run$().pipe(finalize(() => this.#finish(turn)))),
     )
   }
 
   get #canBegin(): boolean {
     return this.#waiting.size > 0 && this.#turns < this.limits.maxTurns
+  }
+
+  /** If one suspect row after another succeeds, an outage was the cause. Their turns then grow again, as in a slow start. */
+  get #maxEntities(): number {
+    return Math.min(pageSize, this.limits.maxEntities + Math.floor(this.#successes / successesPerExtraEntity))
   }
 
   #planTurns(): void {
@@ -86,13 +95,14 @@ export class TurnQueue {
     for (const entry of this.#waiting) {
       this.#waiting.delete(entry)
       entries.push(entry)
-      if (entries.length === this.limits.maxEntities) break
+      if (entries.length === this.#maxEntities) break
     }
     this.#turns += 1
     return new Turn(entries, this.database, this.listener, this.context)
   }
 
-  #finish(): void {
+  #finish({ hasFailed, entityCount }: Turn): void {
+    this.#successes = hasFailed || this.#waiting.size === 0 ? 0 : this.#successes + entityCount
     this.#turns -= 1
     this.#planTurns()
   }

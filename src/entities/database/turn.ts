@@ -4,12 +4,12 @@ import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
 import { maxTimerWork } from '../runtime/activation.js'
 import type { StoreFailure } from './rpcs.js'
-import type { StoreRow } from '../../storage/store.js'
+import type { LoadedRows } from '../../storage/guarded-store.js'
 import type { FailedCall, StoreReply } from '../../storage/store-client.js'
 import type { Database } from './database.js'
 import { Transaction } from './transaction.js'
-import { decodeRow, encodeRow, noRow, type Row, rowFormat } from './row.js'
-import type { TurnRequest, TurnResponse, CacheEntry } from './cache-entry.js'
+import { decodeRow, encodeRow, noRow, type Row, rowFormat, watermarkFor } from './row.js'
+import { type CacheEntry, failRequest, type TurnRequest, type TurnResponse } from './cache-entry.js'
 
 /** A request fails after this many conflicts, and its caller decides whether to retry. */
 const maxConflicts = 8
@@ -39,6 +39,8 @@ interface Work {
  * needs no write is loaded.
  */
 export class Turn {
+  /** Whether a call of the store has failed. */
+  hasFailed = false
   readonly #requests = new Map<CacheEntry, readonly TurnRequest[]>()
   readonly #toSave: Work[] = []
   /** The sums over its transactions. */
@@ -55,6 +57,10 @@ export class Turn {
       this.#requests.set(entry, entry.requests)
       entry.requests = []
     }
+  }
+
+  get entityCount(): number {
+    return this.#requests.size
   }
 
   /** Completes when the turn has ended for all its entities. Subscribe once. */
@@ -86,24 +92,44 @@ export class Turn {
     }
     if (toLoad.size === 0) return EMPTY
     const entries = [...toLoad.keys()]
-    return this.database.load$(entries.map(({ id }) => id)).pipe(
+    const ids = entries.map(({ id }) => id)
+    return this.database.load$(ids, cachedVersionsOf(entries)).pipe(
       perform((reply) => {
         if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
-        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value.rows.get(entry.id), work)
+        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value, work)
       }),
     )
   }
 
   /** @param cached The work on the cached row, if there is one. It writes nothing. */
-  #handleLoaded(entry: CacheEntry, stored: StoreRow | undefined, cached: Work | undefined): void {
-    if (cached?.next.version === (stored?.version ?? noRow.version)) return this.#complete(cached)
+  #handleLoaded(entry: CacheEntry, { rows, unchanged }: LoadedRows, cached: Work | undefined): void {
+    const stored = rows.get(entry.id)
+    const isCurrent = unchanged.has(entry.id) || cached?.next.version === (stored ?? noRow).version
+    if (cached !== undefined && isCurrent) return this.#complete(cached)
     const decoded = stored === undefined ? ({ kind: 'row', row: noRow } as const) : decodeRow(stored)
-    if (decoded.kind === 'unreadable') return this.#refuseUnreadable(entry, decoded.format)
-    entry.row = decoded.row
-    if (this.#isFull) return this.#endTurn(entry, this.#requestsOf(entry))
-    const work = this.#run(entry, decoded.row)
-    if (work.next === decoded.row) this.#complete(work)
+    if (decoded.kind === 'unreadable') this.#refuseUnreadable(entry, decoded.format)
+    else this.#runOnLoaded(entry, decoded.row)
+  }
+
+  #runOnLoaded(entry: CacheEntry, row: Row): void {
+    const requests = this.#requestsOf(entry)
+    if (row.version < entry.savedVersion) this.#noteRollback(entry, row)
+    entry.row = row
+    for (const request of requests) request.isInDoubt &&= mayInclude(row, request)
+    if (!requests.every(hasConflictsLeft)) return this.#failAfterConflicts(entry)
+    if (this.#isFull) return this.#endTurn(entry, requests)
+    const work = this.#run(entry, row)
+    if (work.next === row) this.#complete(work)
     else this.#toSave.push(work)
+  }
+
+  #noteRollback(entry: CacheEntry, row: Row): void {
+    entry.savedVersion = 0
+    const isPurgedTombstone = row === noRow && entry.publishedState === null
+    if (isPurgedTombstone) return
+    const problem = `the store has lost a committed version of the row ${show(entry.id)}, and possibly of others`
+    const causes = 'look for a restored backup, a failover to an asynchronous replica, or a manual DELETE'
+    this.context.reports.warn('entities-lost', `${problem}; ${causes}`)
   }
 
   #save$(): Observable<never> {
@@ -133,28 +159,44 @@ export class Turn {
     )
     this.#timerWork += transaction.timerWork
     this.#length += transaction.length
-    return { entry, requests, transaction, responses, next: transaction.finish() }
+    const result = transaction.finish()
+    // A database can show a row that its standby lacks, and only a write waits for the standby. So the reply to a retry,
+    // or to a command that changes nothing, needs a save, too, unless this process has saved that row itself.
+    const mayBeLost = result === row && row !== noRow && row.version !== entry.savedVersion
+    const mustRewrite = mayBeLost && responses.some(({ kind }) => kind === 'results')
+    const next = mustRewrite ? { ...row, version: this.database.client.nextVersion(row.version) } : result
+    return { entry, requests, transaction, responses, next }
   }
 
   #complete({ entry, requests, transaction, responses, next }: Work): void {
     entry.row = next
-    if (entry.suspectIn === 'load' || next !== transaction.row) entry.suspectIn = undefined
+    const wasSaved = next !== transaction.row
+    if (wasSaved) entry.savedVersion = next.version
+    if (entry.suspectIn === 'load' || wasSaved) entry.suspectIn = undefined
     this.listener.committed(entry, next, transaction)
-    requests.forEach(({ respond }, i) => respond(responses[i] as TurnResponse))
+    requests.forEach((request, i) => respondTo(request, responses[i] as TurnResponse))
     this.#endTurn(entry, [])
   }
 
   #retryAfterConflict({ entry, requests }: Work): void {
-    for (const request of requests) request.conflicts += 1
-    const mayRetry = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
+    for (const request of requests) {
+      request.conflicts += 1
+      request.isInDoubt = true
+    }
+    entry.row = undefined
+    this.#endTurn(entry, requests)
+  }
+
+  #failAfterConflicts(entry: CacheEntry): void {
     const reason = `the row ${show(entry.id)} is locked, or other processes change it all the time`
-    if (!requests.every(mayRetry)) this.context.reports.warn('store-failed', reason, 'conflict')
-    this.#failOrRetry(entry, notSaved(reason), mayRetry)
+    this.context.reports.warn('store-failed', reason, 'conflict')
+    this.#failOrRetry(entry, notSaved(reason), hasConflictsLeft)
   }
 
   /** One row may have caused the failure of a call for several, so each is tried again alone. A batch is sent again by its caller. */
   #fail(entries: readonly CacheEntry[], method: 'load' | 'save', call: FailedCall): void {
     const failure = { ...call, isSuspect: true }
+    this.hasFailed = true
     for (const entry of entries) {
       if (entry.suspectIn !== 'save') entry.suspectIn = method
       this.#failOrRetry(entry, failure, ({ batch }) => batch === undefined && entries.length > 1)
@@ -169,7 +211,7 @@ export class Turn {
   #failOrRetry(entry: CacheEntry, failure: StoreFailure, mayRetry: (request: TurnRequest) => boolean): void {
     const requests = this.#requestsOf(entry)
     entry.row = undefined
-    for (const request of requests) if (!mayRetry(request)) request.respond(failure)
+    for (const request of requests) if (!mayRetry(request)) failRequest(request, failure)
     this.#endTurn(entry, requests.filter(mayRetry))
   }
 
@@ -181,6 +223,20 @@ export class Turn {
   #requestsOf(entry: CacheEntry): readonly TurnRequest[] {
     return this.#requests.get(entry) ?? []
   }
+}
+
+const cachedVersionsOf = (entries: readonly CacheEntry[]): ReadonlyMap<string, number> =>
+  new Map(entries.flatMap(({ id, row }) => (row === undefined ? [] : [[id, row.version]])))
+
+const hasConflictsLeft = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
+
+const mayInclude = (row: Row, { batch }: TurnRequest): boolean =>
+  batch !== undefined && batch.number <= watermarkFor(row, batch.caller)
+
+/** A caller sends a batch that is too old again under a new number, unless it knows that the batch may have been applied. */
+const respondTo = (request: TurnRequest, response: TurnResponse): void => {
+  if (request.isInDoubt === true && response.kind === 'too-old') failRequest(request, notSaved('a save had a conflict'))
+  else request.respond(response)
 }
 
 export const notSaved = (reason: string): StoreFailure => ({

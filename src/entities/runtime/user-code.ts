@@ -86,6 +86,7 @@ export const effectOf = (
     if (!isCreated && json === givenJson) return { state, events, result }
     // No later command could repair or delete a state that `migrate` rejects.
     migrated(json, settings)
+    if (settings.store !== undefined) checkQueryable(json)
     return { state: json, events, result }
   } catch (thrown) {
     throw thrown instanceof Refusal || thrown instanceof CommandFailure
@@ -112,6 +113,17 @@ const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
   if (outcome.delete === true && outcome.state !== undefined)
     throw new Error('a command must return either "state" or "delete", not both')
   return outcome
+}
+
+/** `JSON.stringify` escapes a surrogate only if it lacks its partner. */
+const escapedNulOrSurrogate = /(?<!\\)(?:\\\\)*\\u(?:0000|d[89a-f])/
+
+/** PostgreSQL stores such a state, but then each query that looks into the states fails, for all rows. */
+const checkQueryable = (state: string): void => {
+  if (!state.includes('\\u') || !escapedNulOrSurrogate.test(state)) return
+  throw new Error(
+    'a state in a database must not contain a NUL character or a lone surrogate, such as half of an emoji; remove NUL from the string, and call its toWellFormed()',
+  )
 }
 
 const noEvents: readonly string[] = []

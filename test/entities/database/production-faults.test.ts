@@ -1,0 +1,103 @@
+// What real databases and their clients do: failovers, resent saves, restored backups and short outages.
+import { commands, type Game } from '../games.js'
+import { StoredGames } from './stored-games.js'
+
+describe('a row that is visible, but not yet on the standby,', () => {
+  test('is saved again before a retry gets its reply', async () => {
+    const games = new StoredGames({}, ['a'])
+    games.failNextSave('not durable')
+    expect(await games.settle(games.note('a', 'x', 'once'))).toBe(1)
+    games.database.failOver()
+    expect(games.storedLogOf('x')).toEqual(['once'])
+  })
+
+  test('is saved again, once, before a command that changes nothing gets its reply', async () => {
+    const note = (game: Game, line: string) => ({ state: { ...game, log: [line] }, reply: 1 })
+    const games = new StoredGames({ commands: { ...commands, note }, timeoutMs: 200 }, ['a'])
+    games.fateOf = () => 'not durable'
+    expect(await games.settle(games.note('a', 'x', 'paid'))).toBe('OUTCOME_UNKNOWN')
+    await games.cluster.advanceByAsync(100)
+    games.fateOf = () => undefined
+    const savesBefore = games.saves.length
+    for (let i = 0; i < 2; i++) expect(await games.settle(games.note('a', 'x', 'paid'))).toBe(1)
+    games.database.failOver()
+    expect([games.storedLogOf('x'), games.saves.length - savesBefore]).toEqual([['paid'], 1])
+  })
+
+  test('starts no event handler', async () => {
+    const news = jest.fn()
+    const games = new StoredGames({ onEvent: { news }, timeoutMs: 200 }, ['a'])
+    games.fateOf = () => 'not durable'
+    await games.settle(games.latest.dispatch('x', 'announce', ['won']))
+    await games.cluster.advanceByAsync(7000)
+    expect([games.database.rowOf('game', 'x')?.meta.includes('won'), news.mock.calls]).toEqual([true, []])
+  })
+})
+
+describe('a command whose save the client has resent is applied once', () => {
+  test.each([
+    { outageMs: 100, outcome: 1 },
+    { outageMs: 2000, outcome: 'OUTCOME_UNKNOWN' },
+  ])('if the store then fails for $outageMs ms', async ({ outageMs, outcome }) => {
+    const games = new StoredGames({ timeoutMs: 1000 }, ['a'])
+    games.fateOf = () => (games.storedLogOf('x') === undefined ? 'resent' : 'refused')
+    const reply = games.note('a', 'x', 'once')
+    await games.cluster.advanceByAsync(outageMs)
+    games.fateOf = () => undefined
+    expect([await games.settle(reply), games.storedLogOf('x')]).toEqual([outcome, ['once']])
+  })
+
+  test('if a process with a fast clock drops its deduplication record before the next load', async () => {
+    const games = new StoredGames({}, ['a'])
+    const meta = JSON.stringify({ format: 1, watermark: 2 ** 52 })
+    games.fateOf = ({ method }) => {
+      if (games.storedLogOf('x') === undefined) return 'resent'
+      if (method === 'load') games.database.edit('game', 'x', { meta })
+      return undefined
+    }
+    expect([await games.settle(games.note('a', 'x', 'once')), games.storedLogOf('x')]).toEqual([
+      'OUTCOME_UNKNOWN',
+      ['once'],
+    ])
+  })
+})
+
+test('a row that goes back behind a committed version is reported', async () => {
+  const games = new StoredGames({}, ['a'])
+  await games.settle(games.note('a', 'x', 'one'))
+  const backup = games.database.rowOf('game', 'x')!
+  await games.settle(games.note('a', 'x', 'two'))
+  games.database.edit('game', 'x', backup)
+  expect(await games.settle(games.note('a', 'x', 'three'))).toBe(2)
+  expect(games.messagesOf('entities-lost')).toEqual([expect.stringContaining('a committed version of the row "x"')])
+})
+
+test('the rows that have met an outage soon share their calls again', async () => {
+  const games = new StoredGames({}, ['a'])
+  games.failNextSave('refused')
+  await games.settle(Promise.all(Array.from({ length: 100 }, (_, i) => games.note('a', `game-${i}`, 'line'))))
+  expect(games.saves.length).toBeLessThan(60)
+})
+
+test.each(['in the same batch', 'later'])(
+  'the replies of a deleted entity are erased if its id is reused %s',
+  async (when) => {
+    const note = (game: Game, line: string) => ({ state: { ...game, log: [] }, reply: line as never })
+    const games = new StoredGames({ commands: { ...commands, note }, timeoutMs: 500 }, ['a', 'b'])
+    await games.settle(games.note('a', 'x', 'a secret'))
+    const removed = games.on('b').dispatch('x', 'remove')
+    if (when === 'later') await games.settle(removed)
+    await games.settle(games.note('b', 'x', 'new'))
+    expect(games.database.rowOf('game', 'x')?.meta).toContain('a secret')
+    await games.cluster.advanceByAsync(1500)
+    expect(games.database.rowOf('game', 'x')?.meta).not.toContain('a secret')
+  },
+)
+
+test('a state with NUL or a lone surrogate is refused, because it would break queries of the table', async () => {
+  const games = new StoredGames({}, ['a'])
+  const lines = ['\0', '🍇'.slice(0, 1), '\\\udc00', '🍇', '\\u0000', '\u0001']
+  const outcomes = await games.settle(Promise.all(lines.map((line) => games.note('a', 'x', line))))
+  expect(outcomes).toEqual(['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 1, 2, 3])
+  expect(games.messagesOf('entities-bug')).toEqual([expect.stringContaining('lone surrogate')])
+})
