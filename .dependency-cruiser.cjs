@@ -19,10 +19,71 @@ const portUsers = [
   layer('network/channels/tcp-connections', 'integrations/gossiper/legacy/legacy', 'integrations/inspector/inspect'),
 ]
 
+const node = ['api', 'core', 'network']
+const features = ['entities', 'jobs', 'messages', 'presence', 'shared-map']
+
+/** The modules of the node that the layers above it may import, beside `src/index.ts`. Only `api/internals` opens a node itself. */
+const nodeInternals = [
+  'api/(internals|channels|diagnostic|expiry|members|namespace|own-values|schema|traffic|types)',
+  'api/options/(config|options|parse)',
+  'core/lib',
+  'core/state/(events|generation|tuning|messages/message|own/write-throttle|peers/forgotten-peers)',
+  'network/(channels/channel|security/keyring|wire/bytes|wire/combinators)',
+  'network/transport/tcp/(connection|inbound-limits|tcp-port)',
+]
+
+/** The modules of a feature that other parts may import, beside its `index.ts`, and those parts. */
+const featureInternals = {
+  'entities/create-entities': ['integrations/rate-limit'],
+  'entities/types': ['integrations/nestjs'],
+  'entities/inspection': ['cli', 'integrations/inspector', 'integrations/metrics'],
+  'entities/(cluster/registration|runtime/commands)': ['cli'],
+  'jobs/records': ['cli'],
+  'messages/(calls/request-error|delivery/envelope|delivery/registration)': ['entities'],
+  'messages/create-messages': ['integrations/graphql', 'integrations/socket.io'],
+  'messages/introduction': ['integrations/nestjs', 'integrations/socket.io'],
+  'shared-map/replica': ['jobs'],
+  'shared-map/entries': ['jobs', 'cli'],
+  'shared-map/(context|format|readers)': ['cli'],
+}
+
+const declaredInternals = [
+  {
+    name: 'node-internals-are-declared',
+    from: { path: '^src/', pathNot: layer(...node, 'lib', 'index', 'protocol', 'testing') },
+    to: { path: layer(...node), pathNot: layer(...nodeInternals) },
+  },
+  ...features.map((feature) => ({
+    name: `${feature}-internals-are-declared`,
+    from: { path: '^src/', pathNot: layer(feature) },
+    to: { path: layer(feature), pathNot: layer(`${feature}/index`, ...Object.keys(featureInternals)) },
+  })),
+  ...Object.entries(featureInternals).map(([modules, users]) => ({
+    name: `users-of-${modules}-are-declared`,
+    from: { path: '^src/', pathNot: layer(modules.split('/')[0], ...users) },
+    to: { path: layer(modules) },
+  })),
+].map((rule) => ({ ...rule, severity: 'error', comment: 'Use the public API, or declare the import in this file.' }))
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
     ...coreOrder,
+    ...declaredInternals,
+    {
+      name: 'storage-is-below-the-features',
+      comment: 'All features share one contract, so a store knows none of them.',
+      severity: 'error',
+      from: { path: layer('storage') },
+      to: { path: layer(...features) },
+    },
+    {
+      name: 'node-loads-no-store',
+      comment: 'The library needs no database. An application that has one imports grapevine-rx/storage.',
+      severity: 'error',
+      from: { path: layer(...node, 'index', 'protocol', 'feed', 'http') },
+      to: { path: layer('storage') },
+    },
     {
       name: 'no-circular-folders',
       comment: 'Of two folders, only one may depend on the other. A subfolder is part of its parent.',

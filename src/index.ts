@@ -10,7 +10,6 @@ export type { GossipEnvironment } from './api/environment.js'
 export type {
   DelayLeaveOptions,
   DrainOptions,
-  GossipLifecycle,
   LeaveOptions,
   NodeStatus,
   StatusDetails,
@@ -30,19 +29,12 @@ export type {
   UnknownValues,
   Update,
   ValuesOptions,
+  Writable,
 } from './api/types.js'
 export { ofKey } from './api/of-key.js'
 export type { Stats } from './core/stats.js'
-export type { RequestResult, Traffic } from './api/traffic.js'
-export type {
-  Applicant,
-  Bootstrap,
-  GossipOptions,
-  Limits,
-  SeedFunction,
-  SeedList,
-  Tuning,
-} from './api/options/options.js'
+export type { Traffic } from './api/traffic.js'
+export type { Applicant, GossipOptions, Limits, SeedFunction, SeedList, Tuning } from './api/options/options.js'
 export type { InputsOf, Schema, ValuesOf } from './api/schema.js'
 export { defaults } from './api/options/config.js'
 export {
@@ -55,7 +47,7 @@ export {
   ValueError,
 } from './lib/errors.js'
 export { CallError, type CallErrorCode } from './lib/call-error.js'
-export type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/state/events.js'
+export type { Contact, Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/state/events.js'
 export type { Address } from './core/lib/address.js'
 export type { Json } from './core/lib/json.js'
 export type { PeerName, Status } from './core/state/messages/message.js'
@@ -72,6 +64,6 @@ export type { PresenceFeedOptions } from './feed/presence.js'
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'
 export type { TlsCredentials } from './network/transport/tcp/tls.js'
-export { nssocketTransport } from './network/transport/tcp/transport.js'
+export { nssocketTransport, type TlsOption } from './network/transport/tcp/transport.js'
 export type { Lookup } from './network/transport/tcp/host-names.js'
 export type { Transport } from './network/transport/transport.js'

@@ -1,7 +1,7 @@
-import type { CoreDiagnosticKind, Diagnostic as DiagnosticOf } from '../core/state/events.js'
+import type { CoreDiagnosticKind, CoreDiagnostic } from '../core/state/events.js'
 
 /** A diagnostic as a part of the library reports it. Its kind determines the severity. */
-export type Report = DiagnosticOf<keyof typeof diagnosticKinds>
+export type Report = CoreDiagnostic<keyof typeof diagnosticKinds>
 
 /** A problem that a node reports instead of throwing, with advice. docs/reference/diagnostics.md explains each kind. */
 export interface Diagnostic extends Report {
@@ -22,7 +22,7 @@ interface KindOfDiagnostic {
    * the application. This function then returns a sentence without them, or `undefined` if this message quotes nothing. `false` means
    * that no message of the kind does.
    */
-  readonly redacted: false | ((diagnostic: DiagnosticOf<string>) => string | undefined)
+  readonly redacted: false | ((diagnostic: CoreDiagnostic<string>) => string | undefined)
 }
 
 /** Keeps the names of the kinds as a type, and checks that those of the core are among them. */
@@ -169,10 +169,10 @@ export const diagnosticKinds = table({
   library: { severity: 'warning', redacted: () => 'a library that builds on this node reports a problem' },
 })
 
-const isBuiltIn = (report: DiagnosticOf<string>): report is Report => Object.hasOwn(diagnosticKinds, report.kind)
+const isBuiltIn = (report: CoreDiagnostic<string>): report is Report => Object.hasOwn(diagnosticKinds, report.kind)
 
 /** A library in JavaScript may report any kind. An unknown one becomes `library`, and stays visible in the message. */
-export const withSeverity = (report: DiagnosticOf<string>): Diagnostic =>
+export const withSeverity = (report: CoreDiagnostic<string>): Diagnostic =>
   isBuiltIn(report)
     ? { ...report, severity: diagnosticKinds[report.kind].severity }
     : withSeverity({ ...report, kind: 'library', message: `${report.kind}: ${report.message}` })

@@ -34,7 +34,7 @@ export const invalidTimeout = (timeoutMs: unknown): ValueError =>
   new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
 
 /** One call of `delayLeave`. */
-interface Delay {
+interface LeaveDelay {
   readonly name: string
   readonly isHandover: boolean
   /** Never errors. Waits that overlap share one subscription. */
@@ -43,9 +43,9 @@ interface Delay {
 
 /** Waits for the peers and the running work of a node that drains. */
 export class Draining {
-  readonly #delays = new Set<Delay>()
-  readonly #awaited = new Set<Delay>()
-  readonly #added = new Subject<Delay>()
+  readonly #delays = new Set<LeaveDelay>()
+  readonly #awaited = new Set<LeaveDelay>()
+  readonly #added = new Subject<LeaveDelay>()
   #noticed: Promise<void> | undefined
 
   constructor(
@@ -66,7 +66,7 @@ export class Draining {
       takeUntil(withdrawn),
       share(),
     )
-    const delay: Delay = { name, isHandover, end$: defer(() => (this.#delays.has(delay) ? end$ : EMPTY)) }
+    const delay: LeaveDelay = { name, isHandover, end$: defer(() => (this.#delays.has(delay) ? end$ : EMPTY)) }
     const registration = new Subscription(() => {
       this.#delays.delete(delay)
       withdrawn.next()
@@ -101,7 +101,7 @@ export class Draining {
   }
 
   /** Completes when the chosen work has ended, including the pieces that are added meanwhile. */
-  #untilEnded$(isChosen: (delay: Delay, isNew: boolean) => boolean): Observable<never> {
+  #untilEnded$(isChosen: (delay: LeaveDelay, isNew: boolean) => boolean): Observable<never> {
     return defer(() => {
       const present = [...this.#delays].filter((delay) => isChosen(delay, false))
       let running = present.length

@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { type Observable, Subscription, tap } from 'rxjs'
-import type { Command, Input } from '../core/inputs.js'
+import type { NodeCommand, Input } from '../core/inputs.js'
 import { hostOf } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Report } from './diagnostic.js'
@@ -57,7 +57,7 @@ export class Driver {
     this.queue.run(() => this.#step(input))
   }
 
-  command(command: Command): void {
+  command(command: NodeCommand): void {
     this.feed({ kind: 'command', command })
   }
 
@@ -155,7 +155,7 @@ const advice = {
   'slow-reader': 'that process or its network link is too slow',
   oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
   stalled: 'check the network, and which programs connect to this port',
-  'too-many-connections': 'find out who connects to this port, or raise the limits of the transport',
+  'too-many-connections': 'find out which program connects to this port, or raise the limits of the transport',
   credentials: 'correct what the option "tls" emits',
   'socket-error': 'check the network',
 }

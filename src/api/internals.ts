@@ -1,4 +1,4 @@
-// All that features, integrations and the command line may use of a node beyond its public API. `.dependency-cruiser.cjs` enforces it.
+// The only way in which features and integrations reach the hidden members of a node. `.dependency-cruiser.cjs` enforces that.
 import type { GossipInstance } from './gossip.js'
 import type { AnyValues, Gossip } from './types.js'
 

@@ -1,5 +1,5 @@
 import { defer, type Observable, of, retry, timer } from 'rxjs'
-import type { Command } from '../core/inputs.js'
+import type { NodeCommand } from '../core/inputs.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
 import { namespaceOf } from '../core/state/maps/peer-state.js'
@@ -67,7 +67,7 @@ export class OwnValues {
     return waiting.expiresAt > now.wallMs ? waiting.value : undefined
   }
 
-  #write(command: Extract<Command, { key: string }>, expiresAt: number): void {
+  #write(command: Extract<NodeCommand, { key: string }>, expiresAt: number): void {
     const { node, queue } = this.driver
     if (node === undefined || queue.isBusy) {
       const { key } = command

@@ -121,7 +121,7 @@ const keyOf = (segment: unknown): string | number => {
   return typeof key === 'number' ? key : String(key)
 }
 
-type Answer =
+type ValidationResult =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }
 
@@ -131,7 +131,7 @@ type Answer =
  */
 const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
   const validate = (value: unknown): unknown => {
-    const answer = schema['~standard'].validate(value) as Answer | Promise<Answer>
+    const answer = schema['~standard'].validate(value) as ValidationResult | Promise<ValidationResult>
     if (types.isPromise(answer)) {
       answer.catch(() => undefined)
       throw new Error('the schema returned a promise: one of its checks or transforms has thrown, or is asynchronous')

@@ -18,7 +18,7 @@ export const changes = {
 } as const
 
 /** One of `changes`, or a key whose value has changed on any member. */
-type Change = symbol | string
+type StateChange = symbol | string
 
 interface Follower {
   /** Ascends with each subscription. */
@@ -53,7 +53,7 @@ export class Streams {
   readonly #effectsByKind = new KeyedSubject<Effect>()
   readonly #changesByKey = new KeyedSubject<KeyChange>()
   /** By change, so that a subscription costs nothing when other keys change. */
-  readonly #followers = new Map<Change, Set<Follower>>()
+  readonly #followers = new Map<StateChange, Set<Follower>>()
   readonly #due = new Set<Follower>()
   #subscriptions = 0
   #isComplete = false
@@ -69,7 +69,7 @@ export class Streams {
   ) {}
 
   /** Emits the result of `read` at once, and once after each step that makes any of these changes. */
-  state$<T>(followed: readonly Change[], read: () => T): Observable<T> {
+  state$<T>(followed: readonly StateChange[], read: () => T): Observable<T> {
     return new Observable<T>((subscriber) => {
       const follower = { rank: this.#subscriptions++, subscriber, read }
       for (const change of followed) {
@@ -96,7 +96,7 @@ export class Streams {
     return this.#changesByKey.of$(key)
   }
 
-  change(change: Change): void {
+  change(change: StateChange): void {
     this.#followers.get(change)?.forEach((follower) => this.#due.add(follower))
   }
 

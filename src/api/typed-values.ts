@@ -1,5 +1,5 @@
 import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
-import type { Update as CoreUpdate } from '../core/state/events.js'
+import type { JsonUpdate as CoreUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
@@ -14,7 +14,7 @@ import type { UnknownValues, Update } from './types.js'
 export const isReserved = (key: string): boolean => key.startsWith('\0')
 
 /** A value that passes validation, or the diagnostic to report instead. */
-type Reading = { readonly value?: unknown; readonly refused?: Report }
+type ValidatedValue = { readonly value?: unknown; readonly refused?: Report }
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
 export class TypedValues {
@@ -55,7 +55,7 @@ export class TypedValues {
   }
 
   /** Decodes a published value. The result is frozen, because it is the value that this node passes on to others. */
-  read(peer: PeerName, key: string, held: Json | undefined): Reading {
+  read(peer: PeerName, key: string, held: Json | undefined): ValidatedValue {
     if (held === undefined) return {}
     const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }

@@ -245,6 +245,8 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
 /**
  * The result of {@link Gossip.namespace}. Its members work like those of the node, with any JSON as values. Its keys have their own
  * share of the node's limits.
+ *
+ * The members that a node does not have are experimental: a minor release may change them.
  */
 export interface Namespace extends Pick<
   Gossip<AnyValues>,
@@ -252,7 +254,11 @@ export interface Namespace extends Pick<
 > {
   /** Like that of the node, and always without replay. NestJS lets the node's own stream replay while the application starts. */
   readonly membership$: Observable<MembershipEvent>
-  /** `entries`, read on demand, each with its current value. A caller may spread the iteration over time, and follow `updates$` meanwhile. */
+  /**
+   * `entries`, read on demand, each with its current value. A caller may spread the iteration over time, and follow `updates$` meanwhile.
+   *
+   * @experimental
+   */
   scan(member: PeerName): IterableIterator<[key: string, value: Json]>
   /**
    * Whether this node's copy of a peer is current: the state to a new subscriber, then each change. A subscriber makes the node ask the
@@ -260,33 +266,60 @@ export interface Namespace extends Pick<
    *
    * `false` unless this node has joined and the peer is alive. The node asks again when the peer has recovered or restarted, and after
    * its own pause above `pauseToleranceMs`. The stream emits `false` before the updates that follow these events.
+   *
+   * @experimental
    */
   isCurrent$(peer: PeerName): Observable<boolean>
   /**
    * Emits once when the node has joined and knows the running members, also to later subscribers. A node that is its own only seed joins
    * at once, so this waits 3 s in which running members dial it. Completes without a value if the node stops before.
+   *
+   * @experimental
    */
   readonly membersKnown$: Observable<unknown>
   /**
    * Gossips with a peer now. Completes when the peer has the values of this node, and this node has those of the peer and knows its
    * peers. It also completes if the peer is not alive, and after four attempts. Cold; emits nothing. `isCurrent$` is cheaper and does not
    * give up, but it only fetches, and learns of no other peers.
+   *
+   * @experimental
    */
   exchange$(peer: PeerName): Observable<never>
-  /** The name of the cluster, from the option `cluster`. */
+  /**
+   * The name of the cluster, from the option `cluster`.
+   *
+   * @experimental
+   */
   readonly cluster: string
-  /** Whether this node has the option `zone`. Without it, its zone is its host. */
+  /**
+   * Whether this node has the option `zone`. Without it, its zone is its host.
+   *
+   * @experimental
+   */
   readonly isZoneSet: boolean
   /**
    * Emits a problem on the node's `diagnostics$`. The kind `library` is a warning for all that no other kind describes.
    *
    * @example namespace.report({ kind: 'library', key: 'leaderboard', message: 'the board is stale; check the scorer' })
+   * @experimental
    */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
-  /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */
+  /**
+   * Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster.
+   *
+   * @experimental
+   */
   readonly scheduler: SchedulerLike
-  /** Reads the monotonic clock and the wall clock of this node, in milliseconds. */
+  /**
+   * Reads the monotonic clock and the wall clock of this node, in milliseconds.
+   *
+   * @experimental
+   */
   readonly clock: Clock
-  /** Like `Math.random`, but reproducible in a simulated cluster. */
+  /**
+   * Like `Math.random`, but reproducible in a simulated cluster.
+   *
+   * @experimental
+   */
   readonly random: () => number
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { filter, firstValueFrom, merge, type Observable, of, startWith, switchMap, takeUntil, tap, timer } from 'rxjs'
 import type { Diagnostic } from '../index.js'
-import { collect, type Environment, readSecret, UsageError, whenAborted } from './command.js'
+import { collect, type CliEnvironment, readSecret, UsageError, whenAborted } from './command.js'
 import { Observer } from './observer.js'
 
 export interface ClusterFlags {
@@ -43,7 +43,7 @@ export const replyTimeoutMs = 3500
  */
 export const observe = async (
   flags: ClusterFlags & { readonly why?: string },
-  { stdout, signal }: Environment,
+  { stdout, signal }: CliEnvironment,
   project: (observer: Observer) => string | Observable<string>,
 ): Promise<void> => {
   const { seeds, ...options } = nodeOptions(flags)

@@ -12,7 +12,7 @@ export interface Output {
 }
 
 /** The parts of the process that commands use. */
-export interface Environment {
+export interface CliEnvironment {
   readonly version: string
   readonly stdin?: NodeJS.ReadStream
   readonly stdout: Output
@@ -24,7 +24,7 @@ export interface Environment {
 }
 
 /** Adds one command, with its flags and its action, to the program. */
-export type AddCommand = (program: Command, environment: Environment) => Command
+export type AddCommand = (program: Command, environment: CliEnvironment) => Command
 
 /** An invalid command line. The message says how to correct it. */
 export class UsageError extends Error {
@@ -60,7 +60,7 @@ export interface Assignment {
   readonly value: Json
 }
 
-/** Reads `KEY=VALUE`. A value that is not JSON is a text. So is one whose number overflows, such as the commit hash `12e4567`. */
+/** Reads `KEY=VALUE`. A value that is not JSON is a string. So is one whose number overflows, such as the commit hash `12e4567`. */
 export const parseAssignment = (text: string): Assignment => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)

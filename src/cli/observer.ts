@@ -1,14 +1,13 @@
 import { isRight } from 'fp-ts/lib/Either.js'
 import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWhile, tap, timeout } from 'rxjs'
 import { openChannels } from '../api/channels.js'
-import type { GossipInstance } from '../api/gossip.js'
+import { internalsOf } from '../api/internals.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
 import { EntityReport, lookUpService } from '../entities/inspection/entity-status.js'
 import { decodeAnnouncement, entitiesFormat, registrationPrefix, mayHold } from '../entities/cluster/registration.js'
 import {
-  type AnyValues,
   createGossip,
   type Gossip,
   type GossipOptions,
@@ -30,7 +29,7 @@ const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
 /** How many members `map$` and `entity$` try, one after the other. */
-const maxHolders = 3
+const maxReplicas = 3
 /** How long a member may take for its next answer. */
 const silenceMs = 10_000
 
@@ -92,30 +91,30 @@ export class Observer {
     return this.#answers$(figuresService, member).pipe(take(1), filter(NodeFigures.is))
   }
 
-  /** The live holders whose format this release reads. The source comes first, because a tunnel may lead to no other. */
-  holdersOf(mapName: string): Peer[] {
-    return this.#announcementsOf(mapName)
-      .flatMap(({ holder, announcement }) => (isMapRegistration(announcement) ? holder : []))
+  /** The live replicas whose format this release reads. The source comes first, because a tunnel may lead to no other. */
+  replicasOf(mapName: string): Peer[] {
+    return this.#registrationsOf(mapName)
+      .flatMap(({ replica, registration }) => (isMapRegistration(registration) ? replica : []))
       .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
   }
 
-  /** Names both versions if a live holder has another format. The copies of the other holders then lack its writes. */
+  /** Names both versions if a live replica has another format. The copies of the other replicas then lack its writes. */
   explainOtherFormat(mapName: string): string | undefined {
-    const other = this.#announcementsOf(mapName).find(({ announcement }) => !isMapRegistration(announcement))
+    const other = this.#registrationsOf(mapName).find(({ registration }) => !isMapRegistration(registration))
     if (other === undefined) return undefined
-    const subject = `the shared map "${mapName}" of ${other.holder.name}`
+    const subject = `the shared map "${mapName}" of ${other.replica.name}`
     return mapFormat.explain({
       subject,
-      version: versionOf(other.announcement),
+      version: versionOf(other.registration),
       consequence: 'this command cannot show it',
     })
   }
 
-  /** Emits the values of a shared map, or completes without them if no holder sends them all. */
+  /** Emits the values of a shared map, or completes without them if no replica sends them all. */
   map$(name: string): Observable<ReadonlyMap<string, Json>> {
-    const readFrom$ = (holder: Peer): Observable<ReadonlyMap<string, Json>> => {
+    const readFrom$ = (replica: Peer): Observable<ReadonlyMap<string, Json>> => {
       const values = new Map<string, Json>()
-      return this.#answers$(readerService(name), holder).pipe(
+      return this.#answers$(readerService(name), replica).pipe(
         map((json) => entriesOf(json, Date.now())),
         takeWhile((slice) => slice !== undefined),
         tap((slice) => {
@@ -128,31 +127,31 @@ export class Observer {
         map(() => values),
       )
     }
-    return from(this.holdersOf(name).slice(0, maxHolders)).pipe(concatMap(readFrom$), take(1))
+    return from(this.replicasOf(name).slice(0, maxReplicas)).pipe(concatMap(readFrom$), take(1))
   }
 
   /** The live members that may hold entities, by type. */
-  get entityHolders(): ReadonlyMap<string, readonly Peer[]> {
+  get entityHosts(): ReadonlyMap<string, readonly Peer[]> {
     const keys = this.gossip.namespace('entities')
-    const holders = new Map<string, Peer[]>()
+    const hosts = new Map<string, Peer[]>()
     for (const peer of this.gossip.peers.values()) {
       if (peer.status !== 'alive') continue
       for (const [key, value] of keys.scan(peer.name)) {
         const type = key.slice(registrationPrefix.length)
-        const isMarker = key.startsWith(registrationPrefix) && mayHold(decodeAnnouncement(value))
-        if (isMarker) holders.set(type, [...(holders.get(type) ?? []), peer])
+        const isRegistered = key.startsWith(registrationPrefix) && mayHold(decodeAnnouncement(value))
+        if (isRegistered) hosts.set(type, [...(hosts.get(type) ?? []), peer])
       }
     }
-    return holders
+    return hosts
   }
 
   /** Names both versions if a live process has these entities in another format. */
   explainOtherEntities(type: string): string | undefined {
-    for (const { name } of this.entityHolders.get(type) ?? []) {
-      const announcement = decodeAnnouncement(this.gossip.namespace('entities').value(name, registrationPrefix + type))
-      if (announcement.kind !== 'unreadable') continue
+    for (const { name } of this.entityHosts.get(type) ?? []) {
+      const registration = decodeAnnouncement(this.gossip.namespace('entities').value(name, registrationPrefix + type))
+      if (registration.kind !== 'unreadable') continue
       const consequence = `this command cannot show the entities "${type}"`
-      return entitiesFormat.explain({ subject: name, version: announcement.version, consequence })
+      return entitiesFormat.explain({ subject: name, version: registration.version, consequence })
     }
     return undefined
   }
@@ -160,19 +159,19 @@ export class Observer {
   /** Emits the look-up of an entity, or completes without it. The source may use the type without holding it, so it is always asked. */
   entity$(type: string, id: string): Observable<EntityReport> {
     const source = this.gossip.peers.get(this.sourceName) ?? []
-    const others = this.entityHolders.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
-    return from([source, others].flat().slice(0, maxHolders)).pipe(
+    const others = this.entityHosts.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
+    return from([source, others].flat().slice(0, maxReplicas)).pipe(
       concatMap((member) => this.#answers$(lookUpService(type), member, Buffer.from(id))),
       filter(EntityReport.is),
       take(1),
     )
   }
 
-  #announcementsOf(mapName: string): { readonly holder: Peer; readonly announcement: Json }[] {
+  #registrationsOf(mapName: string): { readonly replica: Peer; readonly registration: Json }[] {
     const space = spaceOf(this.gossip, mapName)
-    return [...this.gossip.peers.values()].flatMap((holder) => {
-      const announcement = holder.status === 'alive' ? space.value(holder.name, replicaKey) : undefined
-      return announcement === undefined ? [] : { holder, announcement }
+    return [...this.gossip.peers.values()].flatMap((replica) => {
+      const registration = replica.status === 'alive' ? space.value(replica.name, replicaKey) : undefined
+      return registration === undefined ? [] : { replica, registration }
     })
   }
 
@@ -181,7 +180,7 @@ export class Observer {
     const refuse = (): never => {
       throw new Error('an observer accepts no channels')
     }
-    const gossip = this.gossip as unknown as GossipInstance<AnyValues>
+    const gossip = internalsOf(this.gossip)
     const channels =
       this.#services.get(service) ?? openChannels(gossip, { service, maxFrameBytes: 2 ** 22, accept: refuse })
     this.#services.set(service, channels)

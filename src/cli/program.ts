@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
 import { generateKey } from '../network/security/keyring.js'
-import { type AddCommand, type Environment, UsageError } from './command.js'
+import { type AddCommand, type CliEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
 import { entity } from './commands/entity.js'
@@ -29,7 +29,7 @@ const commandGroups = {
 }
 
 /** The commands with their flags and actions. */
-export const createProgram = (environment: Environment): Command => {
+export const createProgram = (environment: CliEnvironment): Command => {
   const { stdout, stderr, version } = environment
   const program = new Command('grapevine-rx')
     .description('Gossip between Node processes, as RxJS streams.')
@@ -49,7 +49,7 @@ export const createProgram = (environment: Environment): Command => {
 }
 
 /** Runs the command line `grapevine-rx ...`, and returns the exit status. */
-export const runProgram = async (argv: readonly string[], environment: Environment): Promise<number> => {
+export const runProgram = async (argv: readonly string[], environment: CliEnvironment): Promise<number> => {
   try {
     await createProgram(environment).parseAsync(argv, { from: 'user' })
     return 0

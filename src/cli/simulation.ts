@@ -86,7 +86,7 @@ const aftermathMs = 30_000
 const timeResolution = 0.005
 
 /** For each time, the share of the observers that must have seen an event. Share 0 means the first one. */
-type Shares = Partial<Record<TimeName, number>>
+type ObserverShares = Partial<Record<TimeName, number>>
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`
 
@@ -204,7 +204,12 @@ class SimulationRun {
   }
 
   /** Lets time pass until all observers have seen an event, and records the times. */
-  #time<T>(shares: Shares, observers: readonly T[], hasSeen: (observer: T) => boolean, withinS = this.setup.withinS) {
+  #time<T>(
+    shares: ObserverShares,
+    observers: readonly T[],
+    hasSeen: (observer: T) => boolean,
+    withinS = this.setup.withinS,
+  ) {
     const { scheduler } = this.#cluster
     const startMs = scheduler.now()
     const samples = observers.map(() => Infinity)

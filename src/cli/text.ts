@@ -12,10 +12,10 @@ export const columns = (
 }
 
 /** For each heading, the text of its cell in a row. */
-export type Table<Row> = Readonly<Record<string, (row: Row) => string | undefined>>
+export type TextTable<Row> = Readonly<Record<string, (row: Row) => string | undefined>>
 
-/** The headings, then one line for each row. A column without any text is left out. */
-export const tableOf = <Row>(rows: readonly Row[], table: Table<Row>): string[] => {
+/** The headings, then one line for each row. A column without any string is left out. */
+export const tableOf = <Row>(rows: readonly Row[], table: TextTable<Row>): string[] => {
   const shown = Object.entries(table).filter(([, cellOf], i) => i === 0 || rows.some(cellOf))
   return columns([
     shown.map(([heading]) => heading),

@@ -1,7 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Address, SeedAddress } from './lib/address.js'
 import type { Json } from './lib/json.js'
-import type { Diagnostic } from './state/events.js'
+import type { CoreDiagnostic } from './state/events.js'
 import { drainingKey, startingKey } from './state/maps/peer-state.js'
 import type { WireError } from './state/messages/codec.js'
 import type { Message, PeerName } from './state/messages/message.js'
@@ -9,7 +9,7 @@ import type { State } from './state/node-state.js'
 import type { Origin } from './state/routing.js'
 
 /** A checked command of the application. */
-export type Command =
+export type NodeCommand =
   | {
       readonly kind: 'set'
       readonly key: string
@@ -38,7 +38,7 @@ export type Input =
   | { readonly kind: 'catch-up'; readonly peer: PeerName }
   /** A library wants an exchange with a peer. */
   | { readonly kind: 'exchange'; readonly peer: PeerName; readonly id: number }
-  | { readonly kind: 'command'; readonly command: Command }
+  | { readonly kind: 'command'; readonly command: NodeCommand }
   | { readonly kind: 'message'; readonly message: Message; readonly origin: Origin }
   | { readonly kind: 'undecodable'; readonly error: WireError; readonly origin: Origin }
   /** No connection to an address could be made: it was refused, or timed out. `isClosed`: the host refused it. */
@@ -48,12 +48,12 @@ export type Input =
   /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */
   | { readonly kind: 'unsent'; readonly address: string; readonly detail: string }
   /** A diagnostic of the layers around the core, reported in order with all others. `about`: the peer, if its address differs each time. */
-  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic<string>; readonly about?: string }
+  | { readonly kind: 'reported'; readonly diagnostic: CoreDiagnostic<string>; readonly about?: string }
 
 export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
 
 /** Carries out a write of the application. `goodbyes` handles `leave`. */
-export const write = ({ writes, now, sizes, journal }: State<'writes'>, command: Command): void => {
+export const write = ({ writes, now, sizes, journal }: State<'writes'>, command: NodeCommand): void => {
   if (command.kind === 'set') {
     const { key, value, expiresInMs, bytes = sizes.entry(key, value) } = command
     writes.write({ key, value, deadlineMs: now.monotonicMs + expiresInMs, bytes })

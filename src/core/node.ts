@@ -116,7 +116,7 @@ export class GossipNode implements WatchedNode {
 
   /** Whether this node waits for the answer of a process that may have its name. */
   get isNameContested(): boolean {
-    return this.#state.claim.holder !== undefined
+    return this.#state.claim.incumbent !== undefined
   }
 
   /** How long a reply of a peer may take, by the measured round-trip times. */

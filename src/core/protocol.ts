@@ -29,13 +29,13 @@ import {
 import { type Inputs, write } from './inputs.js'
 import { joining, joinRequests, membersOfSoleSeed, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
-import { laterProcesses, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
+import { laterProcesses, nameRefusals, rivalChecks, incumbentChecks } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind, perform } from './lib/operators.js'
 import { Reception } from './reception.js'
 import { answers, pullAnswers } from './replication/answers.js'
-import { hearsayChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
+import { indirectReportChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
 import { goodbyes, pushes, throttling } from './replication/pushes.js'
 import type { Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
@@ -50,13 +50,13 @@ import {
   type Request,
 } from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
-import type { Diagnostic } from './state/events.js'
+import type { CoreDiagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'
 import type { Admitted, Outgoing } from './state/routing.js'
 import { counting } from './stats.js'
 
-export interface Sources {
+export interface ProtocolSources {
   readonly inputs: Inputs
   /** Emits before an input that finds the node behind its timers. */
   readonly delays$: Observable<Delay>
@@ -64,7 +64,7 @@ export interface Sources {
 }
 
 /** What all parts may listen to. `Reception` explains `merged$`, `control$` and `outcomes$`, and the order among them. */
-interface Streams extends Sources {
+interface ProtocolStreams extends ProtocolSources {
   readonly admitted$: Observable<Admitted>
   readonly newSeeds$: Observable<unknown>
   readonly heartbeats$: Observable<unknown>
@@ -79,7 +79,11 @@ interface Streams extends Sources {
  *
  * It has one loop: any part may start an exchange, and the outcomes of all exchanges feed the parts.
  */
-export const memberProtocol = (sources: Sources, state: NodeState, scheduler: SchedulerLike): Observable<Effect> => {
+export const memberProtocol = (
+  sources: ProtocolSources,
+  state: NodeState,
+  scheduler: SchedulerLike,
+): Observable<Effect> => {
   const { admitted$, exchange, newSeeds$, basics$ } = connect(sources.inputs, state, scheduler)
   const asked = new Subject<Request>()
   const reception = new Reception(state)
@@ -121,7 +125,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
 }
 
 /** Answers each message, pulls what is missing, and pushes this node's own writes. */
-const replication = (streams: Streams, state: NodeState, scheduler: SchedulerLike) => {
+const replication = (streams: ProtocolStreams, state: NodeState, scheduler: SchedulerLike) => {
   const { inputs, steps$, merged$, control$, ask } = streams
   const leaves$ = inputs('command').pipe(
     tap(({ command }) => write(state, command)),
@@ -139,12 +143,17 @@ const replication = (streams: Streams, state: NodeState, scheduler: SchedulerLik
     goodbyes(leaves$, control$, state),
     requestedExchanges(inputs('exchange'), control$, ask, state, scheduler),
   )
-  const requests$ = merge(hearsayChecks(control$, state), missedGoodbyeChecks(control$, state, scheduler))
+  const requests$ = merge(indirectReportChecks(control$, state), missedGoodbyeChecks(control$, state, scheduler))
   return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }
 }
 
 /** A doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure. */
-const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeState, scheduler: SchedulerLike) => {
+const detection = (
+  streams: ProtocolStreams,
+  pushes$: Observable<Outgoing>,
+  state: NodeState,
+  scheduler: SchedulerLike,
+) => {
   const { inputs, delays$, heartbeats$, merged$, control$, outcomes$, ask } = streams
   const heard$ = heardSuspicions(control$, state).pipe(share())
   const probeMessages$ = probeMessages(control$, state).pipe(share())
@@ -182,7 +191,12 @@ const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeS
 }
 
 /** Finds a member through the seeds, and makes sure that no other process has this node's name. */
-const membership = (streams: Streams, failures$: Observable<unknown>, state: NodeState, scheduler: SchedulerLike) => {
+const membership = (
+  streams: ProtocolStreams,
+  failures$: Observable<unknown>,
+  state: NodeState,
+  scheduler: SchedulerLike,
+) => {
   const { inputs, steps$, admitted$, newSeeds$, heartbeats$, merged$, control$, outcomes$, ask } = streams
   const addresses$ = inputs('moved').pipe(map(({ address }) => address))
   const firstRound$ = timer(state.settings.roundJitterMs, scheduler)
@@ -201,11 +215,15 @@ const membership = (streams: Streams, failures$: Observable<unknown>, state: Nod
     rivalChecks(admitted$, state),
     moves(addresses$, outcomes$, state, scheduler),
   )
-  return { outputs$, requests$, prompts$: merge(addresses$, takeovers(merged$, ask, state, scheduler)) }
+  return { outputs$, requests$, prompts$: merge(addresses$, incumbentChecks(merged$, ask, state, scheduler)) }
 }
 
 /** The protocol of a node that only watches the cluster. */
-export const observerProtocol = (sources: Sources, state: NodeState, scheduler: SchedulerLike): Observable<Effect> => {
+export const observerProtocol = (
+  sources: ProtocolSources,
+  state: NodeState,
+  scheduler: SchedulerLike,
+): Observable<Effect> => {
   const { inputs, steps$ } = sources
   const { exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
   const rounds$ = merge(
@@ -249,5 +267,5 @@ const connect = (inputs: Inputs, state: NodeState, scheduler: SchedulerLike) => 
   return { admitted$, exchange: exchangeOver(sendDigest, state, scheduler), newSeeds$, basics$ }
 }
 
-const reports = (diagnostics$: Observable<Diagnostic>, { journal }: NodeState): Observable<never> =>
+const reports = (diagnostics$: Observable<CoreDiagnostic>, { journal }: NodeState): Observable<never> =>
   diagnostics$.pipe(perform((diagnostic) => journal.report(diagnostic)))

@@ -4,7 +4,7 @@ import { recordJoinProgress } from './joining/joining.js'
 import { checkOwnName } from './joining/name-claim.js'
 import { filterMap, perform } from './lib/operators.js'
 import { type Arrival, hasOnlyWrites, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
-import type { Outcome, Reply } from './rounds/exchange.js'
+import type { Outcome, ExchangeReply } from './rounds/exchange.js'
 import type { NodeState } from './state/node-state.js'
 import type { Admitted } from './state/routing.js'
 
@@ -24,7 +24,7 @@ import type { Admitted } from './state/routing.js'
  * subscribers of one stream.
  */
 export class Reception {
-  readonly #replies = new Subject<Reply>()
+  readonly #replies = new Subject<ExchangeReply>()
   readonly #control = new Subject<Merged>()
   readonly #merged = new Subject<Merged>()
   readonly #outcomes = new Subject<Outcome>()

@@ -94,11 +94,11 @@ export type EventHandlers<E extends EntityEvent> = {
   ) => Awaitable<unknown>
 } & { readonly [kind: string]: (event: never, context: EventContext) => Awaitable<unknown> }
 
-/** For a command without an input: when it runs by itself, in Unix ms. `null` or `undefined` mean never. */
+/** For a command without an input: when it runs by itself, as a `Date` or Unix ms. `null` or `undefined` mean never. */
 type Timers<S, C> = {
   readonly [Name in keyof C as undefined extends InputOf<C[Name]> ? Name : never]?: (
     state: S,
-  ) => number | null | undefined
+  ) => Date | number | null | undefined
 }
 
 /** How the entities of one type behave. To annotate options, use `EntitiesOptions`, which adds checks to these. */

@@ -1,5 +1,5 @@
 import { auditTime, concatAll, defer, filter, interval, map, merge, type Observable, of, takeUntil, tap } from 'rxjs'
-import type { GossipInstance } from '../api/gossip.js'
+import { internalsOf, type NodeInternals } from '../api/internals.js'
 import type { Gossip } from '../api/types.js'
 import type { MembershipEvent } from '../core/state/events.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../lib/arguments.js'
@@ -57,7 +57,7 @@ export function clusterFeed<V extends object, M = unknown>(
     return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
       map((topics) => {
         const changes$ = merge(
-          ...(keys === undefined ? [] : [followMembers$(gossip as Source<V>, keys, backlog)]),
+          ...(keys === undefined ? [] : [followMembers$(internalsOf(gossip), keys, backlog)]),
           ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog)),
           ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog))),
         )
@@ -83,11 +83,8 @@ const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, gossip: Go
   ).pipe(inContextOfSubscriber(), concatAll())
 }
 
-/** Every node has these methods, but the public type leaves them out. */
-type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'visibleValue' | 'changedKeys$'>
-
 /** Adds the members and their values under these keys to the backlog. Then emits whenever it adds a change. */
-const followMembers$ = <V extends object>(gossip: Source<V>, shown: readonly string[] | 'all', backlog: Backlog) => {
+const followMembers$ = (gossip: NodeInternals, shown: readonly string[] | 'all', backlog: Backlog) => {
   const keys = shown === 'all' ? undefined : shown
   const valuesOf = (name: string): FeedMap => ({
     list: 'values',

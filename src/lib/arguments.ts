@@ -22,7 +22,7 @@ export const hasMethod = (value: unknown, name: string): boolean =>
 
 export const isThenable = (value: unknown): value is PromiseLike<unknown> => hasMethod(value, 'then')
 
-/** Refuses an unknown option. A mistyped one would silently do nothing: a map without its file, or a job without its lock. */
+/** Refuses an unknown option. A mistyped one would silently do nothing: a map without its file, or a job without its timeout. */
 export const checkOptionNames = (caller: string, options: object, known: readonly string[]): void => {
   const unknown = Object.keys(options).find((name) => !known.includes(name))
   if (unknown === undefined) return

@@ -1,8 +1,8 @@
-import type { Diagnostic } from '../core/state/events.js'
+import type { CoreDiagnostic } from '../core/state/events.js'
 import { show } from './show.js'
 
 /** Data that a node has found and cannot read. */
-export interface Unreadable extends Pick<Diagnostic, 'peer' | 'key'> {
+export interface Unreadable extends Pick<CoreDiagnostic, 'peer' | 'key'> {
   /** Names the unreadable data, such as `the record of the job "report"`. The inspector shows it, so it quotes no values. */
   readonly subject: string
   /** The version that the data names: see `versionOf`. */
@@ -38,7 +38,7 @@ export class Format {
   }
 
   /** The diagnostic for `report`. A node emits equal ones at most once a minute, so the caller need not remember them. */
-  diagnose(unreadable: Unreadable): Diagnostic<'unknown-format'> {
+  diagnose(unreadable: Unreadable): CoreDiagnostic<'unknown-format'> {
     const { peer, key } = unreadable
     return {
       kind: 'unknown-format',

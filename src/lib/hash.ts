@@ -1,4 +1,4 @@
-/** FNV-1a over UTF-16 units. It continues another hash if it gets one. Similar texts have related hashes: see `mixed`. */
+/** FNV-1a over UTF-16 units. It continues another hash if it gets one. Similar strings have related hashes: see `mixed`. */
 export const fnv = (text: string, from = 0x811c9dc5): number => {
   let hash = from
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193)

@@ -3,9 +3,9 @@ import { maxTimerMs } from './arguments.js'
 import { inEmptyContext } from './async-context.js'
 
 /** The function that a scheduler calls. */
-export type Work<T> = (this: SchedulerAction<T>, state?: T) => void
+export type ScheduledWork<T> = (this: SchedulerAction<T>, state?: T) => void
 
-export interface Timers<Timer> {
+export interface TimerFunctions<Timer> {
   /** Must not call `run` before it returns. */
   readonly start: (run: () => void, delayMs: number) => Timer
   readonly cancel: (timer: Timer) => void
@@ -16,8 +16,8 @@ export class TimerAction<T, Timer> extends Subscription implements SchedulerActi
   #timer: Timer | undefined
 
   constructor(
-    private readonly timers: Timers<Timer>,
-    private readonly work: Work<T>,
+    private readonly timers: TimerFunctions<Timer>,
+    private readonly work: ScheduledWork<T>,
   ) {
     super()
   }
@@ -72,7 +72,7 @@ export const toSlot = (delayMs: number): number => {
  * Work runs in an empty asynchronous context, because one timer often serves many requests.
  */
 const realTime = (adjust: (delayMs: number) => number): SchedulerLike => {
-  const timers: Timers<{ readonly timeout?: NodeJS.Timeout; readonly immediate?: NodeJS.Immediate }> = {
+  const timers: TimerFunctions<{ readonly timeout?: NodeJS.Timeout; readonly immediate?: NodeJS.Immediate }> = {
     start: (run, delayMs) =>
       inEmptyContext(() =>
         delayMs === 0 ? { immediate: setImmediate(run) } : { timeout: setTimeout(run, adjust(delayMs)) },
@@ -81,7 +81,8 @@ const realTime = (adjust: (delayMs: number) => number): SchedulerLike => {
   }
   return {
     now: () => performance.now(),
-    schedule: <T>(work: Work<T>, delayMs = 0, state?: T) => new TimerAction(timers, work).schedule(state, delayMs),
+    schedule: <T>(work: ScheduledWork<T>, delayMs = 0, state?: T) =>
+      new TimerAction(timers, work).schedule(state, delayMs),
   }
 }
 

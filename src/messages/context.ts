@@ -1,6 +1,6 @@
 import type { BehaviorSubject, SchedulerLike } from 'rxjs'
-import type { GossipInstance } from '../api/gossip.js'
-import type { AnyValues, Namespace } from '../index.js'
+import type { NodeInternals } from '../api/internals.js'
+import type { Namespace } from '../index.js'
 import type { Directory } from './delivery/directory.js'
 import type { Losses } from './delivery/losses.js'
 import type { Topics } from './topics.js'
@@ -20,7 +20,7 @@ export type Phase = 'waiting' | 'open' | 'closed'
 
 /** What all parts of one node's messages share. Nothing in it refers to these parts. */
 export interface MessagesContext extends MessagesSettings {
-  readonly gossip: GossipInstance<AnyValues>
+  readonly gossip: NodeInternals
   readonly keys: Namespace
   readonly scheduler: SchedulerLike
   readonly directory: Directory

@@ -1,8 +1,8 @@
 import type { Observable } from 'rxjs'
-import type { GossipInstance } from '../api/gossip.js'
+import { internalsOf } from '../api/internals.js'
 import { unreserved } from '../api/namespace.js'
-import { type AnyValues, type Gossip, ValueError } from '../index.js'
-import { aFlag, checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
+import { type Gossip, ValueError } from '../index.js'
+import { checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
@@ -30,13 +30,6 @@ export interface MessagesOptions {
    * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
    */
   readonly maxUnackedBytes?: number | undefined
-  /**
-   * Whether `ready` also waits for an exchange of gossip with each peer that seems to have sent no broadcast. Then this node misses no
-   * peer's first one. The adapters set it. It costs a connection to each such peer.
-   *
-   * @internal
-   */
-  readonly asksSilentPeers?: boolean | undefined
 }
 
 const MiB = 1024 * 1024
@@ -62,6 +55,21 @@ export function createMessages<T extends object = never>(
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
+  return openMessages(gossip, options, { asksSilentPeers: false })
+}
+
+/**
+ * Messages for an adapter that must not miss the first broadcast of any peer. `ready` also waits for an exchange of gossip with each
+ * peer that seems to have sent no broadcast, which costs a connection to that peer.
+ */
+export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
+  openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
+
+const openMessages = (
+  gossip: Gossip,
+  options: MessagesOptions,
+  { asksSilentPeers }: { asksSilentPeers: boolean },
+): Messages => {
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
     namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
@@ -71,11 +79,10 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
     ),
     maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
     maxUnackedBytes: wholeNumberIn(minBytes),
-    asksSilentPeers: aFlag,
   })
-  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnackedBytes = 64 * MiB, asksSilentPeers = false } = options
+  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnackedBytes = 64 * MiB } = options
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
-  const instance = gossip as unknown as GossipInstance<AnyValues>
+  const instance = internalsOf(gossip)
   const topics = new Topics(schema)
   return messagesOf(new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnackedBytes, asksSilentPeers }))
 }

@@ -6,5 +6,5 @@
  */
 export { type RemoteError, RequestError } from './calls/request-error.js'
 export { createMessages, type MessagesOptions } from './create-messages.js'
-export type { MessageSchema, TopicSchema, TopicsOf, TypedMessages } from './topics.js'
+export type { MessageSchema, TopicsOf, TypedMessages } from './topics.js'
 export type * from './types.js'

@@ -13,9 +13,9 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import type { GossipInstance } from '../api/gossip.js'
+import type { NodeInternals } from '../api/internals.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
-import { type AnyValues, LifecycleError } from '../index.js'
+import { LifecycleError } from '../index.js'
 import { exactScheduler, processScheduler } from '../lib/schedulers.js'
 import { messageOf } from '../lib/show.js'
 import { Calls } from './calls/calls.js'
@@ -58,7 +58,7 @@ export class MessageNode {
   /** Completes when `close` has released everything. */
   readonly closed$ = this.#closed.asObservable()
 
-  constructor(gossip: GossipInstance<AnyValues>, settings: MessagesSettings) {
+  constructor(gossip: NodeInternals, settings: MessagesSettings) {
     this.context = contextOf(gossip, settings)
     this.#connector = new Connector(this.context)
     this.sendQueues = new SendQueues(this.context, this.#connector)
@@ -167,7 +167,7 @@ export class MessageNode {
   }
 }
 
-const contextOf = (gossip: GossipInstance<AnyValues>, settings: MessagesSettings): MessagesContext => {
+const contextOf = (gossip: NodeInternals, settings: MessagesSettings): MessagesContext => {
   const keys = gossip.namespace(settings.service)
   // The timeouts of an application are exact. In a simulation, they follow the node.
   const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler

@@ -1,8 +1,9 @@
 /**
  * The four functions of streams at the centre of each node, for applications that draw, test or recompose it. Also the types that a custom transport or
- * environment needs.
+ * environment needs. All of them follow the internals of the protocol, so a minor release may change them.
  *
  * @see docs/reference/protocol-streams.md
+ * @experimental
  * @module
  */
 import { isLeft } from 'fp-ts/lib/Either.js'
@@ -12,7 +13,7 @@ import type { AllOptions, SeedList } from '../api/options/options.js'
 import { parseOptions } from '../api/options/parse.js'
 import { phiEvaluations as evaluations } from '../core/detection/phi-evaluations.js'
 import { type Address, isDialable } from '../core/lib/address.js'
-import type { NodeTime } from '../core/lib/clock.js'
+import type { NodeInstant } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
 import { type Arrival as CoreArrival, incomingDeltas as deltas } from '../core/replication/incoming-deltas.js'
 import { heartbeatTicks as ticks } from '../core/replication/upkeep.js'
@@ -31,7 +32,7 @@ import { show } from '../lib/show.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
 
 export type { RoundSources } from '../core/rounds/gossip-rounds.js'
-export type { Command, Input } from '../core/inputs.js'
+export type { NodeCommand, Input } from '../core/inputs.js'
 export type { WatchedNode } from '../core/node.js'
 export type { Effect } from '../core/state/journal.js'
 export type { Origin } from '../core/state/routing.js'
@@ -42,6 +43,7 @@ export type { Random } from '../core/lib/random.js'
 export type {
   Encoded,
   Received,
+  Route,
   Session,
   SessionConnection,
   Sessions,
@@ -157,7 +159,7 @@ export function createNodeState(
   return initialState({ settings: config.settings, sizes: jsonSizes, random, now }, identity)
 }
 
-const timeOf = (scheduler: SchedulerLike): NodeTime => ({
+const timeOf = (scheduler: SchedulerLike): NodeInstant => ({
   get monotonicMs() {
     return scheduler.now()
   },

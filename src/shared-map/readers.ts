@@ -1,7 +1,7 @@
 import { Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
-import type { GossipInstance } from '../api/gossip.js'
-import { type AnyValues, ConfigError } from '../index.js'
+import { internalsOf } from '../api/internals.js'
+import { ConfigError } from '../index.js'
 import type { MapContext } from './context.js'
 import { takeSlice, stringifyEntries } from './entries.js'
 
@@ -14,7 +14,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  * Throws a `ConfigError` if this node is an observer itself.
  */
 export const serveReaders$ = ({ gossip, name, space, table }: MapContext): Observable<never> => {
-  const node = gossip as unknown as GossipInstance<AnyValues>
+  const node = internalsOf(gossip)
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
   return new Observable(() => {

@@ -30,7 +30,7 @@ export const perfectLink: LinkRule = {
 }
 
 /** What a simulated network counts. The first four count only gossip, and the others count all connections. */
-export class Traffic {
+export class NetworkTraffic {
   /** All messages that were sent, also those that never arrived. */
   messages = 0
   /** Their encoded bytes, without encryption and retransmissions. */
@@ -72,7 +72,7 @@ export type Interceptor = (frame: Encoded, from: Address, to: Address) => readon
 /** The links between hosts. They have the rules for the packets, and observe the traffic. Any name is a valid host. */
 export class Links {
   /** Counters since the network was created. */
-  readonly traffic = new Traffic()
+  readonly traffic = new NetworkTraffic()
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */
   encodes: boolean
   /** @internal */

@@ -1,6 +1,6 @@
 import type { SchedulerLike, Subscription } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
-import { TimerAction, type Timers, type Work } from '../lib/schedulers.js'
+import { TimerAction, type TimerFunctions, type ScheduledWork } from '../lib/schedulers.js'
 
 /** The wall time, Unix ms, at which every simulation starts. */
 export const simulationEpochMs = Date.UTC(2026, 0, 1)
@@ -19,7 +19,7 @@ export class NodeTime implements SchedulerLike {
   #isPaused = false
   /** The work that has become due during a pause. */
   readonly #late: (() => void)[] = []
-  readonly #timers: Timers<Subscription> = {
+  readonly #timers: TimerFunctions<Subscription> = {
     start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
     cancel: (timer) => timer.unsubscribe(),
   }
@@ -81,7 +81,7 @@ export class NodeTime implements SchedulerLike {
     else this.core.run(unlessPaused)
   }
 
-  schedule<T>(work: Work<T>, delay = 0, state?: T): Subscription {
+  schedule<T>(work: ScheduledWork<T>, delay = 0, state?: T): Subscription {
     return new TimerAction(this.#timers, work).schedule(state, delay)
   }
 

@@ -14,15 +14,15 @@ import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from '.
 import { SimulatedNetwork, type SimulatedTransport } from './simulated-network.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
 
-interface Process<S extends object> {
+interface SimulatedProcess<S extends object> {
   readonly gossip: GossipInstance<ValuesFor<S>>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
-  readonly known: Known
+  readonly known: KnownNode
 }
 
 /** What the cluster remembers of a node after its end, for `restart` and for faults that name it. */
-interface Known {
+interface KnownNode {
   readonly nodeOptions: NodeOptions
   address: Address
   /** The name under which its peers know the node; `undefined` until it runs. */
@@ -63,9 +63,9 @@ export class SimulatedCluster<S extends object = Schema> {
   readonly network: SimulatedNetwork
   /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
-  readonly #running = new Map<string, Process<S>>()
+  readonly #running = new Map<string, SimulatedProcess<S>>()
   /** The latest process of each name, also after it has stopped. */
-  readonly #known = new Map<string, Known>()
+  readonly #known = new Map<string, KnownNode>()
 
   constructor(private readonly setup: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(setup.seed ?? 1)
@@ -344,13 +344,13 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#known.get(this.#givenName(name))?.address ?? { host: name, port: simulatedPort }
   }
 
-  #process(name: string): Process<S> {
+  #process(name: string): SimulatedProcess<S> {
     const process = this.#running.get(this.#givenName(name))
     if (process === undefined) throw new Error(`${name} does not run; running: ${this.names.join(', ')}`)
     return process
   }
 
-  #ended(name: string, process: Process<S>): void {
+  #ended(name: string, process: SimulatedProcess<S>): void {
     if (this.#running.get(name) === process) this.#running.delete(name)
   }
 

@@ -11,7 +11,7 @@ import { Links } from './link.js'
 import { NodeTime } from './node-time.js'
 import { SimulatedGossip } from './simulated-gossip.js'
 import {
-  type DialEvents,
+  type SimulatedDialEvents,
   type Listener,
   SimulatedSocket,
   type SocketEvents,
@@ -191,7 +191,7 @@ export class SimulatedTransport implements Transport {
     for (const socket of this.#owner.sockets) socket.reset()
   }
 
-  #dial(socket: SimulatedSocket, protocol: 'gossip' | 'channel', events: DialEvents): void {
+  #dial(socket: SimulatedSocket, protocol: 'gossip' | 'channel', events: SimulatedDialEvents): void {
     if (this.#stage === 'crashed') socket.close()
     else socket.dial(() => this.network.transportAt(socket.remote)?.listeners[protocol], events)
   }

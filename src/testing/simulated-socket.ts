@@ -21,7 +21,7 @@ export interface SocketEvents {
   readonly closed: (detail: string) => void
 }
 
-export interface DialEvents {
+export interface SimulatedDialEvents {
   readonly connected: () => SocketEvents
   readonly failed: (detail: string, refused: boolean) => void
 }
@@ -69,7 +69,7 @@ export class SimulatedSocket {
   }
 
   /** Opens the connection, which takes one round trip. `findListener` is asked when the first packet arrives. */
-  dial(findListener: () => Listener | undefined, { connected, failed }: DialEvents): void {
+  dial(findListener: () => Listener | undefined, { connected, failed }: SimulatedDialEvents): void {
     const fail = (detail: string, refused: boolean): void => {
       if (this.#stage !== 'connecting') return
       this.destroy()

@@ -1,7 +1,7 @@
 import * as timers from 'node:timers/promises'
 import { defer, repeat, type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
-import { TimerAction, type Timers } from '../lib/schedulers.js'
+import { TimerAction, type TimerFunctions } from '../lib/schedulers.js'
 
 // The mock timers of test runners replace the exports of this module later. None of them replaces `scheduler.yield`.
 const { scheduler: eventLoop, setTimeout: realDelay } = timers
@@ -18,8 +18,8 @@ const autoStepMs = 5
  * scheduler.advanceBy(3000) // 0 1 2
  */
 export class VirtualScheduler implements SchedulerLike {
-  readonly #queue = new LazyDeletionHeap<Timer>(sooner, ({ run }) => run !== undefined)
-  readonly #timers: Timers<Timer> = {
+  readonly #queue = new LazyDeletionHeap<VirtualTimer>(sooner, ({ run }) => run !== undefined)
+  readonly #timers: TimerFunctions<VirtualTimer> = {
     start: (run, delayMs) => this.#enqueue(run, delayMs),
     // A cancelled timer may stay in the queue for long. It must not keep a stopped node in memory.
     cancel: (timer) => {
@@ -115,7 +115,7 @@ export class VirtualScheduler implements SchedulerLike {
     return following
   }
 
-  #enqueue(run: () => void, delayMs: number): Timer {
+  #enqueue(run: () => void, delayMs: number): VirtualTimer {
     this.#enqueued += 1
     const timer = { dueMs: this.now() + delayMs, order: this.#enqueued, run }
     this.#queue.push(timer)
@@ -141,10 +141,11 @@ export class VirtualScheduler implements SchedulerLike {
 }
 
 /** When an action runs. `order` breaks ties. */
-interface Timer {
+interface VirtualTimer {
   readonly dueMs: number
   readonly order: number
   run: (() => void) | undefined
 }
 
-const sooner = (a: Timer, b: Timer): boolean => a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
+const sooner = (a: VirtualTimer, b: VirtualTimer): boolean =>
+  a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)

@@ -3,7 +3,7 @@ import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } fr
 import { createGossip, type GossipInstance } from '../../src/api/gossip.js'
 import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
-import type { KeyTexts } from '../../src/api/options/options.js'
+import type { EncryptionKeys } from '../../src/api/options/options.js'
 import { generateKey, readKey } from '../../src/network/security/keyring.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 import type { AnyValues } from '../../src/api/types.js'
@@ -22,7 +22,7 @@ describe('a stream of key lists', () => {
   })
   afterEach(() => cluster.stop())
 
-  test.each<[string, Observable<KeyTexts>, string]>([
+  test.each<[string, Observable<EncryptionKeys>, string]>([
     ['fails', throwError(() => new Error(key)), 'a stream that failed with Error'],
     ['completes without a list', EMPTY, 'a stream that completed without a list'],
     ['begins with a bad list', of([tooShort]), 'has no valid key at index 0'],
@@ -40,7 +40,7 @@ describe('a stream of key lists', () => {
     const teardown = jest.fn(() => {
       throw new Error(key)
     })
-    const encryptionKeys = new Observable<KeyTexts>((subscriber) => {
+    const encryptionKeys = new Observable<EncryptionKeys>((subscriber) => {
       subscriber.next([key])
       return teardown
     })
@@ -52,7 +52,7 @@ describe('a stream of key lists', () => {
   })
 
   test('that emits late delays start() until its first list', async () => {
-    const encryptionKeys = new Subject<KeyTexts>()
+    const encryptionKeys = new Subject<EncryptionKeys>()
     const started = cluster.make('a', { encryptionKeys }).start()
     await new Promise(setImmediate)
     encryptionKeys.next([key])
@@ -72,7 +72,7 @@ describe('a stream of key lists', () => {
   })
 
   test('that later fails or emits an invalid list is reported without its content', async () => {
-    const keys = new Subject<KeyTexts>()
+    const keys = new Subject<EncryptionKeys>()
     const node = cluster.make('a', { encryptionKeys: keys })
     const diagnostics: Diagnostic[] = []
     node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
@@ -98,7 +98,7 @@ test('printing a node reveals none of its keys', async () => {
 })
 
 describe('messages that are not encrypted', () => {
-  const diagnosticsAt = async (host: string, advertise: string, keys?: KeyTexts): Promise<readonly string[]> => {
+  const diagnosticsAt = async (host: string, advertise: string, keys?: EncryptionKeys): Promise<readonly string[]> => {
     const node = createGossip({ cluster: 'test', host, advertise, encryptionKeys: keys })
     const kinds: string[] = []
     node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))

@@ -20,8 +20,9 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
     expect(await games.logOf('kept')).toEqual(['finished'])
   })
 
-  test('a due timer runs before the next command of the same batch', async () => {
-    const games = new Games(optionsOf())
+  test('a due timer, here with a Date, runs before the next command of the same batch', async () => {
+    const timers = { finish: ({ endsAtMs }: Game) => (typeof endsAtMs === 'number' ? new Date(endsAtMs) : null) }
+    const games = new Games({ ...optionsOf(), timers })
     const { latest } = games
     const calls = [
       latest.dispatch('x', 'note', 'a'),

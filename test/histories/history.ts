@@ -1,6 +1,7 @@
 import type { Diagnostic, Gossip, MembershipEvent } from 'grapevine-rx'
-import { type NodeTime, seededRandom, SimulatedCluster } from 'grapevine-rx/testing'
+import { seededRandom, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, type Observable, timer } from 'rxjs'
+import type { NodeTime } from '../../src/testing/node-time.js'
 import { Dice } from '../fault-simulation/simulation/dice.js'
 import type { FaultKind, Plan } from './plan.js'
 

@@ -1,4 +1,3 @@
-import { simulatedPort } from 'grapevine-rx/testing'
 import {
   AsyncSubject,
   defer,
@@ -17,6 +16,7 @@ import {
   takeWhile,
   timer,
 } from 'rxjs'
+import { simulatedPort } from '../../src/testing/simulated-cluster.js'
 import type { History, Process } from './history.js'
 import { recoveryWithinMs } from './slow-core.js'
 import type { Application, Run } from './workload.js'

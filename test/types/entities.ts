@@ -81,7 +81,7 @@ createEntities(gossip, 'x', { store, initial: 0, commands: { add: () => Promise.
 // @ts-expect-error -- a timer cannot give its command an input
 createEntities(gossip, 'x', { ...counter, timers: { add: () => null } })
 // @ts-expect-error -- a timer is a time
-createEntities(gossip, 'x', { ...counter, timers: { reset: () => new Date() } })
+createEntities(gossip, 'x', { ...counter, timers: { reset: () => 'tomorrow' } })
 // @ts-expect-error -- an event lacks its handler
 createEntities(gossip, 'x', { store, initial: 0, commands, onEvent: { aded: () => undefined } })
 // @ts-expect-error -- the schema gives another type than the command takes

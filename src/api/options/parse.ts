@@ -97,7 +97,7 @@ const checkKeys = (keys: unknown): Parsed<unknown> => {
 
 const text = (maxLength: number): t.Mixed =>
   where(
-    `a text of 1 to ${maxLength} characters without control characters`,
+    `a string of 1 to ${maxLength} characters without control characters`,
     (input) => typeof input === 'string' && input.length >= 1 && input.length <= maxLength && isOneLine(input),
   )
 

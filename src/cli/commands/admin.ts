@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import type { Json } from '../../index.js'
-import { type AddCommand, type Environment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
+import { type AddCommand, type CliEnvironment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
 
 /** Longer than the 10 s for which a node waits until its peers hold a write to a shared map. */
 const timeoutMs = 15_000
@@ -60,7 +60,7 @@ const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
   return ttlMs === undefined ? path : `${path}?ttlMs=${ttlMs}`
 }
 
-const write = async (flags: AdminFlags, { stdout, stderr }: Environment, request: AdminRequest): Promise<void> => {
+const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, request: AdminRequest): Promise<void> => {
   const { peers } = await call(flags, request)
   if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
   else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)

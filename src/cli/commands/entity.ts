@@ -21,7 +21,7 @@ export const entity: AddCommand = (program, environment) =>
         const otherFormat = observer.explainOtherEntities(type)
         if (otherFormat !== undefined) throw new Error(otherFormat)
         return observer.entity$(type, id).pipe(
-          throwIfEmpty(() => new Error(whyNoReport(type, [...observer.entityHolders.keys()]))),
+          throwIfEmpty(() => new Error(whyNoReport(type, [...observer.entityHosts.keys()]))),
           map((report) => (flags.json ? jsonText(report) : textOf(report))),
         )
       })

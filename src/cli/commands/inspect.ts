@@ -6,14 +6,14 @@ import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import type { AddCommand } from '../command.js'
 import { jsonText, keyText } from '../text.js'
 
-type Flags = ClusterFlags & { readonly json?: boolean; readonly role?: string }
+type InspectFlags = ClusterFlags & { readonly json?: boolean; readonly role?: string }
 
 export const get: AddCommand = (program, environment) =>
   clusterCommand(program, 'get <member> [key]')
     .summary('print the values of a member')
     .description('Prints one value of a member, or all its values, as JSON.')
     .option('--json', 'print JSON, which is the default')
-    .action((member: string, key: string | undefined, flags: Flags) =>
+    .action((member: string, key: string | undefined, flags: InspectFlags) =>
       observe(flags, environment, ({ gossip }) => {
         const values = gossip.entries(findMember(gossip, member).name)
         if (key !== undefined && !values.has(key)) throw new Error(`${member} has published no "${key}"`)
@@ -40,7 +40,7 @@ export const why: AddCommand = (program, environment) =>
         'the failure. The seed answers with its own evidence, also after the peer has recovered or restarted.',
     )
     .option('--json', 'print JSON')
-    .action((peer: string, flags: Flags) =>
+    .action((peer: string, flags: InspectFlags) =>
       observe({ ...flags, why: peer }, environment, ({ gossip, sourceName: source, explanation = null }) => {
         const { status, since } = findMember(gossip, peer, whyUnknown)
         if (flags.json) return jsonText({ peer, status, source, explanation })
@@ -63,11 +63,11 @@ export const sharedMap: AddCommand = (program, environment) =>
     )
     .option('--json', 'print JSON, which is the default')
     .addHelpText('after', '\nExample:\n  grapevine-rx map flags beta -c orders -s 10.0.0.1:9000')
-    .action((name: string, key: string | undefined, flags: Flags) =>
+    .action((name: string, key: string | undefined, flags: InspectFlags) =>
       observe(flags, environment, (observer) => {
         const otherFormat = observer.explainOtherFormat(name)
         if (otherFormat !== undefined) throw new Error(otherFormat)
-        if (observer.holdersOf(name).length === 0)
+        if (observer.replicasOf(name).length === 0)
           throw new Error(`no live member has a shared map "${name}"; use the name that createSharedMap gets`)
         const unsent = `no member has sent the shared map "${name}"; try again, or name a --seed whose map is ready`
         return observer.map$(name).pipe(
@@ -90,9 +90,9 @@ export const owner: AddCommand = (program, environment) =>
     .option('--role <role>', 'the role that the application asks for')
     .option('--json', 'print JSON, with the members that would take over, in their order')
     .addHelpText('after', '\nExample:\n  grapevine-rx owner cart:17 --role worker -c orders -s 10.0.0.1:9000')
-    .action((key: string, { role, json, ...flags }: Flags) =>
-      observe(flags, environment, ({ gossip, sourceName, entityHolders }) => {
-        if (entityHolders.size > 0) environment.stderr.write(`${notForEntities}\n`)
+    .action((key: string, { role, json, ...flags }: InspectFlags) =>
+      observe(flags, environment, ({ gossip, sourceName, entityHosts }) => {
+        if (entityHosts.size > 0) environment.stderr.write(`${notForEntities}\n`)
         const [owner, ...successors] = gossip.owners(key, { role })
         if (owner === undefined) throw new Error(`no member owns "${key}": ${whyNobody(gossip, role)}`)
         return json ? jsonText({ key, role: role ?? null, owner, successors, source: sourceName }) : owner

@@ -9,9 +9,9 @@ import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../..
 import { memberStates, stateOf } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
 import { type AddCommand, collect, parseAssignment, whenAborted } from '../command.js'
-import { jsonText, keyText, lineOf, type Table, tableOf, valueText } from '../text.js'
+import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
 
-type Flags = ClusterFlags & FilterFlags & { readonly json?: boolean }
+type MembersFlags = ClusterFlags & FilterFlags & { readonly json?: boolean }
 
 export const members: AddCommand = (program, environment) =>
   withFilters(clusterCommand(program, 'members'))
@@ -25,7 +25,7 @@ export const members: AddCommand = (program, environment) =>
       'after',
       `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --role worker --status alive --json | jq -r '.[].address'`,
     )
-    .action((flags: Flags & { readonly values?: boolean }) => {
+    .action((flags: MembersFlags & { readonly values?: boolean }) => {
       const isSelected = memberFilter(flags)
       return observe(flags, environment, ({ gossip }) => {
         const list = membersOf(gossip, isSelected)
@@ -39,11 +39,11 @@ export const watch: AddCommand = (program, environment) =>
     .summary('print updates and membership changes as they happen')
     .description(
       'Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second. With keys, it prints ' +
-        'only their updates; * stands for any text.',
+        'only their updates; * stands for any string.',
     )
     .option('--json', 'print one JSON object per line')
     .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
-    .action((keys: readonly string[], flags: Flags) => {
+    .action((keys: readonly string[], flags: MembersFlags) => {
       const isSelected = memberFilter(flags)
       const keyTests = keys.map(matching)
       return observe(flags, environment, ({ gossip, sourceName, replies$ }) => {
@@ -87,7 +87,7 @@ export interface FilterFlags {
 
 const withIdentityFilters = (command: Command): Command =>
   command
-    .option('--name <pattern>', 'only members with this name; * stands for any text')
+    .option('--name <pattern>', 'only members with this name; * stands for any string')
     .option('--role <role>', 'only members with this role')
 
 export const withFilters = (command: Command): Command =>
@@ -95,7 +95,7 @@ export const withFilters = (command: Command): Command =>
     .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
     .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
 
-/** Returns a test for texts. In the pattern, `*` stands for any text. */
+/** Returns a test for strings. In the pattern, `*` stands for any string. */
 const matching = (pattern: string): ((text: string) => boolean) => {
   const parts = pattern.split('*').map((part) => part.replace(/\W/g, '\\$&'))
   const expression = new RegExp(`^${parts.join('.*')}$`, 's')
@@ -150,9 +150,9 @@ export const memberColumns = {
   STATUS: stateOf,
   ROLES: ({ roles }) => roles.map(keyText).join(','),
   UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
-} satisfies Table<Member>
+} satisfies TextTable<Member>
 
-export const valuesColumn: Table<Member> = {
+export const valuesColumn: TextTable<Member> = {
   VALUES: ({ values }) =>
     Object.entries(values)
       .map(([key, value]) => `${keyText(key)}=${valueText(value)}`)

@@ -10,13 +10,13 @@ import { versionOf } from '../../lib/format.js'
 import { formatAge, formatCount, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
 import { replyTimeoutMs } from '../cluster.js'
 import type { Observer } from '../observer.js'
-import { keyText, lineOf, type Table, tableOf } from '../text.js'
+import { keyText, lineOf, type TextTable, tableOf } from '../text.js'
 import { type Member, memberColumns, valuesColumn } from './members.js'
 
 /** `share` is the text of its share of the keys, if it owns any. */
 export type TopMember = Member & { readonly share: string | undefined; readonly shards: Shards }
 
-type Row = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
+type MemberRow = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
 
 const maxEvents = 5
 /** A narrower terminal leaves out the addresses, to make room for the figures and the values. */
@@ -25,7 +25,7 @@ const columnsForAddress = 140
 const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
 type Style = keyof typeof styles
 
-interface Line {
+interface ScreenLine {
   readonly style: Style
   readonly text: string
 }
@@ -35,12 +35,12 @@ const styleOf = (kind: string | undefined): Style => (kind === 'failed' ? 'bad' 
 const countOrNone = (count = 0): string => (count > 0 ? formatCount(count) : '')
 
 /** The counts start again when a member restarts. */
-const perSecond = ({ latest, earlier }: Row, count: 'messages' | 'requests'): string | undefined => {
+const perSecond = ({ latest, earlier }: MemberRow, count: 'messages' | 'requests'): string | undefined => {
   if (!latest || !earlier || latest[count] === 0 || latest[count] < earlier[count]) return undefined
   return formatCount((1000 * (latest[count] - earlier[count])) / (latest.atMs - earlier.atMs))
 }
 
-const figureColumns: Table<Row> = {
+const figureColumns: TextTable<MemberRow> = {
   LAG: ({ latest }) => latest && formatDuration(latest.lagMs),
   'MSG/S': (row) => perSecond(row, 'messages'),
   'REQ/S': (row) => perSecond(row, 'requests'),
@@ -50,7 +50,7 @@ const figureColumns: Table<Row> = {
   SHARDS: ({ shards }) => countOrNone(Object.values(shards).reduce((sum, { owned }) => sum + owned, 0)),
 }
 
-const jobColumns = (nowMs: number): Table<JobStatus> => ({
+const jobColumns = (nowMs: number): TextTable<JobStatus> => ({
   JOB: ({ name }) => keyText(name),
   'NEXT RUN': ({ kind, nextRunAt }) =>
     kind === 'once' ? 'runs once' : nextRunAt ? formatNextRun(+nextRunAt - nowMs) : 'none',
@@ -65,12 +65,12 @@ const jobColumns = (nowMs: number): Table<JobStatus> => ({
 /** What `top` knows of the cluster, and the lines of the screen that show it. */
 export class TopView {
   jobs: readonly JobStatus[] = []
-  /** Says why `jobs` may lack some, if a holder or a record has the format of another release. */
+  /** Says why `jobs` may lack some, if a replica or a record has the format of another release. */
   jobsProblem: string | undefined
   /** The members on the screen that `lines` has drawn last. */
   visibleNames: readonly string[] = []
-  readonly #figures = new Map<string, Pick<Row, 'latest' | 'earlier'>>()
-  #events: readonly Line[] = []
+  readonly #figures = new Map<string, Pick<MemberRow, 'latest' | 'earlier'>>()
+  #events: readonly ScreenLine[] = []
   #firstRow = 0
   #pageRows = 1
 
@@ -98,7 +98,7 @@ export class TopView {
 
   /** One line for each row of the terminal. The jobs and the events each get at most a quarter of them. */
   lines(members: readonly TopMember[], { width, height }: { width: number; height: number }, nowMs: number): string[] {
-    const sections: Line[][] = [this.#jobLines(nowMs), [{ style: 'heading', text: 'EVENTS' }, ...this.#events]]
+    const sections: ScreenLine[][] = [this.#jobLines(nowMs), [{ style: 'heading', text: 'EVENTS' }, ...this.#events]]
     const below = sections
       .map((lines) => lines.slice(0, height / 4))
       .flatMap((lines) => (lines.length > 1 ? lines : []))
@@ -111,7 +111,7 @@ export class TopView {
     })
   }
 
-  #title(members: readonly Member[]): Line {
+  #title(members: readonly Member[]): ScreenLine {
     const { sourceName, silentForMs } = this.observer
     if (silentForMs > replyTimeoutMs)
       return { style: 'bad', text: `${this.cluster}: no answer for ${formatDuration(silentForMs)}` }
@@ -125,15 +125,15 @@ export class TopView {
     }
   }
 
-  #table(members: readonly TopMember[], width: number): Line[] {
+  #table(members: readonly TopMember[], width: number): ScreenLine[] {
     const rows = memberStates
       .flatMap((state) => members.filter((member) => stateOf(member) === state))
       .slice(this.#firstRow, this.#firstRow + this.#pageRows)
-      .map((member): Row => ({ ...member, ...this.#figures.get(member.name) }))
+      .map((member): MemberRow => ({ ...member, ...this.#figures.get(member.name) }))
     this.visibleNames = rows.map(({ name }) => name)
     const address = width < columnsForAddress && { ADDRESS: () => undefined }
     const [heading = '', ...texts] = tableOf(rows, { ...memberColumns, ...address, ...figureColumns, ...valuesColumn })
-    const page = Array.from({ length: this.#pageRows }, (_, i): Line => ({
+    const page = Array.from({ length: this.#pageRows }, (_, i): ScreenLine => ({
       style: styleOf(rows[i]?.status),
       text: texts[i] ?? '',
     }))
@@ -141,20 +141,20 @@ export class TopView {
   }
 
   /** Failed jobs come first, and then those that are due next. */
-  #jobLines(nowMs: number): Line[] {
+  #jobLines(nowMs: number): ScreenLine[] {
     const rankOf = ({ lastRun, nextRunAt }: JobStatus) =>
       lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
     const jobs = this.jobs.toSorted((one, other) => rankOf(one) - rankOf(other))
     const [heading = '', ...texts] = tableOf(jobs, jobColumns(nowMs))
-    const problem: Line[] = this.jobsProblem === undefined ? [] : [{ style: 'bad', text: this.jobsProblem }]
+    const problem: ScreenLine[] = this.jobsProblem === undefined ? [] : [{ style: 'bad', text: this.jobsProblem }]
     return [
       { style: 'heading', text: jobs.length > 0 ? heading : 'JOB' },
       ...problem,
-      ...texts.map((text, i): Line => ({ style: styleOf(jobs[i]?.lastRun?.state), text })),
+      ...texts.map((text, i): ScreenLine => ({ style: styleOf(jobs[i]?.lastRun?.state), text })),
     ]
   }
 
-  #footer(members: number): Line {
+  #footer(members: number): ScreenLine {
     const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
     return { style: 'quiet', text: `q quit${members > this.#pageRows ? position : ''}` }
   }

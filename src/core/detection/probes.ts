@@ -3,7 +3,7 @@ import { formatAddress } from '../lib/address.js'
 import { type Emit, exhaustMapBy, filterMap, handle, mapToMany, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import type { Merged } from '../replication/incoming-deltas.js'
-import type { Exchange, Outcome, Reply, Request } from '../rounds/exchange.js'
+import type { Exchange, Outcome, ExchangeReply, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { RumorMessage } from '../state/messages/message.js'
@@ -148,7 +148,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
   if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
   const isSample = peer.status === 'alive' && purpose !== 'probe' && outcome.after === undefined
   if (isSample && result !== 'unreachable') lossRate.record(result === 'unanswered')
-  if (result === 'ack') recordAck(state, peer, outcome as Reply)
+  if (result === 'ack') recordAck(state, peer, outcome as ExchangeReply)
   if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return undefined
   const failedProbes = failedProbesOf(state, peer)
   if (result === 'unreachable') {
@@ -161,7 +161,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
 }
 
 /** The ack of a probe ends the silence of a peer even if its heartbeat did not rise. It may have a longer heartbeat interval. */
-const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: Reply): void => {
+const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: ExchangeReply): void => {
   peer.shortestRoundTripMs = Math.min(peer.shortestRoundTripMs ?? Infinity, elapsedMs)
   peer.falseAlarms = undefined
   peer.slowestRefutationMs = 0

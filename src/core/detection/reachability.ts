@@ -4,7 +4,7 @@ import { formatDuration } from '../lib/clock.js'
 import { exhaustMapBy, filterMap } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import { isOpen, type Outcome } from '../rounds/exchange.js'
-import type { Diagnostic } from '../state/events.js'
+import type { CoreDiagnostic } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { resultOf } from './probes.js'
@@ -26,7 +26,7 @@ export const addressFaults = (
   suspicions$: Observable<HeardSuspicion>,
   heartbeats$: Observable<unknown>,
   { own }: State<'own'>,
-): Observable<Diagnostic> => {
+): Observable<CoreDiagnostic> => {
   const address = (): string => formatAddress(own.address)
   const reachedAt$ = merged$.pipe(
     filterMap(({ message }) => (message.type === 'digest' && message.to === address() ? message.to : undefined)),
@@ -70,11 +70,11 @@ const newConnectionRoundTrips = 5
 export const stuckConnections = (
   outcomes$: Observable<Outcome>,
   { settings, roundTrips }: State<'roundTrips'>,
-): Observable<Diagnostic> => {
+): Observable<CoreDiagnostic> => {
   // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
   const isPrompt = ({ elapsedMs }: Outcome): boolean =>
     elapsedMs <= Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
-  const watch$ = ({ request }: Outcome): Observable<Diagnostic> => {
+  const watch$ = ({ request }: Outcome): Observable<CoreDiagnostic> => {
     const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
     const isBypassed$ = later$.pipe(
       filter(({ kind, request: { route } }) => kind === 'replied' || route === 'new'),

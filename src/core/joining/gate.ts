@@ -2,7 +2,7 @@ import { merge, type Observable } from 'rxjs'
 import { formatAddress, hostOf, isSameAddress } from '../lib/address.js'
 import { type Emit, handle, perform } from '../lib/operators.js'
 import { RateLimiter } from '../lib/pacing.js'
-import { type Diagnostic, sharedAddressMessage } from '../state/events.js'
+import { type CoreDiagnostic, sharedAddressMessage } from '../state/events.js'
 import { commonVersion, formatVersions, protocolVersions, type WireError } from '../state/messages/codec.js'
 import type { DigestMessage, InnerMessage, PeerName, RefusalMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
@@ -16,7 +16,7 @@ const sameKeys = 'give all nodes the same "encryptionKeys"'
 type GateState = State<'own' | 'peers' | 'seeds' | 'claim'>
 
 interface Mismatch {
-  readonly reported: Diagnostic['kind']
+  readonly reported: CoreDiagnostic['kind']
   readonly advice: string
 }
 

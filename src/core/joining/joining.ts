@@ -63,7 +63,7 @@ export const joining = (
   const startMs = scheduler.now()
   const found$ = merged$.pipe(
     filter(({ message, hasAllPeers }) => hasAllPeers && state.joining.member === message.sender.name),
-    filter(() => awaitedPeers(state).length === 0 && state.claim.holder === undefined),
+    filter(() => awaitedPeers(state).length === 0 && state.claim.incumbent === undefined),
   )
   const bootstrapped$ = steps$.pipe(
     map(() => bootstrapMs(state, startMs)),
@@ -182,7 +182,8 @@ const awaitHeardVersions = ({ joining, peers }: State<'joining' | 'peers'>): voi
  */
 const bootstrapMs = (state: JoinState, startMs: number): number => {
   const { seeds, peers, joining, claim, settings } = state
-  const mayBeInCluster = knowsMember(state) || (peers.live.size > 0 && !joining.hasReply) || claim.holder !== undefined
+  const mayBeInCluster =
+    knowsMember(state) || (peers.live.size > 0 && !joining.hasReply) || claim.incumbent !== undefined
   if (!seeds.list || mayBeInCluster || seeds.others.some((seed) => mayHoldCluster(state, seed))) return Infinity
   if (settings.aloneAfterMs !== undefined) return startMs + settings.aloneAfterMs
   const mayGrow = seeds.isDiscovered || seeds.list.some(({ name }) => name !== undefined)

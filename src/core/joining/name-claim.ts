@@ -50,7 +50,7 @@ const maxWatches = 5
 /**
  * Checks the gossip about this node's own name, before the node answers the message.
  *
- * Usually peers repeat what this node sent. An earlier process at another address may still hold the name: see `takeovers`. Anything newer
+ * Usually peers repeat what this node sent. An earlier process at another address may still hold the name: see `incumbentChecks`. Anything newer
  * comes from an earlier process whose clock was ahead, or from a live process with the same name. The node replaces a process that had its
  * address at once, by raising its generation. `laterProcesses` decides about the others.
  */
@@ -60,8 +60,8 @@ export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Me
     if (!isCredible(state, heard)) continue
     const isHere = 'address' in heard && isSameAddress(heard.address, own.address)
     if (heard.generation < own.generation) {
-      const isHolder = 'address' in heard && !isHere && heard.status === 'alive' && !claim.isEstablished
-      if (isHolder) claim.holder ??= { name: heard.name, address: heard.address, generation: heard.generation }
+      const isIncumbent = 'address' in heard && !isHere && heard.status === 'alive' && !claim.isEstablished
+      if (isIncumbent) claim.incumbent ??= { name: heard.name, address: heard.address, generation: heard.generation }
     } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere) {
       const yielded = raiseAbove(state, heard.generation)
       if (yielded !== undefined) journal.emit(yielded)
@@ -74,29 +74,31 @@ export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Me
  * Probes an earlier process that may hold the name. Emits when this node takes the name over: nobody listens at that address, a node of
  * another name is there, or nobody answers within `pauseToleranceMs`.
  */
-export const takeovers = (
+export const incumbentChecks = (
   merged$: Observable<Merged>,
   ask: Exchange,
   state: State<'own' | 'claim' | 'budget' | 'roundTrips'>,
   scheduler: SchedulerLike,
 ): Observable<unknown> => {
   const { own, claim, roundTrips, settings } = state
-  const vacancy$ = (holder: Sender): Observable<unknown> =>
+  const vacancy$ = (incumbent: Sender): Observable<unknown> =>
     merge(
       timer(0, roundTrips.timeoutMs, scheduler).pipe(
-        mergeMap(() => ask(rivalProbe(state, holder.address))),
+        mergeMap(() => ask(rivalProbe(state, incumbent.address))),
         ofKind('unreachable'),
       ),
       merged$.pipe(
-        filter(({ message: { sender } }) => sender.name !== own.name && isSameAddress(sender.address, holder.address)),
+        filter(
+          ({ message: { sender } }) => sender.name !== own.name && isSameAddress(sender.address, incumbent.address),
+        ),
       ),
       timer(settings.pauseToleranceMs + roundTrips.timeoutMs, scheduler),
     ).pipe(take(1))
   return merged$.pipe(
-    filterMap(() => claim.holder),
+    filterMap(() => claim.incumbent),
     exhaustMap(vacancy$),
     tap(() => {
-      claim.holder = undefined
+      claim.incumbent = undefined
       claim.isEstablished = true
     }),
   )
@@ -142,7 +144,7 @@ export const laterProcesses = (
 ): Observable<Yielded> => {
   const { own, settings } = state
   const watchMs = watchedBeats * settings.heartbeatIntervalMs
-  const sightings$ = merged$.pipe(
+  const rivalReports$ = merged$.pipe(
     mapToMany(({ aboutOwnName }) => aboutOwnName),
     filter((heard) => heard.generation > own.generation && isCredible(state, heard)),
   )
@@ -152,7 +154,7 @@ export const laterProcesses = (
     let address: Address | undefined
     let { heartbeat } = seen
     let roseMs = -Infinity
-    const observations$ = sightings$.pipe(
+    const observations$ = rivalReports$.pipe(
       startWith(seen),
       filter((heard) => heard.generation === generation),
       tap((heard) => {
@@ -180,7 +182,7 @@ export const laterProcesses = (
     )
   }
   // A watch ends with a raise above its generation, so only a still later one needs another watch.
-  return sightings$.pipe(
+  return rivalReports$.pipe(
     distinctUntilChanged((watched, heard) => heard.generation <= watched.generation),
     switchMap(watch$),
   )

@@ -16,7 +16,7 @@ import type { Address } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
 import { pickSome } from '../lib/random.js'
 import { mergeDelta, type MergeState } from '../replication/merge.js'
-import type { Exchange, Reply, Request } from '../rounds/exchange.js'
+import type { Exchange, ExchangeReply, Request } from '../rounds/exchange.js'
 import { type MissingDelta, missingDelta } from '../state/digests/comparison.js'
 import { digestOfRows, requestRow } from '../state/digests/digest.js'
 import { entryRoomBytes, packDelta } from '../state/digests/scuttle-depth.js'
@@ -80,7 +80,7 @@ class PageReader {
   ) {}
 
   /** Asks the source for the next page. Without a source that answers, it asks some seeds and one peer. */
-  beginRound$(): Observable<Reply> {
+  beginRound$(): Observable<ExchangeReply> {
     const { peers, seeds, random } = this.state
     this.#silentRounds += 1
     if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#page$({ to: this.#source })
@@ -94,7 +94,7 @@ class PageReader {
   }
 
   /** Makes the sender of a page the source, merges the page, and asks for the next one if there is any. */
-  mergeAndContinue$({ message, request }: Reply): Observable<Reply> {
+  mergeAndContinue$({ message, request }: ExchangeReply): Observable<ExchangeReply> {
     this.#source = request.to
     this.#silentRounds = 0
     this.#untried = []
@@ -105,7 +105,7 @@ class PageReader {
   }
 
   /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
-  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> {
+  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<ExchangeReply> {
     return this.exchange({ purpose: 'probe', ...candidate, digest: pageDigest(this.state, this.#from) }).pipe(
       tap(({ kind }) => {
         // The transport limits the new addresses in each second, so this seed waits for a later round.
@@ -119,7 +119,7 @@ class PageReader {
     )
   }
 
-  #nextSeeds$(count: number): Observable<Reply> {
+  #nextSeeds$(count: number): Observable<ExchangeReply> {
     const addresses = this.#untried.splice(0, count)
     return merge(...addresses.map((to) => this.#page$({ to, route: 'new' })))
   }

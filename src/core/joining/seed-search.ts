@@ -24,10 +24,10 @@ import { pickOne } from '../lib/random.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { seedRequest } from '../rounds/gossip-rounds.js'
 import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
-import type { Diagnostic } from '../state/events.js'
+import type { CoreDiagnostic } from '../state/events.js'
 import { isSearching } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
-import type { Failure, Seed } from '../state/peers/seeds.js'
+import type { SeedFailure, Seed } from '../state/peers/seeds.js'
 
 type SeedState = DigestState & State<'seeds' | 'joining'>
 
@@ -85,7 +85,7 @@ export const seedSearch = (
   })
 
 /** Records what the node has found at the address of each seed, and emits the problems of a node that knows no member. */
-export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<Diagnostic> =>
+export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<CoreDiagnostic> =>
   outcomes$.pipe(
     handle((outcome, emit) => {
       const seed = state.seeds.at(formatAddress(outcome.request.to))
@@ -95,11 +95,11 @@ export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): O
     }),
   )
 
-const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcome): Diagnostic | undefined => {
+const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcome): CoreDiagnostic | undefined => {
   const address = formatAddress(seed.address)
   const subject = `the seed ${address}`
-  const problem = (kind: Diagnostic['kind'], text: string) => ({ kind, message: `${subject} ${text}`, address })
-  const failed = (result: Failure, detail: string): Diagnostic | undefined => {
+  const problem = (kind: CoreDiagnostic['kind'], text: string) => ({ kind, message: `${subject} ${text}`, address })
+  const failed = (result: SeedFailure, detail: string): CoreDiagnostic | undefined => {
     seed.failed(result)
     // Lists often name more addresses than there are nodes, so a member does not report those at which it never found one.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined

@@ -57,7 +57,7 @@ export const parseAddress = (text: string): Address | undefined => {
 /** The host of a written address, such as `[::1]`. An incoming connection has a different port each time. */
 export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf(':'))
 
-/** Whether host and port are the same text and number; names are not resolved. */
+/** Whether host and port are the same string and number; names are not resolved. */
 export const isSameAddress = (a: Address, b: Address): boolean => a.host === b.host && a.port === b.port
 
 export const distinct = <A extends Address>(addresses: readonly A[]): A[] => [

@@ -11,7 +11,7 @@ export interface Instant {
   readonly wallMs: number
 }
 
-export interface NodeTime extends Instant {
+export interface NodeInstant extends Instant {
   /** The monotonic clock without the time in which the process was paused or overloaded. It measures timeouts and the silence of peers. */
   readonly awakeMs: number
 }

@@ -1,11 +1,11 @@
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
-import type { Instant, NodeTime } from './clock.js'
+import type { Instant, NodeInstant } from './clock.js'
 import { LazyDeletionHeap } from './heap.js'
 
 /** Converting between the two clocks may round a time up, and must not postpone a timer that is due. */
 const roundingMs = 1e-3
 
-interface Timer {
+interface NodeTimer {
   readonly dueMs: number
   /** Timers that are due together run in the order in which they were set. */
   readonly order: number
@@ -19,14 +19,14 @@ interface Timer {
  * Its time is the awake time, which never runs more than `toleranceMs` past a timer that has not fired. So it stops while the process
  * is paused or overloaded, and no timeout blames a peer for that (the local health of Lifeguard, Dadgar et al. 2017).
  */
-export class NodeScheduler implements SchedulerLike, NodeTime {
+export class NodeScheduler implements SchedulerLike, NodeInstant {
   monotonicMs: number
   wallMs: number
   awakeMs: number
   /** How far the awake time is behind the monotonic clock. */
   #lostMs = 0
   #order = 0
-  readonly #timers = new LazyDeletionHeap<Timer>(
+  readonly #timers = new LazyDeletionHeap<NodeTimer>(
     (a, b) => (a.dueMs - b.dueMs || a.order - b.order) < 0,
     ({ action }) => !action.closed,
   )
@@ -67,7 +67,7 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
   /** Runs the timers that are due, including those that they set without a delay. */
   runDue(): void {
     while (this.dueMs <= this.monotonicMs + roundingMs) {
-      const { dueMs, run } = this.#timers.pop() as Timer
+      const { dueMs, run } = this.#timers.pop() as NodeTimer
       // A timer must never find that its time has not come: it would wait for the rest, which is due at once, and so on forever.
       this.awakeMs = Math.max(this.awakeMs, dueMs)
       run()

@@ -64,7 +64,7 @@ const pack = (state: AnswerState, missing: readonly MissingDelta[], usedBytes = 
 const withoutSecrets = (state: AnswerState, missing: readonly MissingDelta[]): MissingDelta[] =>
   missing.filter(
     ({ peer, isUnknownPeer }) =>
-      peer !== state.own || (state.claim.holder === undefined && !(isUnknownPeer === true && isFetching(state))),
+      peer !== state.own || (state.claim.incumbent === undefined && !(isUnknownPeer === true && isFetching(state))),
   )
 
 /** Answers pulls, one at a time for each connection. */

@@ -25,10 +25,10 @@ import type { Merged } from './incoming-deltas.js'
 import { acceptsDelta } from './merge.js'
 
 /**
- * Checks hearsay: the node requests each unknown peer at the sender's address, and believes the reply. So a chain of such replies leads
+ * Checks indirect reports: the node requests each unknown peer at the sender's address, and believes the reply. So a chain of such replies leads
  * from each live peer to a node that has heard from that peer directly.
  */
-export const hearsayChecks = (
+export const indirectReportChecks = (
   merged$: Observable<Merged>,
   state: State<'own' | 'peers' | 'budget' | 'roundTrips'>,
 ): Observable<Request> =>
@@ -39,8 +39,8 @@ export const hearsayChecks = (
     const isDue = (name: PeerName): boolean =>
       now.awakeMs - (requestedMs.get(name) ?? -Infinity) >= roundTrips.timeoutMs
     return merged$.pipe(
-      handle(({ hearsay, message: { sender, type } }, emit: Emit<Request>) => {
-        const wanted = hearsay.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
+      handle(({ indirectReports, message: { sender, type } }, emit: Emit<Request>) => {
+        const wanted = indirectReports.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
         if (wanted.length === 0) return
         for (const { name } of wanted) requestedMs.set(name, now.awakeMs)
         const rows = [...wanted.map(({ name }) => requestRow(name)), digestRowOf(own, now.monotonicMs)]

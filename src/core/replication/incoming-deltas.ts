@@ -26,7 +26,7 @@ export interface Merged extends Arrival {
    * The deltas about unknown third peers, in a message that this node did not ask for. They are not merged, because anybody can send
    * them under any name.
    */
-  readonly hearsay: readonly Delta[]
+  readonly indirectReports: readonly Delta[]
   /** Whether the message is a reply of anti-entropy after which this node knows all peers of the sender. */
   readonly hasAllPeers: boolean
 }
@@ -36,11 +36,11 @@ export const incomingDeltas = (arrivals$: Observable<Arrival>, state: IncomingSt
   arrivals$.pipe(handle((arrival, emit) => emit(mergeMessage(state, arrival))))
 
 /** Whether a message has brought nothing but writes of known peers, as most messages of a busy cluster do. */
-export const hasOnlyWrites = ({ message, changes, aboutOwnName, hearsay }: Merged): boolean =>
+export const hasOnlyWrites = ({ message, changes, aboutOwnName, indirectReports }: Merged): boolean =>
   message.type === 'rumor' &&
   message.suspicions === undefined &&
   message.probes === undefined &&
-  aboutOwnName.length + hearsay.length === 0 &&
+  aboutOwnName.length + indirectReports.length === 0 &&
   changes.every(({ kind }) => kind === 'written')
 
 const mergeMessage = (state: IncomingState, { message, origin, request }: Arrival): Merged => {
@@ -49,7 +49,7 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
   const changes: PeerChange[] = []
   const news: PeerChange[] = []
   const aboutOwnName: (DigestRow | Delta)[] = []
-  const hearsay: Delta[] = []
+  const indirectReports: Delta[] = []
   const record = (isNews: boolean, found: readonly PeerChange[]): void => {
     for (const change of found) {
       changes.push(change)
@@ -57,7 +57,7 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
     }
   }
   // A certificate already proves who the sender is.
-  const isHearsay = (name: PeerName): boolean =>
+  const isIndirectReport = (name: PeerName): boolean =>
     request === undefined && name !== sender && origin.names === undefined && peers.get(name) === undefined
   // A cut delta that no rumor has announced is old state, which the other nodes have. Ask before the delta is merged.
   const isNews = ({ name, toVersion, senderMaxVersion }: Delta): boolean =>
@@ -77,9 +77,9 @@ const mergeMessage = (state: IncomingState, { message, origin, request }: Arriva
   if (peers.failed.size > 0) for (const delta of deltas) record(false, mergeRevival(state, delta))
   for (const delta of deltas) {
     if (delta.name === own.name) aboutOwnName.push(delta)
-    else if (isHearsay(delta.name)) hearsay.push(delta)
+    else if (isIndirectReport(delta.name)) indirectReports.push(delta)
     else record(isNews(delta), mergeDelta(state, delta, sender))
   }
   const hasAllPeers = request !== undefined && request.purpose !== 'probe' && peers.size - peersBefore < manyNewPeers
-  return { message, origin, request, changes, news, aboutOwnName, hearsay, hasAllPeers }
+  return { message, origin, request, changes, news, aboutOwnName, indirectReports, hasAllPeers }
 }

@@ -24,7 +24,7 @@ export interface PeerChange {
 export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
 
 /** What a row or a delta says about the life of a peer. */
-type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
+type PeerStatus = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
 
 const none: readonly PeerChange[] = []
 
@@ -54,7 +54,7 @@ export const mergeRow = (state: MergeState, row: DigestRow, sender: PeerName): r
     return none
   }
   peer.heardOf(row.maxVersion, state.now.monotonicMs)
-  return mergeSighting(state, peer, row, sender)
+  return mergePeerStatus(state, peer, row, sender)
 }
 
 export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): readonly PeerChange[] => {
@@ -67,8 +67,8 @@ export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): r
   if (delta.senderMaxVersion > known.maxVersion) mergeAddress(state, delta)
   // Subscribers see a peer recover before its writes, and leave after them.
   return delta.status === 'left'
-    ? [...mergeEntries(state, known, delta), ...mergeSighting(state, known, delta, sender)]
-    : [...mergeSighting(state, known, delta, sender), ...mergeEntries(state, known, delta)]
+    ? [...mergeEntries(state, known, delta), ...mergePeerStatus(state, known, delta, sender)]
+    : [...mergePeerStatus(state, known, delta, sender), ...mergeEntries(state, known, delta)]
 }
 
 /** Revives a failed peer that is alive in a delta. That comes before all deltas of a message, which may remove failed peers to get capacity. */
@@ -80,7 +80,12 @@ export const mergeRevival = (state: MergeState, delta: Delta): readonly PeerChan
 }
 
 /** A newer heartbeat is a sign of life, unless its sender reports the peer as failed. */
-const mergeSighting = (state: MergeState, peer: Replica, seen: Sighting, sender: PeerName): readonly PeerChange[] => {
+const mergePeerStatus = (
+  state: MergeState,
+  peer: Replica,
+  seen: PeerStatus,
+  sender: PeerName,
+): readonly PeerChange[] => {
   const { status, heartbeat, ageMs } = seen
   const sinceMs = state.now.monotonicMs - ageMs
   if (peer.status === 'left') {
@@ -135,7 +140,7 @@ const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): rea
  * Whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node notes that it gossips
  * forgotten peers. The goodbye of a known peer counts at any age, and an observer shows all that its source keeps.
  */
-export const isLongGone = (state: State<'peers'>, peer: Sighting, sender: PeerName): boolean => {
+export const isLongGone = (state: State<'peers'>, peer: PeerStatus, sender: PeerName): boolean => {
   const { settings, peers } = state
   if (peer.status === 'alive' || settings.isObserver || peer.ageMs < graceMs(settings, peer.status)) return false
   const known = peers.get(peer.name)
@@ -159,7 +164,7 @@ export const acceptsDelta = (state: State<'peers'>, delta: Delta, sender: PeerNa
   return known === undefined ? acceptsNewPeer(state, delta, sender) : delta.generation > known.generation
 }
 
-const acceptsGeneration = ({ now, journal }: State, { name, generation }: Sighting): boolean => {
+const acceptsGeneration = ({ now, journal }: State, { name, generation }: PeerStatus): boolean => {
   if (!isFromFarFuture(generation, now.wallMs)) return true
   const message = `${name} claims to have started more than 100 years from now, and is ignored: correct its clock and restart it`
   journal.report({ kind: 'clock-skew', message, peer: name })
@@ -167,20 +172,20 @@ const acceptsGeneration = ({ now, journal }: State, { name, generation }: Sighti
 }
 
 /** A live peer may replace one that failed or left. */
-const acceptsNewPeer = (state: State<'peers'>, peer: Sighting, sender: PeerName): boolean => {
+const acceptsNewPeer = (state: State<'peers'>, peer: PeerStatus, sender: PeerName): boolean => {
   const { peers, settings, journal } = state
   if (peers.forgotten.lastKnown(peer) !== undefined) {
     noteOutdated(state, peer, sender)
     return false
   }
   if (peer.status === 'alive' ? !peers.isFull : !peers.isTaken) return true
-  const message = `more than maxPeers = ${settings.maxPeers} peers: ${peer.name} is not taken in; raise it, or find out who invents peers`
+  const message = `more than maxPeers = ${settings.maxPeers} peers: ${peer.name} is not taken in; raise it, or find out where the peers come from`
   journal.report({ kind: 'limit-exceeded', message, peer: peer.name }, 'maxPeers') // once for all peers, whose names may be invented
   return false
 }
 
 /** The sender gossips a peer that this node has forgotten. It was suspended, or has a longer `failedGraceMs`. */
-const noteOutdated = ({ peers, settings, now }: State<'peers'>, seen: Sighting, sender: PeerName): void => {
+const noteOutdated = ({ peers, settings, now }: State<'peers'>, seen: PeerStatus, sender: PeerName): void => {
   const replica = peers.get(sender)
   const restMs = goneGossipMs(settings) - seen.ageMs
   const forMs = seen.status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs

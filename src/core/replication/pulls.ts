@@ -38,7 +38,7 @@ import type { Merged } from './incoming-deltas.js'
 type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
 
 /** A node that has offered writes which this node lacks. */
-interface Source {
+interface PullSource {
   sender: Sender
   /** The connection that the node has opened. It needs no new one, and works behind a firewall. */
   origin: Origin | undefined
@@ -50,13 +50,13 @@ interface Source {
 }
 
 interface Pull {
-  readonly source: Source
+  readonly source: PullSource
   readonly message: PullMessage
   /** Set once the answer is overdue. Other sources may then be asked for the same writes. */
   isLate: boolean
 }
 
-type Sources = Map<PeerName, Source>
+type PullSources = Map<PeerName, PullSource>
 
 /**
  * Pulls the writes that this node has heard of and lacks: the lazy push of Plumtree (Leitão, Pereira and Rodrigues 2007).
@@ -70,7 +70,7 @@ type Sources = Map<PeerName, Source>
  */
 export const pulls = (merged$: Observable<Merged>, state: PullState, scheduler: SchedulerLike): Observable<Outgoing> =>
   defer(() => {
-    const sources: Sources = new BoundedMap(maxSources)
+    const sources: PullSources = new BoundedMap(maxSources)
     const beginDuePulls = handle((_: unknown, emit: Emit<Pull>) => takeDuePulls(state, sources).forEach(emit))
     return merged$.pipe(
       tap((merged) => noteOffers(state, sources, merged)),
@@ -123,7 +123,7 @@ const pullTimeout = ({ roundTrips, settings }: PullState, scheduler: SchedulerLi
   )
 
 /** Records the versions that the sender of a message has and this node lacks. */
-const noteOffers = (state: PullState, sources: Sources, { message, origin }: Merged): void => {
+const noteOffers = (state: PullState, sources: PullSources, { message, origin }: Merged): void => {
   const { offers } = state
   const isRumor = message.type === 'rumor'
   for (const { name, generation, senderMaxVersion: version } of 'deltas' in message ? message.deltas : []) {
@@ -139,14 +139,14 @@ const noteOffers = (state: PullState, sources: Sources, { message, origin }: Mer
 }
 
 /** A source that answers comes first, and then the higher version. */
-const isBetter = (sources: Sources, known: Offer, heard: Omit<Offer, 'isRumor'>): boolean => {
+const isBetter = (sources: PullSources, known: Offer, heard: Omit<Offer, 'isRumor'>): boolean => {
   if (known.generation !== heard.generation) return false
   const knownDoubts = doubtsAbout(sources.get(known.source))
   const heardDoubts = doubtsAbout(sources.get(heard.source))
   return knownDoubts === heardDoubts ? known.version > heard.version : knownDoubts < heardDoubts
 }
 
-const doubtsAbout = (source: Source | undefined): number =>
+const doubtsAbout = (source: PullSource | undefined): number =>
   source === undefined ? Infinity : source.unanswered + Number(source.pull?.isLate === true)
 
 /** The replica that lacks the writes of an offer, if this node has the capacity for them. */
@@ -156,7 +156,7 @@ const lacking = ({ peers }: PullState, name: PeerName, offer: Pick<Offer, 'gener
   return replica.isDeclined ? undefined : replica
 }
 
-const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender: Sender): Source => {
+const sourceOf = ({ peers, settings }: State<'peers'>, sources: PullSources, sender: Sender): PullSource => {
   const known = sources.get(sender.name)
   if (known?.sender.generation === sender.generation) {
     known.sender = sender
@@ -171,11 +171,11 @@ const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender:
 }
 
 /** Drops the offers that are settled, and begins a pull from each idle source that has others. */
-const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
+const takeDuePulls = (state: PullState, sources: PullSources): Pull[] => {
   const asked = new Set<PeerName>()
   for (const { pull } of sources.values())
     if (pull?.isLate === false) for (const { name } of pull.message.rows) asked.add(name)
-  const due = new Map<Source, Replica[]>()
+  const due = new Map<PullSource, Replica[]>()
   for (const [name, offer] of state.offers) {
     const replica = lacking(state, name, offer)
     const source = sources.get(offer.source)
@@ -186,7 +186,7 @@ const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
   return Array.from(due, ([source, replicas]) => beginPull(state, source, replicas))
 }
 
-const beginPull = (state: PullState, source: Source, replicas: readonly Replica[]): Pull => {
+const beginPull = (state: PullState, source: PullSource, replicas: readonly Replica[]): Pull => {
   const { sizes, budget, now, requests } = state
   const all = replicas.map((replica) => digestRowOf(replica, now.monotonicMs))
   // The first row goes out in any case: `digestBytes` may be smaller than a long name.

@@ -197,7 +197,7 @@ export const goodbyes = (
     startWith([]),
   )
   return leaves$.pipe(
-    filter(() => state.claim.holder === undefined),
+    filter(() => state.claim.incumbent === undefined),
     withLatestFrom(lastInitiator$),
     handle(([, initiators], emit) => leave(state, initiators).forEach(emit)),
   )

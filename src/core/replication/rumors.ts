@@ -52,7 +52,7 @@ const rumorOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor | und
 }
 
 /** How many pushes are left for each peer, in the order of their turns. */
-type Queue = Map<PeerName, number>
+type RumorQueue = Map<PeerName, number>
 
 /**
  * Spreads rumors: rumor mongering with a counter (Demers et al. 1987, section 1.4). A node pushes each rumor a few times, to
@@ -70,7 +70,7 @@ export const rumorPushes = (
     const { rumorDelayMs, rumorRepeats } = state.settings
     const nextTargets = rumorTargets(state)
     const spread$ = (topic: Rumor['topic'], delayMs: number, pauses: (waiting: number) => number) => {
-      const queue: Queue = new Map()
+      const queue: RumorQueue = new Map()
       const pace = { delayMs, pauseMs: () => pauses(queue.size) * rumorDelayMs, hasWork: () => queue.size > 0 }
       return rumors$.pipe(
         filter((rumor) => rumor.topic === topic),
@@ -111,7 +111,11 @@ export const rumorTargets = (state: State<'peers'>): (() => PeerState[]) => {
 }
 
 /** Takes the rumors that fit into one message. The others stay first in the queue. */
-const takeMessage = (state: State<'own' | 'peers'>, queue: Queue, topic: Rumor['topic']): RumorMessage | undefined => {
+const takeMessage = (
+  state: State<'own' | 'peers'>,
+  queue: RumorQueue,
+  topic: Rumor['topic'],
+): RumorMessage | undefined => {
   const { peers, sizes } = state
   const roomBytes = rumorBytes(state) - sizes.suspicions
   const deltas: Delta[] = []

@@ -37,7 +37,7 @@ export interface Request {
 }
 
 /** What ends an exchange. */
-export type Answer =
+export type ExchangeAnswer =
   | ({ readonly kind: 'replied' } & Incoming<ReplyMessage>)
   | ({ readonly kind: 'refused' } & Incoming<RefusalMessage>)
   /** The address led to this node itself. */
@@ -58,7 +58,7 @@ const silences = ['late', 'timed-out', 'abandoned'] as const
 type Silence = (typeof silences)[number]
 
 /** The result of an exchange so far. */
-export type Outcome = (Answer | { readonly kind: Silence }) & {
+export type Outcome = (ExchangeAnswer | { readonly kind: Silence }) & {
   readonly request: Request
   /** The awake time since the digest was sent. */
   readonly elapsedMs: number
@@ -66,13 +66,13 @@ export type Outcome = (Answer | { readonly kind: Silence }) & {
   readonly after: Silence | undefined
 }
 
-export type Reply = Outcome & { readonly kind: 'replied' }
+export type ExchangeReply = Outcome & { readonly kind: 'replied' }
 
 /** Starts an exchange for each subscriber. Emits the silences, if any, and then the answer or `abandoned`. Completes after that. */
 export type Exchange = (request: Request) => Observable<Outcome>
 
 /** Sends a digest when it is subscribed to, and emits the answer. */
-type SendDigest = (digest: DigestMessage, request: Request) => Observable<Answer>
+type SendDigest = (digest: DigestMessage, request: Request) => Observable<ExchangeAnswer>
 
 /**
  * Scuttlebutt's push-pull exchange (van Renesse et al. 2008, section 3.2) as its initiator sees it. Each exchange is also a probe, and
@@ -157,10 +157,13 @@ export const pendingExchanges = (
   { journal }: State,
 ): { readonly sendDigest: SendDigest; readonly matching$: Observable<never> } => {
   /** `to`: the address as it was dialled. */
-  const pending = new Map<number | undefined, { to: string; request: Request; subscriber: Subscriber<Answer> }>()
+  const pending = new Map<
+    number | undefined,
+    { to: string; request: Request; subscriber: Subscriber<ExchangeAnswer> }
+  >()
 
   const sendDigest: SendDigest = (message, request) =>
-    new Observable<Answer>((subscriber) => {
+    new Observable<ExchangeAnswer>((subscriber) => {
       // Forged rumors can cause any number of exchanges, so the oldest one ends at the limit.
       if (pending.size >= maxPendingExchanges) pending.values().next().value?.subscriber.next({ kind: 'unsent' })
       pending.set(message.exchange, { to: message.to, request, subscriber })

@@ -1,4 +1,4 @@
-import type { NodeTime } from '../lib/clock.js'
+import type { NodeInstant } from '../lib/clock.js'
 import type { Random } from '../lib/random.js'
 import type { Journal } from './journal.js'
 import type { Sizes } from './messages/codec.js'
@@ -10,7 +10,7 @@ export interface Environment {
   readonly sizes: Sizes
   readonly random: Random
   /** The current time. Its properties change as time passes. */
-  readonly now: NodeTime
+  readonly now: NodeInstant
   /** Records what the application is to see of a change. */
   readonly journal: Journal
 }

@@ -4,7 +4,7 @@ import type { Json } from '../lib/json.js'
 import type { PeerName } from './messages/message.js'
 
 /** A visible change of one key of one peer. */
-export interface Update {
+export interface JsonUpdate {
   readonly peer: PeerName
   readonly key: string
   readonly kind: 'set' | 'deleted' | 'expired'
@@ -80,7 +80,7 @@ export type CoreDiagnosticKind =
   | 'write-pressure'
 
 /** A problem that a node reports. It never ends a stream. */
-export interface Diagnostic<Kind extends string = CoreDiagnosticKind> {
+export interface CoreDiagnostic<Kind extends string = CoreDiagnosticKind> {
   readonly kind: Kind
   /** What happened, and what to do about it. */
   readonly message: string

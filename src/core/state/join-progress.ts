@@ -33,4 +33,4 @@ export const isFetching = (state: State<'joining' | 'peers'>): boolean =>
 
 /** Whether this node may tell the cluster about itself. */
 export const mayAnnounce = (state: State<'joining' | 'peers' | 'claim'>): boolean =>
-  state.claim.holder === undefined && !isFetching(state)
+  state.claim.incumbent === undefined && !isFetching(state)

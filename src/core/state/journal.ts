@@ -1,7 +1,7 @@
 import { type Address, hostOf } from '../lib/address.js'
-import type { NodeTime } from '../lib/clock.js'
+import type { NodeInstant } from '../lib/clock.js'
 import { RateLimiter } from '../lib/pacing.js'
-import type { Diagnostic, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
+import type { CoreDiagnostic, Heartbeat, MembershipEvent, Pressure, Round, JsonUpdate } from './events.js'
 import { isMemberKey } from './maps/peer-state.js'
 import type { Outgoing } from './routing.js'
 import type { PeerName } from './messages/message.js'
@@ -9,11 +9,11 @@ import type { PeerName } from './messages/message.js'
 /** What a node wants to send or to tell. The layers around the core carry it out. */
 export type Effect =
   | Outgoing
-  | { readonly kind: 'update'; readonly update: Update }
+  | { readonly kind: 'update'; readonly update: JsonUpdate }
   /** A published value of this node was set, was deleted or expired. */
   | { readonly kind: 'own-update'; readonly key: string; readonly isSet: boolean }
   | { readonly kind: 'membership'; readonly event: MembershipEvent }
-  | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic<string> }
+  | { readonly kind: 'diagnostic'; readonly diagnostic: CoreDiagnostic<string> }
   | { readonly kind: 'round'; readonly round: Round }
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
   /** The peers changed, or the candidates for ownership did. A step has at most one, after its other effects. */
@@ -40,7 +40,7 @@ export class Journal {
   #havePeersChanged = false
   readonly #reports = new RateLimiter({ intervalMs: 60_000 })
 
-  constructor(private readonly now: NodeTime) {}
+  constructor(private readonly now: NodeInstant) {}
 
   emit(effect: Effect): void {
     const { kind } = effect
@@ -50,7 +50,7 @@ export class Journal {
   }
 
   /** Emits a diagnostic. One that describes a lasting state is emitted once a minute, and not for each message that the state affects. */
-  report(diagnostic: Diagnostic, about?: string): void {
+  report(diagnostic: CoreDiagnostic, about?: string): void {
     this.pass(diagnostic, about)
   }
 
@@ -59,7 +59,7 @@ export class Journal {
    *
    * @param about Identifies the lasting state, if the fields of the diagnostic differ each time.
    */
-  pass(diagnostic: Diagnostic<string>, about?: string): void {
+  pass(diagnostic: CoreDiagnostic<string>, about?: string): void {
     const keyOf = lastingStates[diagnostic.kind]
     const key = keyOf && `${diagnostic.kind} ${keyOf(diagnostic, about) ?? ''}`
     if (key === undefined || this.#reports.tryAcquire(key, this.now.monotonicMs)) {
@@ -77,10 +77,10 @@ export class Journal {
 }
 
 /** The text without the address and without numbers, which differ each time. */
-const patternOf = ({ message, address = '' }: Diagnostic<string>): string =>
+const patternOf = ({ message, address = '' }: CoreDiagnostic<string>): string =>
   message.replace(address, '').replace(/\d+/g, '')
 
-type KeyOfReport = (diagnostic: Diagnostic<string>, about?: string) => string | undefined
+type KeyOfReport = (diagnostic: CoreDiagnostic<string>, about?: string) => string | undefined
 
 /** The diagnostics that describe a lasting state. Two of them are the same report if this text is the same. */
 const lastingStates: Partial<Record<string, KeyOfReport>> = {
@@ -95,4 +95,4 @@ const lastingStates: Partial<Record<string, KeyOfReport>> = {
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
   'address-unreachable': () => '',
   'clock-skew': ({ message }) => message,
-} satisfies Partial<Record<Diagnostic['kind'] | 'unknown-format', KeyOfReport>>
+} satisfies Partial<Record<CoreDiagnostic['kind'] | 'unknown-format', KeyOfReport>>

@@ -5,7 +5,7 @@ import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Generation } from './generation.js'
 import { Journal } from './journal.js'
-import { Deadlines } from './maps/versioned-map.js'
+import { ExpiryDeadlines } from './maps/versioned-map.js'
 import type { PeerName, Sender } from './messages/message.js'
 import { OwnPeer } from './own/own-peer.js'
 import { WriteThrottle } from './own/write-throttle.js'
@@ -30,7 +30,7 @@ export const initialState = (
 ) => {
   const journal = new Journal(now)
   const environment = { settings, sizes, random, now, journal }
-  const deadlines = new Deadlines()
+  const deadlines = new ExpiryDeadlines()
   const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
   own.statusSinceMs = now.monotonicMs
   const peers = new PeerTable(environment, own, deadlines)
@@ -95,7 +95,7 @@ class NameClaim {
   /** Whether other nodes know this process. */
   isEstablished = false
   /** An earlier process that may still have the name. Until that is settled, this node sends nobody its values. */
-  holder: Sender | undefined
+  incumbent: Sender | undefined
   /** When this node lately raised its generation, on the monotonic clock. */
   raisesMs: readonly number[] = []
   /** Whether another process keeps the name. This node then handles no further input. */

@@ -13,8 +13,8 @@ import {
   timeout,
 } from 'rxjs'
 import { openChannels } from '../../api/channels.js'
-import type { GossipInstance } from '../../api/gossip.js'
-import type { AnyValues, Gossip, PeerName } from '../../index.js'
+import { internalsOf } from '../../api/internals.js'
+import type { Gossip, PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
 import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import type { Dispatcher } from '../client/dispatcher.js'
@@ -68,7 +68,7 @@ export class LookUp {
       lookUps.set(type, this)
       subscriber.add(() => lookUps.delete(type))
       // No member can connect to an observer, so it cannot use messages.
-      const channels = openChannels(gossip as unknown as GossipInstance<AnyValues>, {
+      const channels = openChannels(internalsOf(gossip), {
         service: lookUpService(type),
         maxFrameBytes: maxRequestBytes,
         accept: (channel) => this.#acceptObserver(channel),

@@ -5,6 +5,7 @@
 import type { Json } from '../../index.js'
 import { isThenable } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
+import { unixMsOf } from '../../lib/time.js'
 import { remoteErrorOf } from '../../messages/calls/request-error.js'
 import { Refusal } from '../errors.js'
 import { type Failure, invalidInput } from './commands.js'
@@ -140,8 +141,8 @@ const encodeEvents = ({ events }: Outcome<unknown>): readonly string[] => {
 export const dueMsOf = (name: string, state: unknown, { timers }: Settings): number => {
   const timer = timers.get(name)
   if (timer === undefined) throw new Error('this release has no such timer')
-  const dueMs: unknown = requireSynchronous(timer(state)) ?? Infinity
-  if (typeof dueMs !== 'number' || Number.isNaN(dueMs))
-    throw new Error(`a timer must return a time in Unix ms or null, not ${show(dueMs)}`)
+  const time: unknown = requireSynchronous(timer(state)) ?? Infinity
+  const dueMs = unixMsOf(time)
+  if (Number.isNaN(dueMs)) throw new Error(`a timer must return a Date, Unix ms or null, not ${show(time)}`)
   return dueMs > Number.MAX_SAFE_INTEGER ? Infinity : Math.max(0, Math.ceil(dueMs))
 }

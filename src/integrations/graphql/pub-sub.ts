@@ -6,7 +6,8 @@ import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { aFunction, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
 import { Format, versionOf } from '../../lib/format.js'
 import { messageOf } from '../../lib/show.js'
-import { createMessages, type TypedMessages } from '../../messages/index.js'
+import { createAdapterMessages } from '../../messages/create-messages.js'
+import type { TypedMessages } from '../../messages/index.js'
 import { EventIterator } from './event-iterator.js'
 import { decodePayload, encodePayload } from './payload.js'
 
@@ -73,7 +74,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     })
     this.#options = options
     this.#keys = gossip.namespace('graphql')
-    this.#messages = createMessages<{ event: PubSubEvent }>(gossip, { namespace: 'graphql', asksSilentPeers: true })
+    this.#messages = createAdapterMessages<{ event: PubSubEvent }>(gossip, { namespace: 'graphql' })
     this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
     this.#messages.gaps$.subscribe({
       next: ({ count }) => this.#miss(count === undefined ? 'possible-loss' : 'loss'),

@@ -7,7 +7,8 @@
 import type { Adapter } from 'socket.io-adapter'
 import { type Gossip, LifecycleError } from '../../index.js'
 import { aFlag, anything, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
-import { createMessages, type MessagesOptions } from '../../messages/index.js'
+import { createAdapterMessages } from '../../messages/create-messages.js'
+import type { MessagesOptions } from '../../messages/index.js'
 import { createParts, GossipAdapter } from './adapter.js'
 import type { IoNamespace, IoServer } from './socket-io.js'
 import { Servers } from './servers.js'
@@ -56,7 +57,7 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
     maxUnackedBytes: anything,
   })
   const { name = 'main', routeByRoom = false, ...limits } = options
-  const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}`, asksSilentPeers: true })
+  const messages = createAdapterMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
   const parts = createParts(new Servers(gossip, messages), routeByRoom)
   let server: IoServer | undefined
 

@@ -1,5 +1,6 @@
 import type { Observer, Subscription } from 'rxjs'
-import type { PeerName, RequestResult } from '../../index.js'
+import type { RequestResult } from '../../api/traffic.js'
+import type { PeerName } from '../../index.js'
 import { captureContext } from '../../lib/async-context.js'
 import { show } from '../../lib/show.js'
 import type { CallKind } from '../delivery/envelope.js'

@@ -1,9 +1,9 @@
 import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
-import type { GossipInstance } from '../../api/gossip.js'
+import type { NodeInternals } from '../../api/internals.js'
 import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
-import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
+import { type Address, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
 import type { Unreadable } from '../../lib/format.js'
 import { randomId } from '../../lib/random.js'
 import { messageOf, show } from '../../lib/show.js'
@@ -70,7 +70,7 @@ export class Directory {
   readonly viewChanges$ = this.#viewChanges.asObservable()
 
   constructor(
-    private readonly gossip: GossipInstance<AnyValues>,
+    private readonly gossip: NodeInternals,
     private readonly service: string,
     private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,

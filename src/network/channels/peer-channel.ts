@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { type Observable, type SchedulerLike, Subscription } from 'rxjs'
-import type { CoreDiagnosticKind, Diagnostic } from '../../core/state/events.js'
+import type { CoreDiagnosticKind, CoreDiagnostic } from '../../core/state/events.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
@@ -16,8 +16,8 @@ import {
   type Link,
   maxHandshakeBytes,
 } from './channel.js'
-import { patientTimer$ } from './patient-timer.js'
-import { readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from '../security/records.js'
+import { loadAwareTimer$ } from './load-aware-timer.js'
+import { readRefusal, recordOverheadBytes, RecordLayer, SessionRefusal, refusalRecord } from '../security/records.js'
 
 /** The relay needs more of a channel than other services do. */
 export interface Service extends Omit<ChannelOptions, 'accept'> {
@@ -36,18 +36,18 @@ export interface ChannelContext {
   /** Why the peer may not take part, by its certificate or by the option `admit`. */
   readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
   readonly count: (direction: 'sent' | 'received', bytes: number) => void
-  readonly report: (diagnostic: Diagnostic<CoreDiagnosticKind | 'relayed'>) => void
+  readonly report: (diagnostic: CoreDiagnostic<CoreDiagnosticKind | 'relayed'>) => void
 }
 
 /** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */
-const Hello = t.type({
+const ChannelHello = t.type({
   cluster: t.string,
   from: t.string,
   to: t.string,
   service: t.union([t.string, t.null]),
   versions: t.tuple([t.number, t.number]),
 })
-type Hello = t.TypeOf<typeof Hello>
+type ChannelHello = t.TypeOf<typeof ChannelHello>
 
 const maxHandshakeMs = 30_000
 /** The hello needs one more round trip on a connection that has just answered. It gets twice the time of that answer, or at least this. */
@@ -70,7 +70,7 @@ export class PeerChannel implements Channel, Link {
   peer: PeerName
   service: Service | undefined
   events: ChannelEvents
-  readonly #records: Records
+  readonly #records: RecordLayer
   /** The timeout of the handshake, and the attempt to connect. */
   readonly #opening = new Subscription()
   #maxRecordBytes = maxHandshakeBytes
@@ -85,7 +85,7 @@ export class PeerChannel implements Channel, Link {
     this.peer = dialled?.peer ?? ''
     this.service = dialled?.service
     this.events = dialled?.events ?? ignored
-    this.#records = new Records(context.keyring, 'channel', dialled !== undefined)
+    this.#records = new RecordLayer(context.keyring, 'channel', dialled !== undefined)
   }
 
   get remote(): string {
@@ -144,7 +144,7 @@ export class PeerChannel implements Channel, Link {
   readonly #fail = (detail: string): void => this.#close('destroy', detail)
 
   #limitHandshake(timeoutMs: number): Subscription {
-    const timeout$ = patientTimer$(timeoutMs, this.context.scheduler)
+    const timeout$ = loadAwareTimer$(timeoutMs, this.context.scheduler)
     // eslint-disable-next-line rxjs-x/no-ignored-error -- a timer never errors
     const timeout = timeout$.subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`))
     this.#opening.add(timeout)
@@ -153,17 +153,18 @@ export class PeerChannel implements Channel, Link {
 
   #receive(record: Buffer, connection: FrameConnection): void {
     this.#count('received', record.length)
-    // A stranger must not choose the text of a diagnostic.
+    // An unauthenticated sender must not choose the text of a diagnostic.
     const reason = this.peer === '' ? undefined : readRefusal(record)
     if (reason !== undefined) {
       this.#report('transport', `the peer refused it: ${reason}`)
       return this.#fail(`the peer refused the connection: ${reason}`)
     }
     const maxBytes = this.#maxRecordBytes
-    if (record.length > maxBytes) throw new Refusal('refused-message', `a record is longer than ${maxBytes} bytes`)
+    if (record.length > maxBytes)
+      throw new SessionRefusal('refused-message', `a record is longer than ${maxBytes} bytes`)
     if (this.#stage === 'salt') return this.#receiveSalt(record)
     const frame = this.#records.unwrap(record)
-    if (this.#stage === 'hello') return this.#receiveHello(readJson(Hello, frame, 'the hello'), connection)
+    if (this.#stage === 'hello') return this.#receiveHello(readJson(ChannelHello, frame, 'the hello'), connection)
     // A certificate can expire, and `admit` can change its answer.
     this.#admit(this.peer, connection)
     this.events.received(frame)
@@ -176,14 +177,15 @@ export class PeerChannel implements Channel, Link {
     else this.#sendHello()
   }
 
-  #receiveHello({ cluster, from, to, service, versions }: Hello, connection: FrameConnection): void {
+  #receiveHello({ cluster, from, to, service, versions }: ChannelHello, connection: FrameConnection): void {
     const { context, dialled } = this
     this.#admit(from, connection)
-    if (cluster !== context.cluster) throw new Refusal('refused-message', 'the nodes belong to different clusters')
+    if (cluster !== context.cluster)
+      throw new SessionRefusal('refused-message', 'the nodes belong to different clusters')
     if (commonVersion(versions) === undefined) {
       const theirs = formatVersions(versions)
       const ours = formatVersions(protocolVersions)
-      throw new Refusal('refused-message', `the sender speaks ${theirs}, and the receiver speaks ${ours}`)
+      throw new SessionRefusal('refused-message', `the sender speaks ${theirs}, and the receiver speaks ${ours}`)
     }
     if (dialled === undefined) {
       this.peer = from
@@ -206,7 +208,7 @@ export class PeerChannel implements Channel, Link {
   #sendHello(): void {
     const { cluster, name: from } = this.context
     const service = this.service?.service ?? null
-    const hello: Hello = { cluster, from, to: this.peer, service, versions: [...protocolVersions] }
+    const hello: ChannelHello = { cluster, from, to: this.peer, service, versions: [...protocolVersions] }
     this.#send(this.#records.wrap(Buffer.from(JSON.stringify(hello))))
   }
 
@@ -223,7 +225,7 @@ export class PeerChannel implements Channel, Link {
 
   #admit(peer: PeerName, connection: FrameConnection): void {
     const fault = this.context.admissionFault(peer, connection)
-    if (fault !== undefined) throw new Refusal('not-admitted', fault)
+    if (fault !== undefined) throw new SessionRefusal('not-admitted', fault)
   }
 
   /** Handles an event of the connection. An error ends only this channel. */
@@ -231,16 +233,16 @@ export class PeerChannel implements Channel, Link {
     try {
       if (this.#stage !== 'closed') handle()
     } catch (cause) {
-      const detail = cause instanceof Refusal ? cause.message : messageOf(cause)
-      this.#refuse(cause instanceof Refusal ? cause : detail)
+      const detail = cause instanceof SessionRefusal ? cause.message : messageOf(cause)
+      this.#refuse(cause instanceof SessionRefusal ? cause : detail)
       this.interrupt(detail)
     }
   }
 
   /** The text of any other fault may quote a frame, so the peer does not get it. */
-  #refuse(fault: Refusal | string): void {
+  #refuse(fault: SessionRefusal | string): void {
     this.#stage = 'closed' // a subscriber to the report must not write behind the refusal
-    const isRefusal = fault instanceof Refusal
+    const isRefusal = fault instanceof SessionRefusal
     this.#send([refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics")])
     this.#report(isRefusal ? fault.kind : 'refused-message', isRefusal ? fault.message : fault)
   }
@@ -259,7 +261,7 @@ export class PeerChannel implements Channel, Link {
     }
   }
 
-  #report(kind: Diagnostic['kind'], detail: string): void {
+  #report(kind: CoreDiagnostic['kind'], detail: string): void {
     const { peer, remote: address } = this
     const message = `the connection for messages with ${address} was closed: ${detail}`
     this.context.report({ kind, message, address, ...(peer === '' ? {} : { peer }) })
@@ -270,5 +272,5 @@ export class PeerChannel implements Channel, Link {
 export const readJson = <T>(shape: t.Type<T>, frame: Buffer, subject: string): T => {
   const value: unknown = JSON.parse(frame.toString())
   if (shape.is(value)) return value
-  throw new Refusal('refused-message', `${subject} is malformed`)
+  throw new SessionRefusal('refused-message', `${subject} is malformed`)
 }

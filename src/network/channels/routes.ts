@@ -24,9 +24,9 @@ import {
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
-import { Records } from '../security/records.js'
+import { RecordLayer } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
-import { patientTimer$ } from './patient-timer.js'
+import { loadAwareTimer$ } from './load-aware-timer.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
@@ -66,7 +66,7 @@ export const inTime$ = <T>(context: ChannelContext, attempts$: Observable<T>): O
 }
 
 /** Lasts from an attempt to dial a live peer until the peer answers directly, or is gone. That usually takes milliseconds. */
-interface Route {
+interface PeerRoute {
   readonly peer: PeerName
   /** The `via` of the last tunnel that has worked. */
   readonly via: BehaviorSubject<PeerName | undefined>
@@ -92,7 +92,7 @@ interface Route {
  * it, and their attempts fail as early as the direct link does.
  */
 export class Routes {
-  readonly #routes = new Map<PeerName, Route>()
+  readonly #routes = new Map<PeerName, PeerRoute>()
 
   constructor(
     private readonly context: RoutingContext,
@@ -140,7 +140,7 @@ export class Routes {
   }
 
   /** Emits each tunnel that opens. The way that has worked last goes first. */
-  #tunnels$(route: Route): Observable<FrameConnection> {
+  #tunnels$(route: PeerRoute): Observable<FrameConnection> {
     const { tunnels, context } = this
     const { peer, via, found } = route
     route.found = undefined
@@ -156,13 +156,13 @@ export class Routes {
   }
 
   /** `undefined` unless the peer is alive. */
-  #routeTo(peer: PeerName): Route | undefined {
+  #routeTo(peer: PeerName): PeerRoute | undefined {
     if (this.context.addressOf(peer) === undefined) return undefined
     return this.#routes.get(peer) ?? this.#begin(peer)
   }
 
-  #begin(peer: PeerName): Route {
-    const route: Route = {
+  #begin(peer: PeerName): PeerRoute {
+    const route: PeerRoute = {
       peer,
       via: new BehaviorSubject<PeerName | undefined>(undefined),
       ended: new ReplaySubject(1),
@@ -175,7 +175,7 @@ export class Routes {
         this.#askForCalls()
       }),
     )
-    const retests$ = patientTimer$(retestMs, this.context.scheduler).pipe(
+    const retests$ = loadAwareTimer$(retestMs, this.context.scheduler).pipe(
       mergeMap(() => this.#retest$(route)),
       repeat(),
     )
@@ -196,20 +196,20 @@ export class Routes {
    * Emits when the direct link has had its time. A peer that accepts connections is probably just busy, and a search would add to its
    * load. So it gets the time of a handshake, unless a further connection fails.
    */
-  #headStart$(route: Route): Observable<unknown> {
+  #headStart$(route: PeerRoute): Observable<unknown> {
     const { scheduler, roundTripMs } = this.context
     return defer(() => {
       const headStartMs = Math.max(minHeadStartMs, Math.round(3 * roundTripMs()))
-      const restOfHandshake$ = patientTimer$(handshakeTimeoutMs(this.context) - headStartMs, scheduler)
+      const restOfHandshake$ = loadAwareTimer$(handshakeTimeoutMs(this.context) - headStartMs, scheduler)
       const notAccepted$ = route.isAccepted.pipe(filter((isAccepted) => !isAccepted))
-      return patientTimer$(headStartMs, scheduler).pipe(
+      return loadAwareTimer$(headStartMs, scheduler).pipe(
         mergeMap(() => merge(notAccepted$, restOfHandshake$)),
         take(1),
       )
     })
   }
 
-  #search$(route: Route): Observable<unknown> {
+  #search$(route: PeerRoute): Observable<unknown> {
     return this.#headStart$(route).pipe(
       filter(() => route.via.value === undefined),
       mergeMap(() => inTime$(this.context, this.#tunnels$(route))),
@@ -228,10 +228,10 @@ export class Routes {
     )
   }
 
-  #retest$(route: Route): Observable<unknown> {
+  #retest$(route: PeerRoute): Observable<unknown> {
     const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    return inTime$(this.context, this.#answer$(at, new Records(undefined, 'channel', true).saltRecord, route)).pipe(
+    return inTime$(this.context, this.#answer$(at, new RecordLayer(undefined, 'channel', true).saltRecord, route)).pipe(
       tap(({ link }) => {
         link.end()
         route.ended.next()
@@ -241,7 +241,7 @@ export class Routes {
     )
   }
 
-  #answer$(at: Address, salt: Buffer, route: Route | undefined): Observable<Answered> {
+  #answer$(at: Address, salt: Buffer, route: PeerRoute | undefined): Observable<Answered> {
     const accepted = (): void => route?.isAccepted.next(true)
     return this.context.connections.dial$(at, accepted).pipe(
       tap(accepted),
@@ -251,7 +251,7 @@ export class Routes {
   }
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */
-  #report(route: Route, at: Address, cause: unknown): void {
+  #report(route: PeerRoute, at: Address, cause: unknown): void {
     const { peer } = route
     const via = route.via.value
     const address = formatAddress(at)
@@ -269,7 +269,7 @@ export class Routes {
     this.context.askForCalls(unreachable.map(({ peer }) => peer))
   }
 
-  #remove({ peer, via, ended, isListed, found }: Route): void {
+  #remove({ peer, via, ended, isListed, found }: PeerRoute): void {
     this.#routes.delete(peer)
     ended.next()
     found?.end()

@@ -3,7 +3,7 @@ import { map, type Observable, of } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import { BindError } from '../../lib/errors.js'
 import { reasonOf } from '../../lib/show.js'
-import type { Connection, Handler } from '../transport/tcp/connection.js'
+import type { TcpConnection, ConnectionHandler } from '../transport/tcp/connection.js'
 import { binaryFrame, binaryHeaderBytes, FrameReader, isBinary } from '../transport/tcp/frame.js'
 import { nssocketDefaults } from '../transport/tcp/options.js'
 import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
@@ -26,7 +26,7 @@ export const tcpConnections = (bound: Address, report: (problem: TransportProble
   const { tls } = port
   return {
     listen: async (take) => {
-      const accept = (connection: Connection): Handler => handOver(connection, take)
+      const accept = (connection: TcpConnection): ConnectionHandler => handOver(connection, take)
       const stopServing = port.serve({ maxFirstFrameBytes: maxHandshakeBytes, matches: isBinary, accept })
       if (shared === undefined) await port.listen(bound).catch(explain)
       return async () => {
@@ -51,10 +51,10 @@ const explain = (error: unknown): never => {
   throw new BindError(`messages need the TCP port with the number of the gossip port, but ${message}`, { cause })
 }
 
-const handOver = (connection: Connection, take: (connection: FrameConnection) => void): Handler => {
+const handOver = (connection: TcpConnection, take: (connection: FrameConnection) => void): ConnectionHandler => {
   const { remote, certificate, stream } = connection.socket
   let detail = 'this node closed the connection'
-  const handler: Handler = {
+  const handler: ConnectionHandler = {
     maxFrameBytes: maxHandshakeBytes,
     idleTimeoutMs: Infinity,
     stop: () => undefined, // the channel closes it after its last frames

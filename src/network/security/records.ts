@@ -17,7 +17,7 @@ const maxReasonLength = 500
 export const recordOverheadBytes = sealedHeaderBytes + tagBytes
 
 /** Why this node closes a connection. The peer gets the message unencrypted, so it must not quote a frame. */
-export class Refusal extends Error {
+export class SessionRefusal extends Error {
   constructor(
     readonly kind: 'other-key' | 'not-admitted' | 'refused-message',
     message: string,
@@ -26,11 +26,11 @@ export class Refusal extends Error {
   }
 }
 
-export const otherKey = (keyring: Keyring | undefined, received: KeyId): Refusal => {
+export const otherKey = (keyring: Keyring | undefined, received: KeyId): SessionRefusal => {
   const [theirs, ours] = [received, idOf(keyring?.sending ?? plain)].map((id) =>
     id === plain ? 'no key' : `the key ${id}`,
   )
-  return new Refusal('other-key', `the sender uses ${theirs}, and the receiver uses ${ours}`)
+  return new SessionRefusal('other-key', `the sender uses ${theirs}, and the receiver uses ${ours}`)
 }
 
 /** No JSON text starts with the first byte of a record. */
@@ -77,7 +77,7 @@ class Direction {
  * the whole connection. The nonce is the record's number, which both ends count. So a record cannot be repeated or left out. Each
  * record uses the current key, so a connection stays open through a rotation.
  */
-export class Records {
+export class RecordLayer {
   readonly saltRecord = Buffer.concat([Buffer.of(kinds.salt), randomBytes(saltBytes)])
   /** The dialler's salt and then the acceptor's, in hexadecimal digits. */
   // Stryker disable next-line StringLiteral: `readSalt` replaces it before the first use
@@ -94,10 +94,10 @@ export class Records {
     this.#receiving = new Direction(`${protocol} ${isDialler ? 'acceptor' : 'dialler'}`)
   }
 
-  /** Reads the other end's first record. Call it before `wrap` and `unwrap`. Throws a `Refusal`. */
+  /** Reads the other end's first record. Call it before `wrap` and `unwrap`. Throws a `SessionRefusal`. */
   readSalt(record: Buffer): void {
     if (record[0] !== kinds.salt || record.length <= saltBytes)
-      throw new Refusal('refused-message', 'the first record is not a salt')
+      throw new SessionRefusal('refused-message', 'the first record is not a salt')
     const own = this.saltRecord.toString('hex', 1)
     const other = record.toString('hex', 1, 1 + saltBytes)
     this.#salts = this.isDialler ? own + other : other + own
@@ -111,7 +111,7 @@ export class Records {
     return [sealedKind, key.idBytes, cipher.update(frame), cipher.final(), cipher.getAuthTag()]
   }
 
-  /** Returns the frame in the next record. Throws a `Refusal`. */
+  /** Returns the frame in the next record. Throws a `SessionRefusal`. */
   unwrap(record: Buffer): Buffer {
     const nonce = this.#receiving.nextNonce()
     if (record[0] === kinds.plain) {
@@ -119,7 +119,7 @@ export class Records {
       return record.subarray(1)
     }
     if (record[0] !== kinds.sealed || record.length < recordOverheadBytes)
-      throw new Refusal('refused-message', 'a record is malformed')
+      throw new SessionRefusal('refused-message', 'a record is malformed')
     const keyId = record.toString('hex', 1, sealedHeaderBytes)
     const key = this.keyring?.find(keyId)
     if (key === undefined) throw otherKey(this.keyring, keyId)
@@ -130,7 +130,7 @@ export class Records {
     try {
       decipher.final()
     } catch {
-      throw new Refusal('refused-message', 'a record was changed, repeated or left out on the way')
+      throw new SessionRefusal('refused-message', 'a record was changed, repeated or left out on the way')
     }
     return frame
   }

@@ -4,7 +4,15 @@ import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.
 import type { Message } from '../../core/state/messages/message.js'
 import { type Keyring, plain } from './keyring.js'
 import { asBuffer } from '../../lib/as-buffer.js'
-import { isRecord, otherKey, readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from './records.js'
+import {
+  isRecord,
+  otherKey,
+  readRefusal,
+  recordOverheadBytes,
+  RecordLayer,
+  SessionRefusal,
+  refusalRecord,
+} from './records.js'
 
 /** Turns the messages of a node into frames and back, and encrypts them if the node has keys. */
 export interface Sessions {
@@ -68,7 +76,7 @@ const maxTolerated = 64
  */
 class GossipSession implements Session {
   /** Exists once this end has sent its salt. */
-  #records: Records | undefined
+  #records: RecordLayer | undefined
   #hasBothSalts = false
   #isAddressed = false
   #stage: 'open' | 'ending' | 'closed' = 'open'
@@ -113,9 +121,9 @@ class GossipSession implements Session {
     return (this.context.keyring?.sending ?? plain) !== plain
   }
 
-  #startHandshake(): Records {
+  #startHandshake(): RecordLayer {
     if (this.#records === undefined) {
-      this.#records = new Records(this.context.keyring, 'gossip', this.connection.dialled !== undefined)
+      this.#records = new RecordLayer(this.context.keyring, 'gossip', this.connection.dialled !== undefined)
       this.#write(this.#records.saltRecord)
     }
     return this.#records
@@ -141,7 +149,7 @@ class GossipSession implements Session {
   #read(frame: Encoded): Either<WireError, Message> | undefined {
     const { codec, keyring } = this.context
     const record = typeof frame !== 'string' && isRecord(frame) ? asBuffer(frame) : undefined
-    // A stranger must not choose the text of a diagnostic, so only the acceptor sends refusals.
+    // An unauthenticated sender must not choose the text of a diagnostic, so only the acceptor sends refusals.
     const reason = record && this.connection.dialled && readRefusal(record)
     if (reason !== undefined) return left({ kind: 'refused-key', detail: reason })
     try {
@@ -149,7 +157,7 @@ class GossipSession implements Session {
       const text = record === undefined ? frame : this.#readRecord(record)
       return text === undefined ? undefined : codec.decode(text)
     } catch (cause) {
-      if (!(cause instanceof Refusal)) throw cause
+      if (!(cause instanceof SessionRefusal)) throw cause
       return left({ kind: cause.kind === 'other-key' ? cause.kind : 'forged', detail: cause.message })
     }
   }

@@ -26,7 +26,7 @@ export const comma = 1
  */
 export const fixedBytes = (template: string): number => template.replaceAll('_', '').length
 
-/** Whether a text has at most this many bytes of UTF-8. Its length usually decides that. */
+/** Whether a string has at most this many bytes of UTF-8. Its length usually decides that. */
 export const fitsBytes = (text: string, maxBytes: number): boolean =>
   text.length * 3 <= maxBytes || (text.length <= maxBytes && Buffer.byteLength(text) <= maxBytes)
 

@@ -33,7 +33,7 @@ const controlCharacter = /[\p{Cc}\u2028\u2029]/u
 
 export const isOneLine = (text: string): boolean => !controlCharacter.test(text)
 
-/** A text that is safe to write to a log. */
+/** A string that is safe to write to a log. */
 export const line = (minBytes: 0 | 1, maxBytes: number): t.Type<string> =>
   guard(
     `one line of ${minBytes} to ${maxBytes} bytes`,
@@ -71,15 +71,15 @@ export const list = <A>(item: t.Type<A, unknown>): t.Type<readonly A[], unknown>
 }
 
 /** The values of a tuple's parts. */
-type Values<Parts> = Parts extends readonly [infer First extends t.Mixed, ...infer Rest]
+type TupleValues<Parts> = Parts extends readonly [infer First extends t.Mixed, ...infer Rest]
   ? undefined extends t.TypeOf<First>
-    ? readonly [t.TypeOf<First>?, ...Values<Rest>]
-    : readonly [t.TypeOf<First>, ...Values<Rest>]
+    ? readonly [t.TypeOf<First>?, ...TupleValues<Rest>]
+    : readonly [t.TypeOf<First>, ...TupleValues<Rest>]
   : readonly []
 
 /** Like `t.tuple`, but its last parts may be `optional`, and it refuses additional parts. */
 export const tuple = <const Parts extends readonly t.Mixed[]>(name: string, parts: Parts) => {
-  const validate: t.Validate<unknown, Values<Parts>> = (input, context) =>
+  const validate: t.Validate<unknown, TupleValues<Parts>> = (input, context) =>
     Array.isArray(input) && input.length <= parts.length
       ? validateItems(input, parts.length, (i) => parts[i] as t.Mixed, context)
       : t.failure(input, context)

@@ -68,7 +68,7 @@ const row = tuple('a row', [
   optional(durationMs),
 ])
 
-type Row = t.TypeOf<typeof row>
+type EncodedDigestRow = t.TypeOf<typeof row>
 
 /** The properties of a message with rows. The base `g` is left out if all rows are requests. */
 export const packedRows = { g: optional(generation), rows: list(row) }
@@ -110,12 +110,21 @@ export const encodeRows = (rows: readonly DigestRow[], sender: Sender): PackedRo
   return { g: base, rows: packed }
 }
 
-const encodeRow = (row: DigestRow, previous: string, base = 0): Row => {
+const encodeRow = (row: DigestRow, previous: string, base = 0): EncodedDigestRow => {
   const { name, generation, heartbeat, maxVersion, gcVersion, status } = row
   const shared = sharedLength(name, previous)
   const offset = generation === 0 ? 0 : generation - base + 1
   const code = statusCodeOf(status)
-  const parts: [...Row] = [shared, name.slice(shared), offset, heartbeat, maxVersion, gcVersion, code, ageOf(row)]
+  const parts: [...EncodedDigestRow] = [
+    shared,
+    name.slice(shared),
+    offset,
+    heartbeat,
+    maxVersion,
+    gcVersion,
+    code,
+    ageOf(row),
+  ]
   while (parts[parts.length - 1] === 0) parts.pop()
   return parts
 }

@@ -1,5 +1,5 @@
 import { map, merge, tap } from 'rxjs'
-import { checkOwnName, nameRefusals, takeovers } from '../../../src/core/joining/name-claim.js'
+import { checkOwnName, nameRefusals, incumbentChecks } from '../../../src/core/joining/name-claim.js'
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 
@@ -14,7 +14,7 @@ test.each([
     const { ask, asked$ } = network({ h: answer })
     const e = rumor('a', { deltas: [delta({ name: 'me', generation: 1, address: addressOf('h') })] })
     const merged$ = receive(messages, { e, m: rumor('h') }).pipe(tap((merged) => checkOwnName(state, merged)))
-    see(merge(asked$, takeovers(merged$, ask, state, scheduler).pipe(map(() => 't'))), expected)
+    see(merge(asked$, incumbentChecks(merged$, ask, state, scheduler).pipe(map(() => 't'))), expected)
   }),
 )
 

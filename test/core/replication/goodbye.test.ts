@@ -68,7 +68,7 @@ describe('a node that leaves', () => {
   it('sends nothing while its name is contested', () =>
     inVirtualTime((time) => {
       const state = node(time)
-      state.claim.holder = senderOf('me')
+      state.claim.incumbent = senderOf('me')
       time.expectObservable(goodbyes(time.hot('-l|'), NEVER, state)).toBe('--|')
     }))
 })

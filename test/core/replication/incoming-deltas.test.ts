@@ -1,5 +1,5 @@
 import { map } from 'rxjs'
-import { hearsayChecks } from '../../../src/core/replication/extra-exchanges.js'
+import { indirectReportChecks } from '../../../src/core/replication/extra-exchanges.js'
 import { type Arrival, incomingDeltas, type Merged } from '../../../src/core/replication/incoming-deltas.js'
 import type { PeerChange } from '../../../src/core/replication/merge.js'
 import type { Request } from '../../../src/core/rounds/exchange.js'
@@ -91,9 +91,9 @@ test.each<[string, Request, number, boolean]>([
 })
 
 describe('an unrequested delta about an unknown third peer', () => {
-  const heard = ({ changes, hearsay }: Merged) => [inWords(changes), hearsay.map(({ name }) => name)]
+  const heard = ({ changes, indirectReports }: Merged) => [inWords(changes), indirectReports.map(({ name }) => name)]
 
-  it('is hearsay, and is not merged', () => expectMerged(rumor('b', write('new')), heard, ['', ['new']]))
+  it('is an indirect report, and is not merged', () => expectMerged(rumor('b', write('new')), heard, ['', ['new']]))
 
   it('is merged if the sender has a certificate', () => {
     const certified = { ...rumor('b', write('new')), origin: { ...origin, names: ['b'] } }
@@ -109,7 +109,7 @@ describe('an unrequested delta about an unknown third peer', () => {
         y: rumor('p', { deltas: [delta({ name: 'x' }), delta({ name: 'y' })] }),
         d: deltas('b', write('x')),
       })
-      const requests$ = hearsayChecks(merged$, state).pipe(
+      const requests$ = indirectReportChecks(merged$, state).pipe(
         map(({ to, digest: { rows }, isForRumor }) => [to.host, rows.map(({ name }) => name), isForRumor]),
       )
       time.expectObservable(requests$).toBe(requests, {

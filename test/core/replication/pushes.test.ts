@@ -102,9 +102,9 @@ describe('a node pushes', () => {
       const settled = '-------s--'
       const pushed = ' -------x--'
       const { state, sent$ } = writer(time, { writes })
-      state.claim.holder = senderOf('me')
+      state.claim.incumbent = senderOf('me')
       time.hot(settled).subscribe(() => {
-        state.claim.holder = undefined
+        state.claim.incumbent = undefined
       })
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { x: 'ab' })
     }))

@@ -67,9 +67,9 @@ describe('a rumor', () => {
       const settled = '-----s-----'
       const pushed = ' ------a-a-a'
       const { state, spread$ } = node(time)
-      state.claim.holder = senderOf('me')
+      state.claim.incumbent = senderOf('me')
       time.hot(settled).subscribe(() => {
-        state.claim.holder = undefined
+        state.claim.incumbent = undefined
       })
       time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))

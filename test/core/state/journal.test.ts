@@ -1,26 +1,26 @@
-import type { Diagnostic } from '../../../src/core/state/events.js'
+import type { CoreDiagnostic } from '../../../src/core/state/events.js'
 import { Journal } from '../../../src/core/state/journal.js'
 import { at } from '../support/settings.js'
 
-const refused = (address: string, detail: string): Diagnostic => ({
+const refused = (address: string, detail: string): CoreDiagnostic => ({
   kind: 'refused-message',
   message: `${address}: ${detail}`,
   address,
 })
-const unsent = (address: string, detail: string): Diagnostic => ({
+const unsent = (address: string, detail: string): CoreDiagnostic => ({
   kind: 'transport',
   message: `nothing could be sent to ${address}: ${detail}`,
   address,
 })
 
-const dropped = (address: string, detail: string): Diagnostic => ({
+const dropped = (address: string, detail: string): CoreDiagnostic => ({
   kind: 'transport',
   message: `${address}: ${detail}`,
   address,
 })
 
 /** Which of these diagnostics are reported if they come a second apart. */
-const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: string): boolean[] => {
+const admitted = (diagnostics: readonly CoreDiagnostic[], stepMs = 1000, about?: string): boolean[] => {
   const now = { ...at(0) }
   const journal = new Journal(now)
   return diagnostics.map((diagnostic, i) => {
@@ -37,7 +37,7 @@ test('the journal tells of changed peers once, after the other effects of a step
 })
 
 describe('a lasting problem is reported once a minute', () => {
-  it.each<[string, readonly Diagnostic[], readonly boolean[]]>([
+  it.each<[string, readonly CoreDiagnostic[], readonly boolean[]]>([
     [
       'for a sender that repeats an error over new connections',
       [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41001', 'not JSON')],

@@ -1,7 +1,7 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
-import { Deadlines } from '../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../src/core/state/maps/versioned-map.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'
@@ -69,7 +69,7 @@ export const replicaOf = (...deltas: readonly Delta[]): Replica => {
   const replica = new Replica(
     deltas[0] ?? delta(),
     { settings: testSettings, sizes: jsonSizes, now: at(0) },
-    new Deadlines(),
+    new ExpiryDeadlines(),
   )
   for (const each of deltas) replica.apply(each, Infinity, 0)
   return replica

@@ -4,7 +4,13 @@ import { filterMap } from '../../../src/core/lib/operators.js'
 import type { Random } from '../../../src/core/lib/random.js'
 import { GossipNode } from '../../../src/core/node.js'
 import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
-import { type Answer, askThrough, exchangeOver, type Outcome, type Request } from '../../../src/core/rounds/exchange.js'
+import {
+  type ExchangeAnswer,
+  askThrough,
+  exchangeOver,
+  type Outcome,
+  type Request,
+} from '../../../src/core/rounds/exchange.js'
 import type { Effect } from '../../../src/core/state/journal.js'
 import type * as Wire from '../../../src/core/state/messages/message.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
@@ -59,7 +65,7 @@ export const requestTo = (peer: Replica): Request => ({
 })
 
 /** The letters with which a marble draws the answer of a host. */
-const answersOf = (host: string): Record<string, Answer> => ({
+const answersOf = (host: string): Record<string, ExchangeAnswer> => ({
   r: { kind: 'replied', ...reply(host) },
   j: { kind: 'replied', ...reply(host, { isJoining: true }) },
   o: { kind: 'replied', ...reply('other') },
@@ -88,7 +94,7 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
     receive: (marbles: string, arrivals: Record<string, Arrival>) =>
       incomingDeltas(hot(marbles, arrivals), state).pipe(share()),
     /** Real exchanges, in which a host answers as its marble says. Other hosts are silent. `asked$` has the host of each. */
-    network: (marbles: Record<string, string> = {}, more: Record<string, Answer> = {}) => {
+    network: (marbles: Record<string, string> = {}, more: Record<string, ExchangeAnswer> = {}) => {
       const requests = new Subject<Request>()
       const outcomes$ = new Subject<Outcome>()
       const answer$ = ({ to: { host } }: Request) => cold(marbles[host] ?? '', { ...answersOf(host), ...more })

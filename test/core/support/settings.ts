@@ -1,4 +1,4 @@
-import type { NodeTime } from '../../../src/core/lib/clock.js'
+import type { NodeInstant } from '../../../src/core/lib/clock.js'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../../src/api/options/parse.js'
 import type { Settings } from '../../../src/core/state/settings.js'
@@ -6,7 +6,7 @@ import type { Settings } from '../../../src/core/state/settings.js'
 /** The wall clock when every test's monotonic clock stands at 0. */
 export const wallStartMs = 1_700_000_000_000
 
-export const at = (monotonicMs: number): NodeTime => ({
+export const at = (monotonicMs: number): NodeInstant => ({
   monotonicMs,
   awakeMs: monotonicMs,
   wallMs: wallStartMs + monotonicMs,

@@ -1,6 +1,6 @@
 import type { SchedulerLike } from 'rxjs'
 import { mergeDelta } from '../../../src/core/replication/merge.js'
-import type { Diagnostic } from '../../../src/core/state/events.js'
+import type { CoreDiagnostic } from '../../../src/core/state/events.js'
 import type { Delta } from '../../../src/core/state/messages/message.js'
 import { initialState, type NodeState } from '../../../src/core/state/node-state.js'
 import type { Replica } from '../../../src/core/state/peers/replica.js'
@@ -33,5 +33,5 @@ export const meet = (state: NodeState, name: string, parts: Partial<Delta> = {})
 }
 
 /** Removes the effects from the journal, and returns the diagnostics among them. */
-export const takeDiagnostics = ({ journal }: NodeState): Diagnostic<string>[] =>
+export const takeDiagnostics = ({ journal }: NodeState): CoreDiagnostic<string>[] =>
   journal.take().flatMap((effect) => (effect.kind === 'diagnostic' ? [effect.diagnostic] : []))

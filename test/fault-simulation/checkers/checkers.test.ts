@@ -1,5 +1,5 @@
 import type { GossipNode } from '../../../src/core/node.js'
-import type { Update } from '../../../src/core/state/events.js'
+import type { JsonUpdate } from '../../../src/core/state/events.js'
 import type { Effect } from '../../../src/core/state/journal.js'
 import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
@@ -36,7 +36,7 @@ const held = (name = 'a', ...entries: ReturnType<typeof entry>[]) => {
   return { node, first, replica: node.peers.get('b')! }
 }
 
-const update = (kind: Update['kind'], version: number, more: Partial<Update> = {}): Effect => {
+const update = (kind: JsonUpdate['kind'], version: number, more: Partial<JsonUpdate> = {}): Effect => {
   const value = kind === 'set' ? `k${version}` : undefined
   const what = { peer: 'b', key: 'k', kind, version, value, previous: undefined, expiresAt: undefined }
   return { kind: 'update', update: { ...what, ...more } }

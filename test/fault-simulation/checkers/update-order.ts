@@ -1,4 +1,4 @@
-import type { Update } from '../../../src/core/state/events.js'
+import type { JsonUpdate } from '../../../src/core/state/events.js'
 import type { Entry } from '../../../src/core/state/maps/entry.js'
 import { type Checker, peersOf, PerPeer } from './step.js'
 
@@ -44,7 +44,7 @@ export const updatesInOrder = (): Checker => {
   }
 }
 
-const take = (fold: Fold, { kind, key, version, value, previous }: Update): string | undefined => {
+const take = (fold: Fold, { kind, key, version, value, previous }: JsonUpdate): string | undefined => {
   const held = fold.shown.get(key)
   const what = `${kind} v${version} after v${fold.last}`
   if ((held === undefined) !== (previous === undefined) || (held && held.value !== JSON.stringify(previous))) {

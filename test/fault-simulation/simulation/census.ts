@@ -1,7 +1,7 @@
 import type { Generation } from '../../../src/core/state/generation.js'
 import type { Resync } from '../../../src/core/state/maps/resync.js'
 import { PerPeer, type Step } from '../checkers/step.js'
-import type { Traffic } from '../../../src/testing/link.js'
+import type { NetworkTraffic } from '../../../src/testing/link.js'
 import { mixedOptions } from './mixed.js'
 import type { Fault, FaultSimulation } from './simulation.js'
 
@@ -58,7 +58,7 @@ export class Counter {
     add(this.census, { 'write refused': writes })
   }
 
-  traffic({ lost, queued, cutOff, messages, bytes }: Traffic): void {
+  traffic({ lost, queued, cutOff, messages, bytes }: NetworkTraffic): void {
     add(this.census, { lost, queued, 'cut off': cutOff, messages, bytes })
   }
 

@@ -3,7 +3,7 @@ import { BehaviorSubject, interval, throwError } from 'rxjs'
 import type { GossipOptions } from '../../../src/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
-import type { SimulatedNetwork } from '../../../src/testing/index.js'
+import type { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 
 const minutes = 60

@@ -3,9 +3,10 @@ import { EventEmitter } from 'node:events'
 import { Transport } from 'engine.io-client'
 import type { Gossip } from 'grapevine-rx'
 import { type AdapterOptions, createAdapter } from 'grapevine-rx/socket.io'
-import type { NodeTime, SimulatedCluster } from 'grapevine-rx/testing'
+import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { Server, type ServerOptions } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
+import type { NodeTime } from '../../../src/testing/node-time.js'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface SiteOptions extends AdapterOptions {

@@ -16,7 +16,7 @@ import {
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
-import { Records } from '../../../src/network/security/records.js'
+import { RecordLayer } from '../../../src/network/security/records.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
 import { Tls } from '../../../src/network/transport/tcp/tls.js'
 import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
@@ -333,7 +333,7 @@ describe('if two members cannot dial each other', () => {
     async (_, hasCertificates) => {
       const { b, redial } = await startCut(hasCertificates)
       const { ask, channel, drains } = await redial()
-      const unwrap = jest.spyOn(Records.prototype, 'unwrap')
+      const unwrap = jest.spyOn(RecordLayer.prototype, 'unwrap')
       expect(await ask('secret'.padEnd(maxFrameBytes))).toHaveLength(maxFrameBytes)
       // Each end reads the frame once. The channels to and from the relay would make it four more times.
       expect(unwrap.mock.results.filter(({ value }) => (value as Buffer).includes('secret'))).toHaveLength(2)

@@ -1,13 +1,14 @@
 import { maxHandshakeBytes } from '../../../src/network/channels/channel.js'
-import { readRefusal, recordOverheadBytes, Records, refusalRecord } from '../../../src/network/security/records.js'
+import { readRefusal, recordOverheadBytes, RecordLayer, refusalRecord } from '../../../src/network/security/records.js'
 import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
 
 const key = readKey(generateKey())!
 const frame = Buffer.from('a secret')
 const forged = 'changed, repeated or left out'
 
-const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([key]), 'channel', role === 'dialler')
-const nextRecord = (sender: Records): Buffer => Buffer.concat(sender.wrap(frame))
+const end = (role: 'dialler' | 'acceptor'): RecordLayer =>
+  new RecordLayer(new Keyring([key]), 'channel', role === 'dialler')
+const nextRecord = (sender: RecordLayer): Buffer => Buffer.concat(sender.wrap(frame))
 
 const connected = () => {
   const dialler = end('dialler')
@@ -74,7 +75,7 @@ test('a salt has 128 bits, and a shorter one is refused', () => {
 
 test('gossip refuses the records of a channel', () => {
   const dialler = end('dialler')
-  const acceptor = new Records(new Keyring([key]), 'gossip', false)
+  const acceptor = new RecordLayer(new Keyring([key]), 'gossip', false)
   dialler.readSalt(acceptor.saltRecord)
   acceptor.readSalt(dialler.saltRecord)
   expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)
@@ -95,8 +96,8 @@ test('each kind of invalid record is refused with its own explanation', () => {
 })
 
 test('ends without keys exchange plain records, which an end with a key refuses', () => {
-  const open = new Records(undefined, 'channel', true)
-  for (const receiver of [open, new Records(new Keyring([key, 'plain']), 'channel', false)]) {
+  const open = new RecordLayer(undefined, 'channel', true)
+  for (const receiver of [open, new RecordLayer(new Keyring([key, 'plain']), 'channel', false)]) {
     expect(receiver.unwrap(nextRecord(open))).toEqual(frame)
   }
   expect(() => end('acceptor').unwrap(nextRecord(open))).toThrow(

@@ -1,5 +1,5 @@
 import { Socket } from 'node:net'
-import { Connection } from '../../../src/network/transport/tcp/connection.js'
+import { TcpConnection } from '../../../src/network/transport/tcp/connection.js'
 import { Watchdog } from '../../../src/network/transport/tcp/timeouts.js'
 import { GossipConnection } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
@@ -22,10 +22,10 @@ const newcomer = () => {
     ended: jest.fn(),
   }
   const options = { ...nssocketDefaults, stallTimeoutMs: 100 }
-  const watched: Connection[] = []
+  const watched: TcpConnection[] = []
   const limits = new InboundLimits(options, (_, kind, detail) => void events.problem(kind, detail))
   const context = { options, limits, report: events.problem, watchdog: new Watchdog(watched) }
-  const connection = new Connection({ tcp: socket, stream: socket, remote: '10.0.0.1:1' }, context)
+  const connection = new TcpConnection({ tcp: socket, stream: socket, remote: '10.0.0.1:1' }, context)
   const { handler } = new GossipConnection(connection, testSessions(), events.received)
   connection.use({ ...handler, idleTimeoutMs: 1000, ended: events.ended })
   limits.add(socket)

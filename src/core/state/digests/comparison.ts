@@ -84,7 +84,7 @@ export const isStatusNewer = (peer: PeerState, row: DigestRow): boolean =>
  * This happens after its clock went back, or after its machine was restored from a snapshot. This node no longer gossips the old
  * generation, but remembers it and would ignore the current one. The delta makes the initiator raise its generation.
  *
- * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it (`takeovers`).
+ * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it (`incumbentChecks`).
  */
 export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: PeerTable): Delta | undefined => {
   const { name, generation } = sender

@@ -7,7 +7,7 @@ import type { Sizes } from '../messages/codec.js'
 import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
 import type { MissingDelta } from './comparison.js'
 
-type Packing = Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>
+type DeltaPacking = Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>
 
 /**
  * Packs missing deltas into `budget` bytes in Scuttlebutt's *scuttle-depth* order: the peer with the most missing writes comes first
@@ -19,7 +19,7 @@ type Packing = Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>
  * - Some messages are packed in random order. The receiver may have no capacity for the peer that always comes first, and would get no
  *   other.
  */
-export const packDepthFirst = (missing: readonly MissingDelta[], budget: number, state: Packing): Delta[] => {
+export const packDepthFirst = (missing: readonly MissingDelta[], budget: number, state: DeltaPacking): Delta[] => {
   const depthOf = ({ peer, fromVersion }: MissingDelta): number => peer.entries.depthSince(fromVersion)
   const deepestFirst = missing.toSorted((a, b) => depthOf(b) - depthOf(a))
   const deltas = packInOrder(deepestFirst, budget, state, maxExchangedBytes)
@@ -32,7 +32,7 @@ export const packDepthFirst = (missing: readonly MissingDelta[], budget: number,
 export const packInOrder = (
   missing: readonly MissingDelta[],
   budget: number,
-  { sizes, now, settings }: Packing,
+  { sizes, now, settings }: DeltaPacking,
   maxDeltaBytes = Infinity,
 ): Delta[] => {
   const introductionBytes = ({ isUnknownPeer, peer }: MissingDelta): number =>

@@ -39,13 +39,13 @@ export const entryBytesOf = (deltas: readonly Delta[]): number => {
   return sum
 }
 
-export interface Change extends Omit<Entry, 'bytes'> {
+export interface EntryChange extends Omit<Entry, 'bytes'> {
   /** The value before the change; `undefined` if there was none. */
   readonly previous: Json | undefined
 }
 
 /** The change when `after` replaces `before`; `undefined` if subscribers see no difference. */
-export const changeBetween = (before: Entry | undefined, after: Entry): Change | undefined => {
+export const changeBetween = (before: Entry | undefined, after: Entry): EntryChange | undefined => {
   const previous = before?.kind === 'set' ? before : undefined
   if (after.kind !== 'set' && previous === undefined) return undefined
   if (after.kind === 'set' && previous?.version === after.version) return undefined
@@ -64,7 +64,7 @@ const noRows = new DataView(new ArrayBuffer(0))
  * Entries by ascending version. An erased entry leaves a hole, so that the others keep their index.
  *
  * Most entries of a large map are values that never expire. The log stores those without an object, in 28 bytes instead of 80, and `at`
- * makes a new object each time. Other entries keep their object, because `Deadlines` or `TombstoneQueue` refers to it anyway.
+ * makes a new object each time. Other entries keep their object, because `ExpiryDeadlines` or `TombstoneQueue` refers to it anyway.
  */
 export class EntryLog {
   /** Two cells for each entry: its key and its value, or its object and `null`. A hole has `undefined` and `null`. */

@@ -1,7 +1,7 @@
 import type { Environment } from '../environment.js'
 import type { Delta } from '../messages/message.js'
 import { maxPostponedBytes } from '../tuning.js'
-import { type Change, changeBetween, type Entry, entryBytesOf, entryOf, expired } from './entry.js'
+import { type EntryChange, changeBetween, type Entry, entryBytesOf, entryOf, expired } from './entry.js'
 import type { PeerState } from './peer-state.js'
 import { VersionedMap } from './versioned-map.js'
 
@@ -116,18 +116,18 @@ export class Resync {
     visible: VersionedMap,
     visibleMax: number,
     { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
-  ): Generator<Change | undefined, void> {
+  ): Generator<EntryChange | undefined, void> {
     const { entries, gcVersion } = this
     const current = (entry: Entry): Entry => (entry.deadlineMs <= now.monotonicMs ? expired(entry, sizes) : entry)
 
     // Subscribers must not see a value again that was deleted or had expired, so an old version is never added.
-    const add = (copied: Entry): Change | undefined => {
+    const add = (copied: Entry): EntryChange | undefined => {
       const stored = current(copied)
       if (stored.version <= visibleMax || (stored.kind !== 'set' && stored.version <= gcVersion)) return undefined
       return changeBetween(visible.put(stored), stored)
     }
 
-    const check = (old: Entry): Change | undefined => {
+    const check = (old: Entry): EntryChange | undefined => {
       const { key, version, value } = old
       const copied = entries.get(key)
       if (old.kind === 'set' && copied !== undefined) {
@@ -144,7 +144,7 @@ export class Resync {
       return { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity }
     }
 
-    function* checkAll(): Generator<Change | undefined, void> {
+    function* checkAll(): Generator<EntryChange | undefined, void> {
       for (const old of visible) {
         if (old.version > visibleMax) return
         yield check(old)

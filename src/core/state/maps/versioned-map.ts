@@ -146,7 +146,7 @@ interface Deadline {
 }
 
 /** The entries that will expire, soonest first. An entry that is overwritten before is obsolete. */
-export class Deadlines {
+export class ExpiryDeadlines {
   readonly #heap = new LazyDeletionHeap<Deadline>((a, b) => a.entry.deadlineMs < b.entry.deadlineMs, isCurrent)
 
   newMap(owner: PeerName): VersionedMap {

@@ -2,7 +2,7 @@ import type { Address } from '../../lib/address.js'
 import type { Generation } from '../generation.js'
 import type { Json } from '../../lib/json.js'
 
-/** The stable name of a peer, by default its advertised `host:port`. It may be any text, so never use it as the key of an object. */
+/** The stable name of a peer, by default its advertised `host:port`. It may be any string, so never use it as the key of an object. */
 export type PeerName = string
 
 /** The status of a peer. `failed`: this node declared it failed. `left`: the peer said that it leaves. */

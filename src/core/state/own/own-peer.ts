@@ -3,14 +3,14 @@ import { type Json, jsonEqual } from '../../lib/json.js'
 import type { Generation } from '../generation.js'
 import { type Entry, expired } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
-import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { ExpiryDeadlines, VersionedMap } from '../maps/versioned-map.js'
 import type { PeerName, Status } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
 import type { Settings } from '../settings.js'
 import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
 
 /** A write of this node. Without a value it deletes the key. */
-export interface Write {
+export interface OwnWrite {
   readonly key: string
   readonly value: Json | undefined
   /** When the value expires, on the monotonic clock; `Infinity` for never. */
@@ -47,7 +47,7 @@ export class OwnPeer implements PeerState {
     readonly name: PeerName,
     public address: Address,
     public generation: Generation,
-    deadlines: Deadlines,
+    deadlines: ExpiryDeadlines,
     private readonly sizes: Sizes,
     settings: TombstoneSettings,
   ) {
@@ -56,7 +56,7 @@ export class OwnPeer implements PeerState {
   }
 
   /** Whether a write makes a difference to other nodes. One that expires always does, because it moves the deadline. */
-  wouldChange({ key, value, deadlineMs }: Write, nowMs: number): boolean {
+  wouldChange({ key, value, deadlineMs }: OwnWrite, nowMs: number): boolean {
     const current = this.entries.live(key, nowMs)
     if (value === undefined) return current !== undefined
     const neverExpires = deadlineMs === Infinity && current?.deadlineMs === Infinity
@@ -64,7 +64,7 @@ export class OwnPeer implements PeerState {
   }
 
   /** Publishes a write, and returns whether it took a version. If it expired while it waited, the value before it becomes a tombstone. */
-  write(write: Write, nowMs: number): boolean {
+  write(write: OwnWrite, nowMs: number): boolean {
     const { key, value, deadlineMs, bytes } = write
     const version = this.maxVersion + 1
     if (value !== undefined && deadlineMs > nowMs) {

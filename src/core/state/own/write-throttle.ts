@@ -4,7 +4,7 @@ import type { Pressure } from '../events.js'
 import { namespaceOf } from '../maps/peer-state.js'
 import { averageRounds } from '../tuning.js'
 import { LazyDeletionHeap } from '../../lib/heap.js'
-import type { OwnPeer, Write } from './own-peer.js'
+import type { OwnPeer, OwnWrite } from './own-peer.js'
 
 export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
 
@@ -47,7 +47,7 @@ export class WriteThrottle {
     return write.deadlineMs > nowMs ? write.value : undefined
   }
 
-  write(write: Write): void {
+  write(write: OwnWrite): void {
     const { own } = this
     const { now, journal } = this.environment
     const nowMs = now.monotonicMs
@@ -98,7 +98,7 @@ export class WriteThrottle {
   }
 
   /** Publishes a write at once, ahead of the writes that wait. */
-  publish(write: Write): void {
+  publish(write: OwnWrite): void {
     const { now, journal } = this.environment
     const hasExpired = write.deadlineMs <= now.monotonicMs
     const isSet = write.value !== undefined && !hasExpired
@@ -132,7 +132,7 @@ export class WriteThrottle {
     const { own } = this
     const { maxVersion } = own
     const [namespace, queue] = this.#queues.entries().next().value as [string | undefined, WriteQueue]
-    const write = queue.take() as Write
+    const write = queue.take() as OwnWrite
     this.#queues.delete(namespace)
     if (queue.size > 0) this.#queues.set(namespace, queue)
     this.publish(write)
@@ -154,7 +154,7 @@ export class WriteThrottle {
 const oldestOneIn = 4
 
 interface Slot {
-  write: Write
+  write: OwnWrite
   /** When the published value of the key expires. */
   readonly publishedUntilMs: number
 }
@@ -179,12 +179,12 @@ export class WriteQueue {
     return this.#slots.size
   }
 
-  get(key: string): Write | undefined {
+  get(key: string): OwnWrite | undefined {
     return this.#slots.get(key)?.write
   }
 
   /** Adds a write, or replaces the waiting one of the same key. `publishedUntilMs`: when the published value expires. */
-  put(write: Write, publishedUntilMs = Infinity): void {
+  put(write: OwnWrite, publishedUntilMs = Infinity): void {
     const waiting = this.#slots.get(write.key)
     if (waiting !== undefined) {
       waiting.write = write
@@ -199,7 +199,7 @@ export class WriteQueue {
     for (const slot of this.#slots.values()) slot.write = { ...slot.write, deadlineMs: slot.write.deadlineMs - byMs }
   }
 
-  take(): Write | undefined {
+  take(): OwnWrite | undefined {
     this.#taken += 1
     const expiring = this.#taken % oldestOneIn === 0 ? undefined : this.#expiring.firstCurrent()
     // An iterator that has reached the end would not see later slots.

@@ -2,7 +2,7 @@ import { formatAddress } from '../../lib/address.js'
 import { pickSome, type Random } from '../../lib/random.js'
 import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
-import type { Deadlines } from '../maps/versioned-map.js'
+import type { ExpiryDeadlines } from '../maps/versioned-map.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
@@ -41,7 +41,7 @@ export class PeerTable {
   constructor(
     private readonly environment: Environment,
     private readonly own: PeerState,
-    private readonly deadlines: Deadlines,
+    private readonly deadlines: ExpiryDeadlines,
   ) {
     this.forgotten = new ForgottenPeers(environment.settings)
   }

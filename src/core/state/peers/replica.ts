@@ -1,7 +1,7 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type Change, changeBetween, type Entry, expired } from '../maps/entry.js'
+import { type EntryChange, changeBetween, type Entry, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { appendDelta, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/phi.js'
@@ -9,13 +9,13 @@ import type { Address } from '../../lib/address.js'
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
-import type { Deadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { ExpiryDeadlines, VersionedMap } from '../maps/versioned-map.js'
 import { entriesPerTurn, maxDeclinedRounds } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
   /** The changes that subscribers see, by ascending version. */
-  readonly changes: readonly Change[]
+  readonly changes: readonly EntryChange[]
   readonly advanced: boolean
   readonly overKeyLimit: boolean
 }
@@ -69,12 +69,12 @@ export class Replica implements PeerState {
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
   outdatedUntilMs = -Infinity
-  #merge: Iterator<Change | undefined, void> | undefined
+  #merge: Iterator<EntryChange | undefined, void> | undefined
 
   constructor(
     first: Delta,
     private readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
-    private readonly deadlines: Deadlines,
+    private readonly deadlines: ExpiryDeadlines,
   ) {
     const { settings, now } = environment
     this.name = first.name
@@ -166,10 +166,10 @@ export class Replica implements PeerState {
   }
 
   /** Merges the next slice of a complete resync into the visible copy. The last slice ends the resync. */
-  mergeResync(): Change[] {
+  mergeResync(): EntryChange[] {
     const { resync } = this
     if (resync?.isDone !== true) return []
-    const changes: Change[] = []
+    const changes: EntryChange[] = []
     this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment)
     const steps = this.#merge
     for (let count = 0; count < entriesPerTurn; count++) {
@@ -197,7 +197,7 @@ export class Replica implements PeerState {
     this.#merge = undefined
   }
 
-  expire(entry: Entry): Change | undefined {
+  expire(entry: Entry): EntryChange | undefined {
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
     const { gcVersion } = this.resync?.isDone === true ? this.resync : this
@@ -223,7 +223,7 @@ export class Replica implements PeerState {
   #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
     const { gcVersion, maxVersion } = this
     this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
-    const changes: Change[] = []
+    const changes: EntryChange[] = []
     const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
       const change = changeBetween(before, after)
       if (change !== undefined) changes.push(change)

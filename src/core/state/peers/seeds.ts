@@ -15,13 +15,13 @@ const hurriedBackoffMs = 1000
 export const silentSeedMs = 10_000
 
 /** `closed`: the host refused the connection. `unreachable`: it failed in another way. `silent`: no other node replied. */
-export type Failure = 'closed' | 'unreachable' | 'silent'
+export type SeedFailure = 'closed' | 'unreachable' | 'silent'
 
 /** An address through which this node joins, and what the node found there. All times are awake times. */
 export class Seed {
   readonly address: Address
   /** The result of the last attempt. */
-  result: 'member' | 'joining' | Failure | undefined
+  result: 'member' | 'joining' | SeedFailure | undefined
   /** The member that answered there last. */
   member: PeerName | undefined
   askedMs = -Infinity
@@ -60,7 +60,7 @@ export class Seed {
     this.backoff.succeeded()
   }
 
-  failed(result: Failure): void {
+  failed(result: SeedFailure): void {
     if (this.askedMs === -Infinity) return // the exchange was with the peer at that address
     this.result = result
     this.failedMs = this.askedMs

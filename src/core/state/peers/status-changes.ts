@@ -2,7 +2,7 @@ import { wallTimeOf } from '../../lib/clock.js'
 import type { Environment } from '../environment.js'
 import type { MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
-import type { Change } from '../maps/entry.js'
+import type { EntryChange } from '../maps/entry.js'
 import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
@@ -17,7 +17,7 @@ const emitMembership = (
 ): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs } })
 
 /** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
-export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly Change[]): void => {
+export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly EntryChange[]): void => {
   if (!replica.announced) return
   const peer = replica.name
   for (const { key, kind, value: written, previous, version, deadlineMs } of changes) {

@@ -4,7 +4,7 @@ import { formatAddress, parseAddress } from '../../../core/lib/address.js'
 import { pickOne } from '../../../core/lib/random.js'
 import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
-import type { Connection, Handler } from '../../../network/transport/tcp/connection.js'
+import type { TcpConnection, ConnectionHandler } from '../../../network/transport/tcp/connection.js'
 import { boundPorts, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
 import { decode, encode, linePrefix, types } from './messages.js'
 import type { LegacyNode } from './node.js'
@@ -114,7 +114,7 @@ export class Legacy {
   }
 
   /** Either end of an exchange answers each message, and closes after the last. The connection reports an invalid line. */
-  #handlerOf(connection: Connection): Handler {
+  #handlerOf(connection: TcpConnection): ConnectionHandler {
     const received = (line: Buffer): void => {
       if (!this.#isOn) return connection.destroy()
       const message = decode(line.toString())

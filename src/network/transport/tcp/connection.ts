@@ -18,7 +18,7 @@ export interface Established {
 }
 
 /** One protocol's side of a connection. */
-export interface Handler {
+export interface ConnectionHandler {
   readonly maxFrameBytes: number
   /** The connection closes if the peer leaves more bytes unread. The default is the transport's option. */
   readonly maxQueuedBytes?: number
@@ -61,9 +61,9 @@ const disconnectCodes: readonly unknown[] = ['ECONNRESET', 'EPIPE', 'ETIMEDOUT']
  * It is first `open`, then `ending`, then `gone`. While it is ending it sends what is queued, and still receives unless it
  * is muted.
  */
-export class Connection {
+export class TcpConnection {
   readonly #reader = new FrameReader(0)
-  #handler: Handler = { maxFrameBytes: 0, idleTimeoutMs: Infinity, received: () => undefined }
+  #handler: ConnectionHandler = { maxFrameBytes: 0, idleTimeoutMs: Infinity, received: () => undefined }
   #stage: 'open' | 'ending' | 'gone' = 'open'
   #isMuted = false
   /** Whether something was sent since the other end was last heard. */
@@ -94,7 +94,7 @@ export class Connection {
     return this.#stage === 'open'
   }
 
-  use(handler: Handler): void {
+  use(handler: ConnectionHandler): void {
     this.#handler = handler
     this.#reader.maxBytes = handler.maxFrameBytes
     if (this.#stage === 'open') this.#dueIn(handler.idleTimeoutMs)

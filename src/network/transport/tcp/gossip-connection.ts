@@ -6,7 +6,7 @@ import type { Message } from '../../../core/state/messages/message.js'
 import { asBuffer } from '../../../lib/as-buffer.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
-import type { Connection, Handler } from './connection.js'
+import type { TcpConnection, ConnectionHandler } from './connection.js'
 import { isBinary } from './frame.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
@@ -43,17 +43,17 @@ const bytesPerTurn = 65_536
 
 /** Gossip over one connection. An `NsSocket` sends and receives each frame of its session. */
 export class GossipConnection {
-  readonly handler: Handler
+  readonly handler: ConnectionHandler
   readonly #session: Session
   #bytesSincePause = 0
 
   constructor(
-    readonly connection: Connection,
+    readonly connection: TcpConnection,
     sessions: Sessions,
     private readonly emit: (received: Received) => void,
     dialled?: Address,
   ) {
-    // nssocket sees only complete lines within the size limit. Errors and closing stay with `Connection`.
+    // nssocket sees only complete lines within the size limit. Errors and closing stay with `TcpConnection`.
     const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => connection.write(line) })
     const lines = new nssocket.NsSocket(socket, nssocketOptions)
     this.#session = sessions.open({

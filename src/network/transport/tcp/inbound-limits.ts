@@ -14,7 +14,10 @@ const maxUnprovenBytes = 8 * 1024 * 1024
 /** The same for proven connections. It matters on a node without keys, where anybody can send a valid message. */
 const maxProvenBytes = 256 * 1024 * 1024
 
-type Limits = Pick<NssocketTransportOptions, 'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'>
+type InboundLimitOptions = Pick<
+  NssocketTransportOptions,
+  'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'
+>
 
 interface Inbound {
   readonly socket: Socket
@@ -49,7 +52,7 @@ export class InboundLimits {
 
   /** @param dropped Is called for each socket that these limits close. */
   constructor(
-    private readonly limits: Limits,
+    private readonly limits: InboundLimitOptions,
     private readonly dropped?: (address: string, kind: TransportProblem['kind'], detail: string) => void,
   ) {}
 

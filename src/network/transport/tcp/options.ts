@@ -20,7 +20,11 @@ export interface NssocketTransportOptions {
    * message. Raise it for slow links. Default 10000.
    */
   readonly stallTimeoutMs: number
-  /** How long a closing connection may take to send its queued messages. Default 1000. */
+  /**
+   * How long a closing connection may take to send its queued messages. Default 1000.
+   *
+   * @internal
+   */
   readonly lingerMs: number
   /**
    * How many authenticated connections that peers opened may exist at once, for gossip and messages together. At the limit the oldest
@@ -44,7 +48,11 @@ export interface NssocketTransportOptions {
   readonly maxQueuedBytes: number
   /** Resolves a host name for each new connection. The default is the system's resolver. While lookups fail, the last addresses stay in use. */
   readonly lookup: Lookup
-  /** Picks among a name's addresses. */
+  /**
+   * Picks among a name's addresses.
+   *
+   * @internal
+   */
   readonly random: Random
 }
 

@@ -8,7 +8,7 @@ import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
 import type { TransportProblem } from '../transport.js'
-import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
+import { TcpConnection, type ConnectionContext, type Established, type ConnectionHandler } from './connection.js'
 import { dial, type DialFailure } from './dial.js'
 import { isBinary } from './frame.js'
 import { HostNames } from './host-names.js'
@@ -18,11 +18,11 @@ import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
 import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
-export interface Protocol {
+export interface PortProtocol {
   readonly maxFirstFrameBytes: number
   readonly matches: (firstFrame: Buffer) => boolean
   /** The handler receives the first frame, too. */
-  readonly accept: (connection: Connection) => Handler
+  readonly accept: (connection: TcpConnection) => ConnectionHandler
 }
 
 /** The outcome of `dial`. It never comes in the same turn. */
@@ -30,7 +30,7 @@ export interface DialEvents {
   /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
   readonly securing?: (() => void) | undefined
   /** Must give the connection its handler. */
-  readonly connected: (connection: Connection) => void
+  readonly connected: (connection: TcpConnection) => void
   readonly failed: (failure: DialFailure) => void
 }
 
@@ -47,12 +47,12 @@ export const boundPorts = new WeakMap<Address, TcpPort>()
  * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
  */
 export class TcpPort implements ConnectionContext {
-  readonly #connections = new Set<Connection>()
+  readonly #connections = new Set<TcpConnection>()
   readonly watchdog = new Watchdog(this.#connections)
   readonly limits: InboundLimits
   readonly names: HostNames
   readonly #dials = new Set<AbortController>()
-  #protocols: readonly Protocol[] = []
+  #protocols: readonly PortProtocol[] = []
   readonly #server = createServer({ noDelay: true }, (socket) => this.#secure(socket))
   #binding: Promise<unknown> = Promise.resolve()
   #stage: 'open' | 'closing' | 'closed' = 'open'
@@ -77,7 +77,7 @@ export class TcpPort implements ConnectionContext {
   }
 
   /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
-  serve(protocol: Protocol): () => void {
+  serve(protocol: PortProtocol): () => void {
     this.#protocols = [protocol, ...this.#protocols]
     return () => {
       this.#protocols = this.#protocols.filter((other) => other !== protocol)
@@ -178,7 +178,7 @@ export class TcpPort implements ConnectionContext {
     )
   }
 
-  #choose(connection: Connection, firstFrame: Buffer): void {
+  #choose(connection: TcpConnection, firstFrame: Buffer): void {
     const handler = this.#protocols.find(({ matches }) => matches(firstFrame))?.accept(connection)
     if (handler !== undefined) {
       connection.use(handler)
@@ -189,8 +189,8 @@ export class TcpPort implements ConnectionContext {
     else connection.drop('socket-error', 'a line of text, and this node does not gossip over TCP')
   }
 
-  #add(socket: Established, start: (connection: Connection) => void): void {
-    const connection = new Connection(socket, this)
+  #add(socket: Established, start: (connection: TcpConnection) => void): void {
+    const connection = new TcpConnection(socket, this)
     this.#connections.add(connection)
     socket.stream.on('close', () => {
       this.#connections.delete(connection)

@@ -11,7 +11,7 @@ import { GossipConnection, maxLineBytes } from './gossip-connection.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Tls, type TlsCredentials } from './tls.js'
 import { TcpPort } from './tcp-port.js'
-import type { Connection } from './connection.js'
+import type { TcpConnection } from './connection.js'
 import type { DialFailure } from './dial.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */
@@ -154,7 +154,7 @@ class Pool {
     return true
   }
 
-  #connected(outbound: Outbound, connection: Connection, to: Address): void {
+  #connected(outbound: Outbound, connection: TcpConnection, to: Address): void {
     const emit = (received: Received): void => {
       this.emit(received)
       // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import type { Entry } from '../../../../src/core/state/maps/entry.js'
 
 setFlagsFromString('--expose-gc')
@@ -16,19 +16,19 @@ const entry = (version: number, key: string, deadlineMs: number): Entry => ({
   bytes: 1,
 })
 
-const dueAt = (deadlines: Deadlines, nowMs: number, maxCount = Infinity): number[] =>
+const dueAt = (deadlines: ExpiryDeadlines, nowMs: number, maxCount = Infinity): number[] =>
   deadlines.takeDue(nowMs, maxCount).map(({ entry }) => entry.version)
 
 describe('deadlines', () => {
   it('ignore entries that never expire', () => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     deadlines.newMap('p').put(entry(1, 'a', Infinity))
     expect(deadlines.earliestMs).toBe(Infinity)
     expect(dueAt(deadlines, 1e12)).toEqual([])
   })
 
   it('return each expired entry once, soonest first', () => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [entry(1, 'a', 30), entry(2, 'b', 10), entry(3, 'c', 20)]) map.put(each)
     expect(deadlines.earliestMs).toBe(10)
@@ -39,7 +39,7 @@ describe('deadlines', () => {
   })
 
   it('skip entries that were overwritten', () => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [entry(1, 'a', 10), entry(2, 'a', 50)]) map.put(each)
     expect(dueAt(deadlines, 20)).toEqual([])
@@ -47,7 +47,7 @@ describe('deadlines', () => {
   })
 
   it('take a limited number of entries, also of a map that is gone', () => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) map.put(each)
     expect(dueAt(deadlines, 10, 2)).toEqual([1, 2])
@@ -56,7 +56,7 @@ describe('deadlines', () => {
   })
 
   it('release most overwritten entries, even after 20,000 others have expired [slow]', async () => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     const map = deadlines.newMap('p')
     const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
       const each = entry(version, key, deadlineMs)
@@ -77,7 +77,7 @@ describe('deadlines', () => {
     const writes = fc.array(fc.tuple(fc.nat(9), fc.nat(1000)), { minLength: 2000, maxLength: 3000 })
     fc.assert(
       fc.property(writes, fc.nat(1000), (all, nowMs) => {
-        const deadlines = new Deadlines()
+        const deadlines = new ExpiryDeadlines()
         const map = deadlines.newMap('p')
         all.forEach(([key, deadlineMs], i) => {
           const written = entry(i + 1, `k${key}`, deadlineMs)

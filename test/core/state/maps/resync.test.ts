@@ -1,6 +1,6 @@
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
-import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import { Replica } from '../../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'
@@ -164,7 +164,7 @@ describe('a resync', () => {
 describe('the end of a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
-    const deadlines = new Deadlines()
+    const deadlines = new ExpiryDeadlines()
     const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) }, deadlines)
     replica.apply(delta({ entries: [expiring(visibleMs), set(4, 'd')] }), 100, 0)
     if (expiredBefore) replica.expire(replica.entries.get('k')!)
@@ -208,7 +208,11 @@ describe('the end of a resync', () => {
   })
 
   it('expires values whose time ran out during the resync', () => {
-    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(60) }, new Deadlines())
+    const replica = new Replica(
+      delta(),
+      { settings: testSettings, sizes: jsonSizes, now: at(60) },
+      new ExpiryDeadlines(),
+    )
     replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
     const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
     expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })

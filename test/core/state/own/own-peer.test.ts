@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Json } from '../../../../src/core/lib/json.js'
-import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
 import { OwnPeer, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
 import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { addressOf, liveMap } from '../../support/make.js'
@@ -11,7 +11,7 @@ const graceMs = 1000
 const settings = { tombstoneGraceMs: graceMs, roundIntervalMs: 10, maxKeysPerPeer: 200_000 }
 
 const make = (changed: Partial<TombstoneSettings> = {}) => {
-  const deadlines = new Deadlines()
+  const deadlines = new ExpiryDeadlines()
   const own = new OwnPeer('me', addressOf('me'), 1024, deadlines, jsonSizes, { ...settings, ...changed })
   const write = (key: string, value: Json, deadlineMs = Infinity, nowMs = 0) =>
     own.write({ key, value, deadlineMs, bytes: 10 }, nowMs) ? own.entries.get(key) : undefined

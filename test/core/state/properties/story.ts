@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import { missingDelta } from '../../../../src/core/state/digests/comparison.js'
 import { packDelta } from '../../../../src/core/state/digests/scuttle-depth.js'
 import type { Delta } from '../../../../src/core/state/messages/message.js'
-import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
-import type { Change } from '../../../../src/core/state/maps/entry.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import type { EntryChange } from '../../../../src/core/state/maps/entry.js'
 import { OwnPeer } from '../../../../src/core/state/own/own-peer.js'
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import type { Replica } from '../../../../src/core/state/peers/replica.js'
@@ -49,7 +49,7 @@ const deltaBytes = 500
 /** A replica, and the changes that its subscribers have seen. */
 export interface Copy {
   readonly replica: Replica
-  readonly changes: Change[]
+  readonly changes: EntryChange[]
 }
 
 /** An owner and three replicas. Their deltas are lost, repeated and reordered, as happens across several connections. */
@@ -128,7 +128,7 @@ export class Story {
 }
 
 const ownerOf = (startMs: number): OwnPeer =>
-  new OwnPeer('owner', addressOf('owner'), generationAt(startMs), new Deadlines(), jsonSizes, {
+  new OwnPeer('owner', addressOf('owner'), generationAt(startMs), new ExpiryDeadlines(), jsonSizes, {
     ...testSettings,
     tombstoneGraceMs: 300,
   })

@@ -10,7 +10,7 @@ const maxExtensionFactor = 5
  * Like `timer`, but waits longer if it fires late. The node is then overloaded, so the answer may only be waiting for the CPU, and a
  * further attempt would make it later still.
  */
-export const patientTimer$ = (delayMs: number, scheduler: SchedulerLike): Observable<unknown> =>
+export const loadAwareTimer$ = (delayMs: number, scheduler: SchedulerLike): Observable<unknown> =>
   defer(() => {
     const dueMs = scheduler.now() + delayMs
     const extension$ = (): Observable<unknown> => {
