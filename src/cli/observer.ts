@@ -6,7 +6,7 @@ import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
 import { EntityReport, lookUpService } from '../entities/inspection/entity-status.js'
-import { decodeAnnouncement, entitiesFormat, registrationPrefix, mayHold } from '../entities/cluster/registration.js'
+import { decodeRegistration, entitiesFormat, registrationPrefix, mayHold } from '../entities/cluster/registration.js'
 import {
   createGossip,
   type Gossip,
@@ -138,7 +138,7 @@ export class Observer {
       if (peer.status !== 'alive') continue
       for (const [key, value] of keys.scan(peer.name)) {
         const type = key.slice(registrationPrefix.length)
-        const isRegistered = key.startsWith(registrationPrefix) && mayHold(decodeAnnouncement(value))
+        const isRegistered = key.startsWith(registrationPrefix) && mayHold(decodeRegistration(value))
         if (isRegistered) hosts.set(type, [...(hosts.get(type) ?? []), peer])
       }
     }
@@ -148,7 +148,7 @@ export class Observer {
   /** Names both versions if a live process has these entities in another format. */
   explainOtherEntities(type: string): string | undefined {
     for (const { name } of this.entityHosts.get(type) ?? []) {
-      const registration = decodeAnnouncement(this.gossip.namespace('entities').value(name, registrationPrefix + type))
+      const registration = decodeRegistration(this.gossip.namespace('entities').value(name, registrationPrefix + type))
       if (registration.kind !== 'unreadable') continue
       const consequence = `this command cannot show the entities "${type}"`
       return entitiesFormat.explain({ subject: name, version: registration.version, consequence })

@@ -91,7 +91,7 @@ export class EntityNode {
     if (this.#subscriptions.closed) return
     const { placement, timeoutMs, scheduler } = this.context
     const handover$ = this.#handover$().pipe(takeUntil(timer(timeoutMs, scheduler)))
-    this.#subscriptions.add(placement.announceClosing$().subscribe())
+    this.#subscriptions.add(placement.publishClosing$().subscribe())
     this.#subscriptions.add(handover$.subscribe({ complete: () => this.#end() }))
   }
 
@@ -148,7 +148,7 @@ export class EntityNode {
    */
   #retire(): void {
     this.#backend.retire()
-    if (this.gossip.status !== 'stopped') this.context.placement.withdraw(this.#backend.deregistration)
+    if (this.gossip.status !== 'stopped') this.context.placement.deregister(this.#backend.deregistration)
   }
 
   #end(): void {

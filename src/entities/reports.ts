@@ -9,7 +9,7 @@ type Kind = Diagnostic['kind']
 
 const warningIntervalMs = 60_000
 
-/** The diagnostics of one type of entities. All shards tend to have the same problem, so one report covers many of them. */
+/** The diagnostics of one entity type. Many entities tend to have the same problem, so most reports are rate limited. */
 export class Reports {
   readonly #warnings = new RateLimiter({ intervalMs: warningIntervalMs })
 
@@ -42,12 +42,12 @@ export class Reports {
     return diagnostic.message
   }
 
-  /** Reports a result of `IncompatiblePeers`, each at most once a minute. */
+  /** Reports each incompatible peer at most once a minute. */
   noteIncompatiblePeer(report: Report): void {
     if (this.#warnings.tryAcquire(report.message, this.node.scheduler.now())) this.node.report(report)
   }
 
-  /** Reports a step that the release of a peer has added without a new version. That peer may repeat it without end. */
+  /** Reports an RPC that a peer's release has added or changed without raising the version of the format. */
   noteUnreadableRpc(peer: PeerName, name: string): void {
     const subject = `the RPC ${show(name)} of ${peer}`
     const consequence = `this process refuses it, and calls of the entities ${show(this.type)} may time out`

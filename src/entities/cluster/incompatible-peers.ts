@@ -4,37 +4,37 @@ import type { Gossip, Namespace, PeerName } from '../../index.js'
 import type { Format } from '../../lib/format.js'
 import { show } from '../../lib/show.js'
 import { endpointKey, messagesFormat, readEndpointRegistration } from '../../messages/delivery/registration.js'
-import { type Announcement, entitiesFormat } from './registration.js'
+import { type RegistrationStatus, entitiesFormat } from './registration.js'
 import { messagesNamespace } from './type-messages.js'
 
 /**
- * Recognizes the members that may hold entities of a type, and with which this process cannot share them. Taking such a member for
- * absent would let an entity exist twice, or begin again.
+ * Detects peers that host the same entity type with another format or backend. Ignoring such a peer would let an entity
+ * exist twice, or restart from its initial state.
  */
 export class IncompatiblePeers {
-  readonly #listings: Namespace
+  readonly #endpoints: Namespace
 
   constructor(
     gossip: Gossip,
     private readonly type: string,
     private readonly hasStore: boolean,
   ) {
-    this.#listings = gossip.namespace(`messages:${messagesNamespace}`)
+    this.#endpoints = gossip.namespace(`messages:${messagesNamespace}`)
   }
 
-  /** Emits when `diagnose` may have another result for the same announcement. */
+  /** Emits when `diagnose` may return another result for the same registration. */
   get changed$(): Observable<unknown> {
-    return this.#listings.values$(endpointKey)
+    return this.#endpoints.values$(endpointKey)
   }
 
-  /** Says why a member is an incompatible peer. `undefined` if it is none. */
-  diagnose(peer: PeerName, announcement: Announcement): Report | undefined {
-    if (announcement.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, announcement.version)
-    if (announcement.kind !== 'registration') return undefined
-    // Its voters could not answer, so a failover would go on without them after its quorum timeout.
-    const listing = readEndpointRegistration(this.#listings.value(peer, endpointKey))
-    if (listing?.isUnreadable) return this.#otherFormat(peer, messagesFormat, listing.format)
-    return announcement.registration.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
+  /** Returns the reason why a peer is incompatible, or `undefined` if it is compatible. */
+  diagnose(peer: PeerName, published: RegistrationStatus): Report | undefined {
+    if (published.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, published.version)
+    if (published.kind !== 'registration') return undefined
+    // Such a peer cannot answer RPCs, so a failover would continue without it after the quorum timeout.
+    const endpoint = readEndpointRegistration(this.#endpoints.value(peer, endpointKey))
+    if (endpoint?.isUnreadable) return this.#otherFormat(peer, messagesFormat, endpoint.format)
+    return published.registration.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
   }
 
   #otherFormat(peer: PeerName, format: Format, version: unknown): Report {
@@ -42,7 +42,7 @@ export class IncompatiblePeers {
     return format.diagnose({ subject: peer, version, consequence, peer, key: this.type })
   }
 
-  /** A store does not get the entities of a backup, nor the reverse. */
+  /** Entities do not migrate between backends. */
   #otherBackend(peer: PeerName): Report {
     const message =
       `the entities ${show(this.type)}: this process has them ${this.hasStore ? 'with' : 'without'} a store, unlike ${peer}; ` +

@@ -4,28 +4,29 @@ import type { Deregistration } from './registration.js'
 import { nameOf, type Process } from './replica-set.js'
 
 /** The last process that this node has met under a name. */
-interface Acquaintance {
+interface KnownMember {
   readonly process: Process
-  /** When it failed or left, by the scheduler. `undefined` unless that has happened since it was last live. */
+  /** When the process failed or left, by the scheduler. `undefined` while it is alive, and after a deregistration. */
   readonly downSinceMs?: number
   readonly deregistration?: Deregistration
 }
 
-const maxAcquaintances = 1024
+const maxMembers = 1024
 
 /**
- * Remembers the processes that may have held shards. One that is gone may have handed over to peers that this node does not know, and
- * the node forgets a member that has left sooner than a failover runs out of quorum timeout.
+ * Remembers the processes that may have hosted shards, because they may have handed those shards over to peers that
+ * this node does not know. The membership list is not enough: it drops a departed member before the quorum timeout
+ * ends.
  */
 export class MemberHistory {
-  readonly #byName = new BoundedMap<PeerName, Acquaintance>(maxAcquaintances)
+  readonly #byName = new BoundedMap<PeerName, KnownMember>(maxMembers)
 
   constructor(
     private readonly gossip: Gossip,
     private readonly time: Pick<Namespace, 'clock' | 'scheduler'>,
   ) {}
 
-  /** Notes a member with a registration. One that had left before this node met it does not count. */
+  /** Records a registered member, unless it had already left when this node first saw it. */
   noteRegistration({ name, status, since }: Peer, process: Process): void {
     const known = this.#byName.get(name)
     const isNewlyDown = known?.process === process ? known.downSinceMs === undefined : status === 'failed'
@@ -42,14 +43,14 @@ export class MemberHistory {
     if (known !== undefined) this.#byName.set(name, { process: known.process, deregistration })
   }
 
-  /** Whether a member has failed, left, or ended its entities. A member that this node has not heard of yet has not. */
+  /** Whether a member has failed, left or deregistered. This is false for a member that this node has never seen. */
   isGone(name: PeerName): boolean {
     const known = this.#byName.get(name)
     const status = this.gossip.members.get(name)?.status
     return status === undefined ? known !== undefined : status !== 'alive' || known?.deregistration !== undefined
   }
 
-  /** How long ago a process failed or left without a deregistration. It is 0 for each other process. */
+  /** How long ago a process failed or left without a deregistration. Returns 0 for any other process. */
   downForMs(process: Process): number {
     const known = this.#byName.get(nameOf(process))
     if (known?.process !== process || known.downSinceMs === undefined) return 0
@@ -67,7 +68,7 @@ export class MemberHistory {
     return this.#goneWhere(({ downSinceMs = -Infinity }) => downSinceMs > fromMs)
   }
 
-  #goneWhere(counts: (acquaintance: Acquaintance) => boolean): PeerName[] {
+  #goneWhere(counts: (member: KnownMember) => boolean): PeerName[] {
     return [...this.#byName].filter(([name, known]) => this.isGone(name) && counts(known)).map(([name]) => name)
   }
 }

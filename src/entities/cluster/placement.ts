@@ -22,9 +22,9 @@ import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
 import { rankedByScore } from '../../lib/hash.js'
 import { MemberHistory } from './member-history.js'
 import {
-  type Announcement,
-  decodeAnnouncement,
-  encodeAnnouncement,
+  type RegistrationStatus,
+  decodeRegistration,
+  encodeRegistration,
   type Deregistration,
   registrationPrefix,
   mayHold,
@@ -37,29 +37,24 @@ import {
   type Process,
   shardCount,
   type ReplicaSet,
-  replicaSetSize,
 } from './replica-set.js'
 import type { Settings } from '../settings.js'
 import { IncompatiblePeers } from './incompatible-peers.js'
+import { candidatesAmong, type LiveProcess, replicaSetAmong } from './candidates.js'
 
-/** A live process that may hold shards. */
-interface Live {
-  readonly process: Process
-  readonly zone: string
-  readonly isReady: boolean
-  readonly isEnding: boolean
-}
+/** The deregistration has a TTL, because the process may keep running after it closes this type. */
+const deregistrationTtlMs = 60_000
 
-/** A deregistration expires, because its node may stay. Its peers remember it. */
-const deregistrationLifeMs = 60_000
-
-/** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
+/**
+ * Assigns each shard a replica set by rendezvous hashing over this node's view of the cluster. Nodes may disagree for a
+ * while. That delays commands, but safety does not depend on it.
+ */
 export class Placement {
   /** Empty until the node knows the members. */
   self: Process = ''
-  /** The live processes that may hold shards, also those that start or end. */
+  /** The live registered processes, including those that are starting or leaving. */
   live: readonly Process[] = []
-  /** The processes that should hold shards. */
+  /** The live processes from which the replica sets are chosen. */
   candidates: readonly Process[] = []
   /** The members that may hold shards and have failed, and the peers that this node has not heard from yet. */
   missing: readonly PeerName[] = []
@@ -69,26 +64,26 @@ export class Placement {
   hasHeardPeers = false
   /** The live members with which this process cannot share entities. While there is one, no process is a candidate. */
   incompatiblePeers: readonly Report[] = []
-  /** Whether half of the members that may hold shards have failed, or more. */
+  /** Whether at least half of the members that may host shards have failed. */
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
   lacksZones = false
   /** The peers that this node has not heard from since its entities began. */
   #unheard: readonly PeerName[] = []
-  /** The members that this node knew by the time that it had heard from its peers. All others know this process from their start. */
+  /** The members that this node knew when `hasHeardPeers` became true. Later members know this process from their start. */
   #olderMembers: ReadonlySet<PeerName> = new Set()
-  readonly #acquaintances: MemberHistory
+  readonly #history: MemberHistory
   readonly #incompatiblePeers: IncompatiblePeers
   readonly #replicaSets = new BehaviorSubject<readonly ReplicaSet[]>([])
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
   readonly #key: string
   #isClosing = false
-  #isWithdrawn = false
+  #isDeregistered = false
 
   /** Emits when any of the properties may have changed. */
   readonly changed$ = this.#changed.asObservable()
-  /** Emits when a process is live again after so long that either side may have begun a branch. The replica sets have changed before. */
+  /** Emits after the replica sets have changed, if a process returns so late that either side may have begun a new branch. */
   readonly returned$ = this.#returned.asObservable()
 
   constructor(
@@ -98,22 +93,24 @@ export class Placement {
     private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'store'>,
   ) {
     this.#key = registrationPrefix + type
-    this.#acquaintances = new MemberHistory(gossip, keys)
+    this.#history = new MemberHistory(gossip, keys)
     this.#incompatiblePeers = new IncompatiblePeers(gossip, type, this.#hasStore)
   }
 
-  /** The members that may be cut off with a newer replica of any shard. None of them counts for longer than the quorum timeout. */
+  /** The members that may be cut off with a newer replica of any shard. A failed member counts until the quorum timeout. */
   get awaited(): readonly PeerName[] {
-    return [...this.#unheard, ...this.#acquaintances.lostWithin(this.settings.quorumTimeoutMs)]
+    return [...this.#unheard, ...this.#history.lostWithin(this.settings.quorumTimeoutMs)]
   }
 
   /**
-   * The members that may have a configuration of a shard for which this process has none. A younger member begins no shard without a
-   * promise of this process. So it counts only if it was in such a replica set, and members that keep joining delay no first failover.
+   * The members that may have a configuration of a shard for which this process has none.
+   *
+   * A member that joined later cannot create the shard without a promise from this process. So it counts only if it is
+   * among `promisedVoters`, and a stream of joining members does not delay the first failover.
    */
   mayKnow(shard: number, promisedVoters: ReadonlySet<PeerName>): readonly PeerName[] {
     const live = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name) || promisedVoters.has(name))
-    return [...new Set([...live, ...this.missing, ...this.#acquaintances.goneWith(shard)])]
+    return [...new Set([...live, ...this.missing, ...this.#history.goneWith(shard)])]
   }
 
   replicaSetOf(shard: number): ReplicaSet {
@@ -133,34 +130,35 @@ export class Placement {
     return this.replicaSetOf$(shard).pipe(map(ownerIn), distinctUntilChanged())
   }
 
-  /** Whether a member has failed, left, or ended its entities. */
+  /** Whether a member has failed, left or deregistered. */
   isGone(name: PeerName): boolean {
-    return this.#acquaintances.isGone(name)
+    return this.#history.isGone(name)
   }
 
   /** Publishes the registration of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
   follow$(): Observable<never> {
     this.self = newProcess(this.gossip.name)
-    // A process that starts among incompatible peers ends. Its registration would stop them until then.
+    // A process that starts among incompatible peers closes the type. Until then, its registration would block those
+    // peers.
     const published$ = this.#findIncompatiblePeers().length > 0 ? of(undefined) : this.#publish$()
     return published$.pipe(switchMap(() => this.#followMembers$()))
   }
 
-  /** Gives up the shards of this process, as a node that drains does. */
-  announceClosing$(): Observable<unknown> {
+  /** Asks the peers to take over the shards of this process, as they do when its node drains. */
+  publishClosing$(): Observable<unknown> {
     this.#isClosing = true
     return this.#publish$()
   }
 
-  /** Replaces the registration for good. */
-  withdraw(deregistration: Deregistration): void {
-    if (this.#isWithdrawn) return
-    this.#isWithdrawn = true
+  /** Replaces the registration. The process never registers again. */
+  deregister(deregistration: Deregistration): void {
+    if (this.#isDeregistered) return
+    this.#isDeregistered = true
     if (this.keys.get(this.#key) === undefined) return
     try {
-      this.keys.set(this.#key, encodeAnnouncement(deregistration), { ttlMs: deregistrationLifeMs })
+      this.keys.set(this.#key, encodeRegistration(deregistration), { ttlMs: deregistrationTtlMs })
     } catch {
-      // The node is full. Peers need a deregistration only for a shard that has had no failover yet.
+      // The node's state is full. Peers need a deregistration only for a shard that has had no failover yet.
       this.keys.delete(this.#key)
     }
   }
@@ -168,9 +166,9 @@ export class Placement {
   #publish$(): Observable<unknown> {
     return written$(this.keys, () => {
       const own = this.gossip.members.get(this.gossip.name)
-      if (this.#isWithdrawn || this.self === '' || own === undefined || !this.#hasRole(own)) return
+      if (this.#isDeregistered || this.self === '' || own === undefined || !this.#hasRole(own)) return
       const registration = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
-      this.keys.set(this.#key, encodeAnnouncement(registration))
+      this.keys.set(this.#key, encodeRegistration(registration))
     })
   }
 
@@ -188,7 +186,10 @@ export class Placement {
     return changes$.pipe(perform(({ unheard }) => this.#update(unheard)))
   }
 
-  /** After this, at least one of two processes that start together knows the other. An exchange alone gives up in a partition. */
+  /**
+   * Completes after a gossip exchange with the peer, or when the peer is gone. Of two processes that start together, at
+   * least one then knows the other. `exchange$` alone is not enough, because it gives up in a partition.
+   */
   #hearFrom$(peer: PeerName): Observable<unknown> {
     const { gossip, keys } = this
     const gone$ = gossip.members$.pipe(filter(() => gossip.members.get(peer)?.status !== 'alive'))
@@ -197,7 +198,7 @@ export class Placement {
   }
 
   #update(unheard: readonly PeerName[]): void {
-    const hasRegistration = (member: Peer): boolean => mayHold(this.#announcementOf(member))
+    const hasRegistration = (member: Peer): boolean => mayHold(this.#registrationOf(member))
     const members = [...this.gossip.members.values()].filter(
       (member) => hasRegistration(member) || this.#hasRole(member),
     )
@@ -211,12 +212,12 @@ export class Placement {
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasRegistration)
     this.missing = [...unheard, ...missing.map(({ name }) => name)]
-    // The update that reports the last peer as heard is the first one that has all of its members.
+    // This includes the update in which the last peer is heard, because that peer may have brought more members.
     if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
     this.hasHeardPeers = unheard.length === 0
     this.#unheard = unheard
     // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner.
-    const hasReturn = this.live.some((one) => this.#acquaintances.downForMs(one) >= this.settings.quorumTimeoutMs / 2)
+    const hasReturn = this.live.some((one) => this.#history.downForMs(one) >= this.settings.quorumTimeoutMs / 2)
     for (const member of this.gossip.members.values()) this.#remember(member)
     this.#place(this.incompatiblePeers.length > 0 ? [] : candidatesAmong(live))
     if (hasReturn) this.#returned.next()
@@ -232,61 +233,38 @@ export class Placement {
     return role === undefined ? !roles.includes(toolRole) : roles.includes(role)
   }
 
-  #announcementOf({ name }: Peer): Announcement {
-    return decodeAnnouncement(this.keys.value(name, this.#key))
+  #registrationOf({ name }: Peer): RegistrationStatus {
+    return decodeRegistration(this.keys.value(name, this.#key))
   }
 
   #findIncompatiblePeers(): Report[] {
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
-    return alive.flatMap((peer) => this.#incompatiblePeers.diagnose(peer.name, this.#announcementOf(peer)) ?? [])
+    return alive.flatMap((peer) => this.#incompatiblePeers.diagnose(peer.name, this.#registrationOf(peer)) ?? [])
   }
 
-  #asLive(member: Peer): Live | undefined {
+  #asLive(member: Peer): LiveProcess | undefined {
     const { name, zone, isReady, isDraining } = member
-    const announcement = this.#announcementOf(member)
-    if (announcement.kind !== 'registration' || this.incompatiblePeers.some(({ peer }) => peer === name))
-      return undefined
-    const { process, isClosing } = announcement.registration
+    const published = this.#registrationOf(member)
+    if (published.kind !== 'registration' || this.incompatiblePeers.some(({ peer }) => peer === name)) return undefined
+    const { process, isClosing } = published.registration
     return { process, zone, isReady, isEnding: isDraining || isClosing }
   }
 
   #remember(member: Peer): void {
-    const announcement = this.#announcementOf(member)
-    if (announcement.kind === 'registration')
-      this.#acquaintances.noteRegistration(member, announcement.registration.process)
-    if (announcement.kind === 'deregistration')
-      this.#acquaintances.noteDeregistration(member.name, announcement.deregistration)
+    const published = this.#registrationOf(member)
+    if (published.kind === 'registration') this.#history.noteRegistration(member, published.registration.process)
+    if (published.kind === 'deregistration') this.#history.noteDeregistration(member.name, published.deregistration)
   }
 
-  #place(candidates: readonly Live[]): void {
+  #place(candidates: readonly LiveProcess[]): void {
     const processes = candidates.map(({ process }) => process)
     if (isSameReplicaSet(processes, this.candidates)) return
     this.candidates = processes
     this.lacksZones = this.keys.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
     const byName = new Map(candidates.map((candidate) => [nameOf(candidate.process), candidate]))
     const names = [...byName.keys()]
-    const rankedFor = (shard: number): Live[] =>
+    const rankedFor = (shard: number): LiveProcess[] =>
       rankedByScore(`${this.type}/${shard}`, names).flatMap((name) => byName.get(name) ?? [])
     this.#replicaSets.next(Array.from({ length: shardCount }, (_, shard) => replicaSetAmong(rankedFor(shard))))
   }
-}
-
-/** A process that starts is better than no backup. While all processes end, one of them takes everything. */
-const candidatesAmong = (live: readonly Live[]): readonly Live[] => {
-  const staying = live.filter(({ isEnding }) => !isEnding)
-  if (staying.length === 0) return live.slice(0, 1)
-  const ready = staying.filter(({ isReady }) => isReady)
-  if (ready.length < 2) return staying
-  // It is also better than two voters in one zone. This node may see a process drain before it sees that the successor is ready.
-  const zones = new Set(ready.map(({ zone }) => zone))
-  const lacksZone = zones.size < replicaSetSize && zones.size < ready.length
-  return lacksZone ? staying.filter(({ isReady, zone }) => isReady || !zones.has(zone)) : ready
-}
-
-/** The first process of each zone comes before all others. So the voters are in different zones where there are enough. */
-const replicaSetAmong = (ranked: readonly Live[]): ReplicaSet => {
-  const firstByZone = new Map<string, Live>()
-  for (const candidate of ranked) if (!firstByZone.has(candidate.zone)) firstByZone.set(candidate.zone, candidate)
-  const preferred = new Set([...firstByZone.values(), ...ranked])
-  return [...preferred].slice(0, replicaSetSize).map(({ process }) => process)
 }

@@ -1,47 +1,48 @@
-/** What the processes of a type publish through gossip. docs/internals/protocol.md describes the format. */
+/** The gossip value by which a process offers to host an entity type. docs/internals/protocol.md describes the format. */
+import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
-import type { Process } from './replica-set.js'
+import { Process } from './replica-set.js'
+import { struct } from './rpcs.js'
 
-/** Covers the registrations, the topics with their steps, and the hashes that choose a shard and its replica set. */
+/** Covers the registrations, the topics and RPCs, and the hashes that choose a shard and its replica set. */
 export const entitiesFormat = new Format('entities', 1)
 
 /** The name of the type follows this prefix in the key of a registration. */
 export const registrationPrefix = 'process/'
 
-/** What each process that may hold shards publishes for a type. Each applies its own `role` to itself, so a deploy may change it. */
-export type Registration = { readonly process: Process; readonly isClosing: boolean; readonly hasStore: boolean }
+/** A process registers only if it has the `role` that its own options name, so a deploy can change that option. */
+const Registration = struct({ process: Process, isClosing: t.boolean, hasStore: t.boolean })
+export type Registration = t.TypeOf<typeof Registration>
 
-/** What a process publishes in place of its registration when its entities have ended. */
-export type Deregistration = {
-  /** The shards of which it knew that other processes vote on them. It has passed no other shard on. */
-  readonly sharedShards: readonly number[]
-}
+/** Replaces the registration when the process closes the type. */
+const Deregistration = struct({
+  /** The shards that had other voters, as far as this process knew. It cannot have handed over any other shard. */
+  sharedShards: t.readonlyArray(t.number),
+})
+export type Deregistration = t.TypeOf<typeof Deregistration>
 
-/** What the key of a registration says about a member. */
-export type Announcement =
+/** The decoded value of a member's registration key. */
+export type RegistrationStatus =
   | { readonly kind: 'registration'; readonly registration: Registration }
   | { readonly kind: 'deregistration'; readonly deregistration: Deregistration }
-  /** The member may hold any entity. */
+  /** The registration has an unknown format, so the member may hold any entity. */
   | { readonly kind: 'unreadable'; readonly version: unknown }
   /** The member has published nothing, or the deregistration of another version. */
   | { readonly kind: 'none' }
 
-export const mayHold = ({ kind }: Announcement): boolean => kind === 'registration' || kind === 'unreadable'
+export const mayHold = ({ kind }: RegistrationStatus): boolean => kind === 'registration' || kind === 'unreadable'
 
-export const encodeAnnouncement = (value: Registration | Deregistration) => ({
+export const encodeRegistration = (value: Registration | Deregistration) => ({
   format: entitiesFormat.version,
   ...value,
 })
 
-export const decodeAnnouncement = (json: unknown): Announcement => {
+export const decodeRegistration = (json: unknown): RegistrationStatus => {
   if (json === undefined) return { kind: 'none' }
   const version = versionOf(json)
   const isKnown = version === entitiesFormat.version
-  const { process, isClosing, hasStore, sharedShards } = Object(json) as Record<string, unknown>
-  if (Array.isArray(sharedShards))
-    return isKnown ? { kind: 'deregistration', deregistration: json as Deregistration } : { kind: 'none' }
-  const isValid = typeof process === 'string' && typeof isClosing === 'boolean' && typeof hasStore === 'boolean'
-  return isKnown && isValid
-    ? { kind: 'registration', registration: json as Registration }
+  if (Deregistration.is(json)) return isKnown ? { kind: 'deregistration', deregistration: json } : { kind: 'none' }
+  return isKnown && Registration.is(json)
+    ? { kind: 'registration', registration: json }
     : { kind: 'unreadable', version }
 }

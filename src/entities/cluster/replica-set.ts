@@ -12,8 +12,8 @@ export const ShardNumber = t.refinement(t.number, (n) => Number.isInteger(n) && 
 export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
 
 /**
- * One life of a node, such as `9f2c41d07be3 web-1:7000`: a random id, and its name. A restart under the same name is a new process, which
- * holds nothing. It is a text, so that it can be compared and be a key.
+ * One run of a node, as a random id and the node's name: `9f2c41d07be3 web-1:7000`. A node that restarts under the same
+ * name is a new process, because it has lost its memory.
  */
 export type Process = string
 export const Process = t.string
@@ -22,7 +22,10 @@ export const newProcess = (name: PeerName): Process => `${randomId(6)} ${name}`
 
 export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
 
-/** The voters of a shard, in this order: its owner, its backup, and a witness without a replica. A small cluster lacks the last ones. */
+/**
+ * The voters of a shard, in this order: the owner, the backup, and a witness that stores no data. The list is shorter
+ * in a cluster of one or two processes.
+ */
 export type ReplicaSet = readonly Process[]
 export const ReplicaSet = t.readonlyArray(Process)
 
@@ -32,7 +35,7 @@ export const ownerIn = (replicaSet: ReplicaSet): Process | undefined => replicaS
 
 export const backupIn = (replicaSet: ReplicaSet): Process | undefined => replicaSet[1]
 
-/** The voters that have a replica. */
+/** The voters that store the shard's data: the owner and the backup. */
 export const replicasIn = (replicaSet: ReplicaSet): ReplicaSet => replicaSet.slice(0, 2)
 
 export const isSameReplicaSet = (a: ReplicaSet, b: ReplicaSet): boolean =>

@@ -13,22 +13,22 @@ import {
 import type { Topic } from './rpcs.js'
 
 /**
- * A slow peer has not failed, so a request waits until gossip or the connection gives its peer up. A repetition would only queue behind
- * the original, and add load when load is the problem.
+ * By default, a request waits until its peer or its connection fails. A retry to a slow peer would only queue behind
+ * the original request, and add to the overload.
  */
 const untilFailureMs = maxTimerMs
 
 export const messagesNamespace = 'entities'
 
 /** The messages that all types of one node share. They close with the node. */
-interface Shared {
+interface SharedMessages {
   readonly messages: Messages
   readonly types: Set<string>
 }
 
-const sharedByNode = new WeakMap<Gossip, Shared>()
+const sharedByNode = new WeakMap<Gossip, SharedMessages>()
 
-const sharedOf = (gossip: Gossip): Shared => {
+const sharedOf = (gossip: Gossip): SharedMessages => {
   const shared = sharedByNode.get(gossip) ?? {
     messages: createMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes }),
     types: new Set(),
@@ -37,9 +37,9 @@ const sharedOf = (gossip: Gossip): Shared => {
   return shared
 }
 
-/** The topics of one type of entities. All types share the connections of their node, so a further type costs no socket. */
+/** The topics of one entity type. All types share the connections of their node, so another type costs no socket. */
 export class TypeMessages {
-  readonly #shared: Shared
+  readonly #shared: SharedMessages
   readonly #handlers = new Subscription()
 
   /** @throws `LifecycleError` if the node has this type already. */

@@ -14,10 +14,10 @@ import { placeShards$ } from './failover/place-shards.js'
 import type { ReplicatedContext } from './context.js'
 import { LossReports } from './loss-reports.js'
 
-/** The counts wait until no shard has moved for this long. Each write causes gossip, which would slow down moves that are late already. */
+/** The shard counts are published when no shard has moved for this long, because their gossip would slow down failovers. */
 const countsDelayMs = 3000
 
-/** Entities without a store: each shard has an owner and a backup, and its voters decide between owners. */
+/** The backend of `replicatedMemory`: primary-backup replication of each shard, with Paxos to change its replicas. */
 export class ReplicatedBackend implements Backend {
   readonly changed$: Observable<unknown>
   readonly #context: ReplicatedContext
@@ -75,7 +75,7 @@ export class ReplicatedBackend implements Backend {
       debounceTime(countsDelayMs, this.#context.scheduler),
       switchMap(() => written$(this.keys, () => this.#publishCounts(this.#host.counts))),
     )
-    // The counts come first, because a lone process takes its shards in the turn in which it begins.
+    // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
     return merge(counts$, this.#context.losses.work$(), placeShards$(this.#host.shards, this.#context))
   }
 

@@ -1,4 +1,5 @@
 import { EMPTY, map, type Observable, repeat, retry, switchMap, take, throwIfEmpty, timer } from 'rxjs'
+import { backoffMs } from '../../core/lib/backoff.js'
 import { type Emit, handle } from '../../core/lib/operators.js'
 import type { ReplicatedContext } from './context.js'
 import type { IdList } from '../backend.js'
@@ -8,11 +9,10 @@ import type { OpenBatch, Route } from '../client/command-queue.js'
 import type { Answer, IdsPage, ResponseOf } from '../cluster/rpcs.js'
 import { idsTopic, runRpc, servingTopic, type StateNotification, watchTopic } from './rpcs.js'
 
-const firstRetryMs = 4
-const maxRetryMs = 512
+const retryBackoff = { firstMs: 8, maxMs: 512 }
 const rewatchMs = 1000
 
-/** How the calls of this process reach the owner of one shard, for entities without a store. */
+/** Routes the commands and reads of this process to the owner of one shard. */
 export class ShardRoute implements Route, IdList {
   #lastNumber = 0
 
@@ -61,7 +61,7 @@ export class ShardRoute implements Route, IdList {
       let state: string | null = null
       const takeNotification = ({ branch, update }: StateNotification, emit: Emit<string | null>): void => {
         const next = applyUpdate(state, update)
-        // The stream then begins again, with the whole state.
+        // The retry opens a new stream, which begins with the whole state.
         if (next === undefined) throw new Error('a patch does not fit')
         state = next
         losses.noteBranch(shard, branch)
@@ -77,13 +77,14 @@ export class ShardRoute implements Route, IdList {
     return this.#firstFromOwner$((owner) => this.context.messages.stream$(nameOf(owner), idsTopic, { shard, afterId }))
   }
 
-  /** Asks each owner in turn, until one answers. */
+  /** Retries until an owner answers, and follows each change of the owner. */
   #firstFromOwner$<T>(ask$: (owner: Process) => Observable<T>): Observable<T> {
-    const { placement, scheduler } = this.context
-    const pause$ = (_: unknown, failures: number) =>
-      timer(Math.min(maxRetryMs, firstRetryMs * 2 ** failures), scheduler)
+    const { placement, scheduler, random } = this.context
+    const backoff$ = (_: unknown, failures: number) => timer(backoffMs(failures, retryBackoff, random), scheduler)
     return placement.ownerOf$(this.shard).pipe(
-      switchMap((owner) => (owner === undefined ? EMPTY : ask$(owner).pipe(throwIfEmpty(), retry({ delay: pause$ })))),
+      switchMap((owner) =>
+        owner === undefined ? EMPTY : ask$(owner).pipe(throwIfEmpty(), retry({ delay: backoff$ })),
+      ),
       take(1),
     )
   }

@@ -1,7 +1,8 @@
 /**
- * How a process becomes the owner of a shard. Two owners cannot both confirm commands: a change needs both replicas of its epoch, and
- * a failover needs a promise from one of them. The voters decide between two failovers that each have one replica. test/model checks
- * these rules.
+ * How a process becomes the owner of a shard: it acts as the proposer of Paxos.
+ *
+ * Two owners cannot both commit commands, because a commit needs both replicas of its epoch, and every quorum includes
+ * one of them. The witness decides between two failovers that each reach one replica. test/model checks these rules.
  */
 import {
   catchError,
@@ -24,6 +25,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { backoffMs } from '../../../core/lib/backoff.js'
 import { type Emit, handle } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
 import type { ReplicatedContext } from '../context.js'
@@ -52,14 +54,13 @@ import {
 } from '../rpcs.js'
 import type { Branch } from '../shard-data.js'
 
-export const firstRetryMs = 20
-const maxRetryMs = 1000
+export const retryBackoff = { firstMs: 20, maxMs: 1000 }
 /** A wait of this length is reported. */
 const longWaitMs = 10_000
-/** Numbers below this take no memory of their own in V8. */
+/** V8 stores integers below this limit without allocating them. */
 const branchCount = 2 ** 30
 
-/** What the promises allow. */
+/** The outcome of the prepare phase. */
 type Decision =
   /** The failover must try again later. */
   | { readonly kind: 'retry' }
@@ -76,7 +77,7 @@ interface Attempt {
 
 /** Makes this process the owner of one shard. It tries one epoch after the other until it succeeds. */
 export class Failover {
-  /** What the last attempt has found. */
+  /** The epoch that preempted the last attempt, and the voters that this attempt found. */
   #rivalEpoch = 0
   #knownVoters: readonly Process[] = []
 
@@ -87,12 +88,12 @@ export class Failover {
 
   /** Emits the replica set once it serves, and completes. */
   run$(): Observable<ReplicaSet> {
-    const { placement, scheduler } = this.context
+    const { placement, scheduler, random } = this.context
     const moved$ = placement.replicaSetOf$(this.shard.number).pipe(skip(1))
-    const pause$ = (attempts: number): Observable<unknown> =>
-      race(timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1)), scheduler), moved$)
+    const backoff$ = (attempts: number): Observable<unknown> =>
+      race(timer(backoffMs(attempts, retryBackoff, random), scheduler), moved$)
     return defer(() => this.#attempt$()).pipe(
-      repeat({ delay: pause$ }),
+      repeat({ delay: backoff$ }),
       first(({ isServing }) => isServing),
       map(({ replicaSet }) => replicaSet),
     )
@@ -101,7 +102,7 @@ export class Failover {
   #attempt$(): Observable<Attempt> {
     const { shard } = this
     const { placement, clock } = this.context
-    // The clock only saves a new process the attempt in which it would learn the current epoch.
+    // Safety does not depend on the clock. It only spares a new process a first attempt that would be preempted.
     const epoch = Math.max(this.#rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
     const request = { shard: shard.number, epoch }
     const replicaSet = placement.replicaSetOf(shard.number)
@@ -117,7 +118,7 @@ export class Failover {
     )
   }
 
-  /** Completes when the prepare phase has ended. This process promises first, so that no earlier failover can give it a replica meanwhile. */
+  /** Runs the prepare phase. This process promises first, so that no earlier failover can install a replica on it meanwhile. */
   #collectPromises$(request: InEpoch, phase: PreparePhase): Observable<never> {
     const { shard } = this
     const { placement, rpcs } = this.context
@@ -149,7 +150,7 @@ export class Failover {
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
-    // The quorum timeout also runs while the new replicas are absent.
+    // This comes first, so that the quorum timeout also runs while the new backup is unreachable.
     const decision = this.#decideOnVoters(phase)
     return replicasIn(replicaSet).every((replica) => present.includes(replica)) ? decision : { kind: 'retry' }
   }
@@ -177,18 +178,18 @@ export class Failover {
     const reason = `these processes do not answer: ${awaited.join(', ')}`
     const waitedMs = shard.quorumTimeout.noteBlocked(config?.epoch ?? 0)
     const hasWaitedEnough = waitedMs >= quorumTimeoutMs || (isLossy && awaited.every((name) => placement.isGone(name)))
-    // The larger side of a partition may go on without a loss, so the small side begins no branch that no caller needs.
-    // Lossy entities do, because their first caller could not wait for the next attempt.
+    // The larger side of a partition may continue without a loss, so the smaller side begins a branch only when a
+    // caller waits. Lossy entities always begin one, because their first caller cannot wait for the next attempt.
     const isNeeded = isLossy || shard.isWanted || !placement.isMinority
     if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerReplicaSets: [], reason }
-    // Widening groups would make each further attempt take several round trips.
+    // Asking group by group would make each further attempt take several round trips.
     shard.mustAskAll = true
     if (waitedMs >= longWaitMs)
       reports.warn('entities-waiting', `commands wait for up to ${quorumTimeoutMs} ms, because ${reason}`)
     return { kind: 'retry' }
   }
 
-  /** Fills both replicas, has the other processes accept them, and serves. Emits whether all of that has succeeded. */
+  /** Installs both replicas, sends `accept` to the other processes that have promised, and serves. Emits whether it succeeded. */
   #establish$(request: InEpoch, { replicaSet, heads, present }: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
     const { rpcs, losses, random } = this.context
@@ -205,7 +206,7 @@ export class Failover {
     ).pipe(every(({ kind }) => kind === 'done'))
   }
 
-  /** Makes both processes replicas. It has succeeded if each emitted answer is `done`. */
+  /** Installs the replicas of the owner and the backup. It has succeeded if each emitted answer is `done`. */
   #install$(installation: Installation): Observable<Answer> {
     const { rpcs, placement } = this.context
     const { config, branch, sources } = installation
@@ -216,7 +217,8 @@ export class Failover {
       rpcs.ask$(backup, installRpc, { ...installation, sources: from }, { group: from[0]?.process })
     if (sources.length <= 1) {
       this.shard.offeredReplicaSet = config.replicaSet
-      // The backup may have ended since its promise. A configuration with it would make the next failover wait for it.
+      // The owner installs last. If the backup has ended since its promise, no configuration may make later failovers
+      // wait for it.
       return forkJoin({ answer: backup$(sources), replica: this.shard.replicaFor$(installation) }).pipe(
         handle(({ answer, replica }, emit: Emit<Answer>) => {
           emit(answer.kind === 'done' ? this.shard.hold(replica, installation) : answer)
@@ -224,12 +226,12 @@ export class Failover {
         catchError(() => of(refused)),
       )
     }
-    // Two merges could decide a close conflict differently, so the backup replicas the result of the owner.
+    // Two separate merges could resolve a conflict differently, so the backup copies the owner's result.
     const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false }
     return concat(own$, backup$([merged]))
   }
 
-  /** Serves, and releases the former replica sets. It does not wait for the answers, because a voter that misses the chosen asks for it. */
+  /** Serves, and tells the voters that the configuration is chosen. A voter that misses this sends a catch-up request. */
   #serve(config: ShardConfig, branch: Branch): Answer {
     const { rpcs, placement } = this.context
     const answer = this.shard.serve(config)

@@ -1,4 +1,4 @@
-/** When a process takes a shard over, and when it asks the owner for news. */
+/** When a process begins a failover, and when it sends a catch-up request. */
 import {
   defer,
   distinctUntilChanged,
@@ -23,18 +23,19 @@ import { perform } from '../../../core/lib/operators.js'
 import type { ReplicatedContext } from '../context.js'
 import type { Shard } from '../shards/shard.js'
 import { isSameReplicaSet, ownerIn, type ReplicaSet } from '../../cluster/replica-set.js'
-import { firstRetryMs, Failover } from './failover.js'
+import { Failover, retryBackoff } from './failover.js'
 import { catchUpRpc } from '../rpcs.js'
 
 const tickMs = 2000
 
-/** The first catch-up request usually settles the matter. If the owner is only slow, more catch-up requests would make it slower. */
+/** The first catch-up request is usually enough. If the owner is only slow, more requests would make it slower. */
 const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
 
-/** Keeps all shards where the placement wants them. Never completes. */
+/** Moves each shard to the replica set that the placement assigns to it. Never completes. */
 export const placeShards$ = (shards: readonly Shard[], context: ReplicatedContext): Observable<never> => {
   const { placement, scheduler } = context
-  // One timer serves all shards, so that their catch-up requests share requests. It waits while shards still action, because their owners are at work.
+  // All shards share one timer, so that their catch-up requests share batches. The timer restarts whenever a shard
+  // moves, because the owners are then still busy with failovers.
   const ticks$ = merge(...shards.map(({ changed$ }) => changed$)).pipe(
     startWith(undefined),
     switchMap(() => interval(tickMs, scheduler)),
@@ -50,17 +51,17 @@ export const placeShards$ = (shards: readonly Shard[], context: ReplicatedContex
 }
 
 /**
- * Takes the shard over, and again whenever its replica set has changed or this process has resigned. A change of the replica set does not end a
- * failover. The next one covers all changes since, so a slow process makes fewer failovers.
+ * Runs a failover now, and again whenever the replica set changes or this process resigns. A change does not cancel a
+ * running failover. The next one covers all changes so far, so a slow process runs fewer failovers.
  */
 const own$ = (shard: Shard, context: ReplicatedContext): Observable<never> => {
   const { placement, scheduler } = context
   const replaced$ = (replicaSet: ReplicaSet) =>
     placement.replicaSetOf$(shard.number).pipe(first((next) => !isSameReplicaSet(next, replicaSet)))
-  // The pause lets the failover of a rival end. Gossip soon makes one of the two give up.
+  // The delay lets a competing proposer finish. Gossip soon makes the two agree on the owner.
   const resigned$ = shard.owner$.pipe(
     first((owner) => owner === undefined),
-    switchMap(() => timer(firstRetryMs, scheduler)),
+    switchMap(() => timer(retryBackoff.firstMs, scheduler)),
   )
   const failovers$ = defer(() => new Failover(shard, context).run$()).pipe(
     switchMap((replicaSet) => race(replaced$(replicaSet), resigned$)),
@@ -78,7 +79,10 @@ const own$ = (shard: Shard, context: ReplicatedContext): Observable<never> => {
   )
 }
 
-/** The owner does not know of a voter that has missed its failover, for example in a partition. So that voter asks, one catch-up request at a time. */
+/**
+ * Sends catch-up requests while the configuration differs from the placement. The owner cannot tell that a voter has
+ * missed its failover, for example in a partition.
+ */
 const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: ReplicatedContext): Observable<never> => {
   const { placement, rpcs } = context
   const due$ = merge(ticks$.pipe(filter((_, index) => isCatchUpDue(index + 1))), placement.returned$)

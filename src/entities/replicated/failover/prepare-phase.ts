@@ -3,30 +3,28 @@ import type { PeerName } from '../../../index.js'
 import type { Answer } from '../../cluster/rpcs.js'
 import { type Head, type PrepareResponse, replicaSetsOf, type ShardConfig, type Vote } from '../rpcs.js'
 
-/** What a prepare phase does next. */
 export type NextAction =
   /** Ask these processes, and wait for the next answer. The list is empty if the prepare phase only waits. */
   | { readonly kind: 'ask'; readonly processes: readonly Process[] }
   /** No further answer is needed, or none can come. */
   | { readonly kind: 'end' }
 
-/** What a prepare phase knows before it asks. */
 export interface PrepareInput {
   /** The new replica set. */
   readonly replicaSet: ReplicaSet
   /** The processes that may be asked. */
   readonly live: readonly Process[]
-  /** Whether the prepare phase waits for all of them in any case. */
+  /** Whether to wait for all live processes, even after a quorum has promised. */
   readonly mustAskAll: boolean
-  /** The voters that an earlier prepare phase has found. They have started before any answer to this one. */
+  /** The voters that an earlier attempt has found. They started before any process answered this attempt. */
   readonly knownVoters: readonly Process[]
 }
 
 /**
- * Collects the promises for one epoch, and says what they show. It sends nothing itself.
+ * Phase 1 of Paxos for one epoch, without I/O: it collects the promises, and says which processes to ask next.
  *
- * It asks as few processes as it can, so that a process that hangs delays only the shards that it holds. That is safe, because a majority
- * of a replaced replica set includes a voter that has the newer configuration, and the prepare phase then asks on.
+ * It asks as few processes as possible, so that a hanging process delays only its own shards. That is safe, because any
+ * quorum of a replaced replica set includes a voter with the newer configuration, whose voters are then asked, too.
  */
 export class PreparePhase {
   /** The highest epoch that has preempted this prepare phase. */
@@ -35,10 +33,10 @@ export class PreparePhase {
   readonly #asked = new Set<Process>()
   readonly #unanswered = new Set<Process>()
 
-  constructor(private readonly start: PrepareInput) {}
+  constructor(private readonly input: PrepareInput) {}
 
   get replicaSet(): ReplicaSet {
-    return this.start.replicaSet
+    return this.input.replicaSet
   }
 
   /** The processes that have promised. */
@@ -65,7 +63,7 @@ export class PreparePhase {
     return heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
   }
 
-  /** The members that may know a newer state and have not promised. A shard without a configuration is new, unless they know better. */
+  /** The members whose promises are missing for a quorum. Without a configuration, these are all members that may have one. */
   get needed(): PeerName[] {
     if (this.config !== undefined) return [...new Set(this.#absentVoters.map(nameOf))]
     const present = this.present.map(nameOf)
@@ -73,7 +71,7 @@ export class PreparePhase {
     return [...new Set(named)].filter((name) => !present.includes(name))
   }
 
-  /** Whether it has found a configuration, and all voters that it still needs have provably ended. */
+  /** Whether a configuration was found, and all voters that are missing for a quorum have restarted. */
   get lacksOnlyRestartedVoters(): boolean {
     return this.config !== undefined && this.#absentVoters.every((voter) => this.#hasRestarted(voter))
   }
@@ -91,14 +89,14 @@ export class PreparePhase {
     else this.rivalEpoch = Math.max(response.epoch, this.rivalEpoch ?? 0)
   }
 
-  /** Asks in widening groups: the old and the new replicas; if a majority is missing, the other voters; and then all. */
+  /** Asks the old and the new replicas first. While a quorum is missing, it asks the other voters, and then all processes. */
   nextAction(): NextAction {
     if (this.rivalEpoch !== undefined) return { kind: 'end' }
     const { config, voters } = this
-    const { replicaSet, live, mustAskAll } = this.start
+    const { replicaSet, live, mustAskAll } = this.input
     const mayHaveBranches = mustAskAll || this.heads.length > 1
     const isEnough = config !== undefined && this.#absentVoters.length === 0
-    // The old owner is asked even if the others are a majority, because only it has the changes that did not wait for the backup.
+    // The old owner is asked even if the others form a quorum. Without `waitForBackup`, only it has the latest changes.
     const replicas = [...replicasIn(replicaSet), ...replicasIn(config?.replicaSet ?? [])]
     const groups = [mayHaveBranches ? live : replicas, ...(isEnough ? [] : [voters, live])]
     for (const group of groups) {
@@ -109,12 +107,12 @@ export class PreparePhase {
     return { kind: 'end' }
   }
 
-  /** The voters that have not promised, in those replica sets of the configuration that lack a majority. */
+  /** The voters that have not promised, in those replica sets of the configuration that lack a quorum. */
   get #absentVoters(): Process[] {
     const { config } = this
     const replicaSets = config === undefined ? [] : replicaSetsOf(config)
     return replicaSets
-      .filter((replicaSet) => !this.#hasMajorityOf(replicaSet))
+      .filter((replicaSet) => !this.#hasQuorumOf(replicaSet))
       .flatMap((replicaSet) => this.#absentOf(replicaSet))
   }
 
@@ -123,17 +121,18 @@ export class PreparePhase {
   }
 
   /** Half of a replica set is enough if the other half has restarted, and so cannot vote elsewhere. */
-  #hasMajorityOf(replicaSet: ReplicaSet): boolean {
+  #hasQuorumOf(replicaSet: ReplicaSet): boolean {
     const absent = this.#absentOf(replicaSet)
     if (2 * absent.length < replicaSet.length) return true
     return 2 * absent.length === replicaSet.length && absent.every((process) => this.#hasRestarted(process))
   }
 
   /**
-   * Whether another process has promised under the name of an absent voter, after that voter had started. A vote from before then may
-   * be the late answer of its predecessor. Generations would not tell, because a node may raise its own at any time.
+   * Whether a later process has promised under the name of an absent voter. Unless the voter was known before this
+   * attempt, the promise may be a late answer from its predecessor. Gossip generations cannot order the two, because a
+   * node may raise its generation at any time.
    */
   #hasRestarted(voter: Process): boolean {
-    return this.start.knownVoters.includes(voter) && this.present.some((other) => nameOf(other) === nameOf(voter))
+    return this.input.knownVoters.includes(voter) && this.present.some((other) => nameOf(other) === nameOf(voter))
   }
 }

@@ -34,20 +34,21 @@ import type { ShardChange } from '../shard-data.js'
 
 const maxSweepIntervalMs = 30_000
 const maxAlarmsPerTurn = 200
-/** If commands do not wait for the backup, it gets the changes of this time together. A request costs more than ten changes in it. */
+/** Without `waitForBackup`, the changes of this period share one request. A request costs more CPU than ten changes. */
 const lateBackupMs = 100
 
 /**
- * Serves one shard for one epoch. Unless `waitForBackup` is off, it confirms nothing before the backup has it, not even a read: the
- * backup's answer proves that no other owner has taken over. Subscribers and the handlers of events always wait for that answer.
+ * The primary of one shard for one epoch. A change is committed when the backup has applied it. Reads also wait for the
+ * backup, because its answer proves that no other owner has taken over. Without `waitForBackup`, commands return early,
+ * but subscribers and event handlers still see only committed changes.
  */
 export class Owner {
-  /** The changes of state that the backup has, by id. */
+  /** The committed state changes, by entity id. */
   readonly #committed = new KeyedSubject<StateUpdate>()
   readonly #alarms: Alarms
   readonly #outbox: Outbox
   readonly #work: Subscription
-  /** The characters of the changes that the backup has not committed yet. */
+  /** The total length of the changes that the backup has not acknowledged yet, in characters. */
   #uncommittedLength = 0
   #isStopped = false
 
@@ -83,11 +84,11 @@ export class Owner {
     this.#outbox.close()
   }
 
-  /** Applies a batch unless it is a repetition, and responds with its results. */
+  /** Applies a batch unless it is a duplicate, and responds with its results. */
   run(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {
     const { replica, context } = this
     const last = replica.deduplicationRecords.get(batch.caller)?.deduplicationRecord
-    if (last !== undefined && batch.number < last.number) return respond(inDoubt) // the caller has given it up
+    if (last !== undefined && batch.number < last.number) return respond(inDoubt) // a late duplicate, for which no caller waits
     const turn = new ShardTurn(replica, context)
     const { caller, number, calls } = batch
     const deduplicationRecord = number === last?.number ? last : { caller, number, results: turn.run(calls) }
@@ -121,11 +122,11 @@ export class Owner {
       const { written } = turn.change
       return this.#whenCommitted$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
     })
-    // The first subscription keeps the entity from being evicted while the backup confirms the read.
+    // The first subscription keeps the entity from being evicted while the read waits for the backup.
     return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: replica.branch, update })))
   }
 
-  /** Emits a page of ids, unless this process turns out to be the owner no longer. */
+  /** Emits a page of ids, unless another owner has taken over. */
   ids$(afterId: string): Observable<IdsPage> {
     return defer(() => {
       const page = this.replica.idsAfter(afterId)
@@ -187,7 +188,7 @@ export class Owner {
     }
   }
 
-  /** Sweeps a part in each turn of the event loop. */
+  /** Sweeps in small parts, one in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
     const part$ = defer(() => {
       const change = sweepOf(this.replica, (id) => this.#committed.isObserved(id), this.context)

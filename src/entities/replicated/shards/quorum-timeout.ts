@@ -1,19 +1,19 @@
 import type { SchedulerLike } from 'rxjs'
 import type { QuorumWait } from '../rpcs.js'
 
-/** After this long without a sign of a blocked failover, the wait has ended, even if this process was not told. */
-const maxBreakMs = 20_000
+/** A wait expires after this long without a blocked attempt, because a failover may have succeeded without this process. */
+const expiryMs = 20_000
 
-/** A wait by the scheduler of this process. */
+/** A wait, in times of this process's scheduler. */
 interface OwnWait {
   readonly epoch: number
   readonly sinceMs: number
-  readonly lastSignMs: number
+  readonly lastBlockedMs: number
 }
 
 /**
- * Measures how long the failovers of one shard have waited for missing voters. Promises and votes pass the time on, so the next owner
- * continues it when processes join or crash meanwhile.
+ * Measures how long the failovers of one shard have waited for a quorum. Prepare requests and promises carry the
+ * elapsed time, so the timeout does not restart when another process becomes the proposer.
  */
 export class QuorumTimeout {
   #wait: OwnWait | undefined
@@ -23,7 +23,7 @@ export class QuorumTimeout {
   /** `undefined` unless failovers are blocked. */
   get wait(): QuorumWait | undefined {
     const nowMs = this.scheduler.now()
-    if (this.#wait === undefined || nowMs - this.#wait.lastSignMs > maxBreakMs) return undefined
+    if (this.#wait === undefined || nowMs - this.#wait.lastBlockedMs > expiryMs) return undefined
     return { epoch: this.#wait.epoch, forMs: Math.round(nowMs - this.#wait.sinceMs) }
   }
 
@@ -34,12 +34,13 @@ export class QuorumTimeout {
     const isAhead = other.epoch > own.epoch || (other.epoch === own.epoch && other.forMs > own.forMs)
     const { epoch, forMs } = isAhead ? other : own
     const nowMs = this.scheduler.now()
-    this.#wait = { epoch, sinceMs: nowMs - forMs, lastSignMs: nowMs }
+    this.#wait = { epoch, sinceMs: nowMs - forMs, lastBlockedMs: nowMs }
   }
 
   /**
-   * Notes an attempt that the configuration of this epoch has blocked, and returns the whole wait so far, in milliseconds. An attempt
-   * finds an older configuration if the last process with the newest one has crashed. The wait is then still the same.
+   * Records an attempt that lacked a quorum of the configuration with this epoch, and returns the total wait in
+   * milliseconds. An older epoch continues the same wait, because the last process with the newest configuration may
+   * have crashed.
    */
   noteBlocked(epoch: number): number {
     this.adopt({ epoch, forMs: 0 })

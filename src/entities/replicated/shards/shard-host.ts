@@ -22,7 +22,7 @@ import {
 /** How the shards are spread, for the metrics and the dashboard. */
 export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
 
-/** The holding side of a process: it has a `Shard` for each number, with or without a replica, and passes each request to its shard. */
+/** The server side of a process. It has a `Shard` for every shard number, and passes each request to the right one. */
 export class ShardHost {
   readonly shards: readonly Shard[]
   /** Emits when the configuration or the owner of a shard has changed. */
@@ -103,7 +103,7 @@ export class ShardHost {
       )
   }
 
-  /** A stream of the owner of a shard, whenever this process is that owner. */
+  /** Subscribes to a stream of the shard's `Owner` whenever this process serves the shard. */
   #whileServing$<T>(shard: number, streamOf$: (owner: Owner) => Observable<T>): Observable<T> {
     return this.#at(shard)
       .wantedOwner$()

@@ -16,11 +16,11 @@ import type { Branch, DeduplicationRecord, EntityRow, Page, ShardChange, Written
 
 /** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
 export interface Entity extends EntityRecord {
-  /** The branch, epoch and version of the replica at the last change. They never repeat, not even after an eviction. */
+  /** The stamp: the replica's branch, epoch and version at the last change. It never repeats, not even after an eviction. */
   readonly branch: Branch
   readonly epoch: number
   readonly version: number
-  /** The stamp of the state that this branch has found and changed. `undefined` if it began from the initial state. */
+  /** The stamp that the entity had before this branch first changed it. `undefined` if this branch created the entity. */
   readonly origin: string | undefined
   readonly changedMs: number
   readonly usedMs: number
@@ -42,7 +42,7 @@ const maxIdsLength = 512 * 1024
 
 /** One of the two replicas of a shard: its entities, and the last deduplication record of each caller. */
 export class ShardReplica {
-  /** In the order of use, so the idle ones come first. */
+  /** The least recently used entity comes first. */
   readonly entities = new Map<string, Entity>()
   /** The entities that have a timer or an undelivered event. A new owner reads only these. */
   readonly scheduled = new Map<string, Entity>()
@@ -85,7 +85,7 @@ export class ShardReplica {
     for (const caller of expiredCallers) this.deduplicationRecords.delete(caller)
   }
 
-  /** A change for a process that has this replica: each large state is a patch of the present one. */
+  /** Prepares a change for the backup, by replacing each large state with a patch of the current state. */
   asPatches(change: ShardChange): ShardChange<StateUpdate> {
     const asPatch = (one: Written): Written<StateUpdate> => {
       const state = one.state === undefined ? undefined : updateBetween(this.#stateOf(one.id), one.state)
@@ -105,7 +105,7 @@ export class ShardReplica {
     return { ...change, written }
   }
 
-  /** The first ids after a given one. The order of the map changes with each use, so a list that needs several pages is sorted. */
+  /** The next page of ids. Each use reorders the map, so the ids are sorted if they need more than one page. */
   idsAfter(afterId: string): IdsPage {
     const ids: string[] = []
     let length = 0

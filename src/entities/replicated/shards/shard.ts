@@ -37,26 +37,26 @@ import {
 } from '../rpcs.js'
 import type { Page } from '../shard-data.js'
 
-/** What one process knows and holds of one shard, and how it answers the steps of that shard's owner. */
+/** One process's state for one shard. It is the acceptor and learner of Paxos, and holds the replica if there is one. */
 export class Shard {
   /** The highest epoch that this process has promised. */
   promised = 0
   /** The configuration of the latest failover that has reached this process. */
   config: ShardConfig | undefined
-  /** The replica set that this process has offered to a backup, until it accepts a configuration. The backup may have accepted that replica set. */
+  /** The replica set of an unfinished `install` that this process has sent. The backup may already have accepted it. */
   offeredReplicaSet: ReplicaSet | undefined
-  /** Exists while this process is a replica in that configuration. */
+  /** Exists while this process is the owner or the backup in that configuration. */
   replica: ShardReplica | undefined
   /** Exists while this process serves the shard. */
   owner: Owner | undefined
-  /** Whether the next failover of this process must hear all processes, because one of them may have another branch. */
+  /** Whether the next failover must ask all processes, because one of them may have another branch. */
   mustAskAll = false
   readonly quorumTimeout: QuorumTimeout
-  /** The voters of the replica sets that this process has promised before its first configuration. They may have installed one. */
+  /** The voters that were proposed to this process before it had a configuration. They may have accepted one. */
   readonly #promisedVoters = new Set<PeerName>()
   #waitingCallers = 0
   #isClosed = false
-  /** The pages that each new replica has not taken yet. */
+  /** The remaining pages for each peer that is copying the replica. */
   readonly #readers = new Map<PeerName, ReturnType<ShardReplica['pages']>>()
   readonly #changed = new Subject<void>()
 
@@ -106,9 +106,9 @@ export class Shard {
     )
   }
 
-  // The steps of a failover, in their order.
+  // The RPCs of a failover, in their order.
 
-  /** After its promise, the process stops serving, and refuses all steps of lower epochs. So its replica no longer changes. */
+  /** After a promise, the process stops serving and refuses the RPCs of lower epochs, so its replica no longer changes. */
   prepare({ epoch, replicaSet, wait }: RequestOf<typeof prepareRpc>): Answer<PrepareResponse> {
     if (this.#isClosed) return refused
     this.quorumTimeout.adopt(wait)
@@ -119,7 +119,7 @@ export class Shard {
     return { kind: 'done', response: { kind: 'promised', vote } }
   }
 
-  /** The next page of this replica for a new replica. Throws if another failover has begun. */
+  /** The next page of the replica. Throws if another failover has begun. */
   page({ epoch }: InEpoch, reader: PeerName): Page {
     if (epoch !== this.promised || this.replica === undefined) throw new Error('another failover has begun')
     const pages = this.#readers.get(reader) ?? this.replica.pages(this.context.scheduler.now())
@@ -127,7 +127,7 @@ export class Shard {
     return pages.next().value ?? { entities: [], deduplicationRecords: [], isLast: true }
   }
 
-  /** Makes this process a replica, and accepts the configuration. */
+  /** Builds a replica from the sources, and accepts the configuration. */
   install$(installation: Installation): Observable<Answer> {
     return this.replicaFor$(installation).pipe(
       handle((replica, emit: Emit<Answer>) => emit(this.hold(replica, installation))),
@@ -135,7 +135,7 @@ export class Shard {
     )
   }
 
-  /** The first half of an installation. It reads the sources, unless this process has the only one already, and errors if that fails. */
+  /** Builds the replica for an installation. It reuses the local replica if that equals the only source. Errors if a read fails. */
   replicaFor$({ config, sources }: Installation): Observable<ShardReplica> {
     const { replica: own } = this
     const isOwn = ({ branch, epoch, version }: Head): boolean =>
@@ -143,7 +143,7 @@ export class Shard {
     return own !== undefined && sources.length === 1 && sources.every(isOwn) ? of(own) : this.#read$(config, sources)
   }
 
-  /** The second half of an installation. */
+  /** Completes an installation with the result of `replicaFor$`. */
   hold(replica: ShardReplica, { config, branch }: Installation): Answer {
     if (config.epoch !== this.promised || this.#isClosed) return refused
     replica.beginEpoch(config.epoch, branch)
@@ -151,7 +151,7 @@ export class Shard {
     return this.accept(config)
   }
 
-  /** Both replicas have their replicas before any other process gets this step, so that process can drop its own. */
+  /** The proposer installs both new replicas before it sends `accept`, so a former replica can drop its data. */
   accept(config: ShardConfig): Answer {
     if (config.epoch !== this.promised) return refused
     this.config = config
@@ -175,8 +175,8 @@ export class Shard {
   }
 
   /**
-   * Takes the chosen of the former replica sets. It needs no earlier promise, because the failover has had its majorities. But only a failover
-   * may drop the replica of another branch.
+   * A chosen configuration needs no earlier promise, because its failover has had its quorums. But a replica of another
+   * branch must stay until a failover has merged it.
    */
   learn({ config, branch }: ChosenConfig): Answer {
     if (config.epoch < this.promised || this.#hasOtherBranchThan(branch)) return refused
@@ -184,9 +184,9 @@ export class Shard {
     return this.accept(config)
   }
 
-  // The steps between two failovers.
+  // The RPCs between two failovers.
 
-  /** The backup takes each change of its epoch, and in order. */
+  /** The backup applies only changes of the epoch that it has promised, and only without a gap. */
   append({ epoch, version, change }: RequestOf<typeof appendRpc>): Answer {
     if (epoch !== this.promised || this.replica?.version !== version - 1) return refused
     const whole = this.replica.fromPatches(change)
@@ -195,7 +195,10 @@ export class Shard {
     return done
   }
 
-  /** Tells a voter the chosen that it has missed. Only a voter that could not learn it causes another failover. */
+  /**
+   * Returns the chosen configuration. If the voter could not learn it, the owner resigns, and its next failover
+   * includes that voter.
+   */
   catchUp({ epoch, branch }: RequestOf<typeof catchUpRpc>): Answer<ChosenConfig> {
     const { owner, config, replica } = this
     if (owner === undefined || config === undefined || replica === undefined) return refused
@@ -213,7 +216,7 @@ export class Shard {
     this.#changed.next()
   }
 
-  /** The process promises and serves no more. */
+  /** Stops serving, and refuses all further failovers. */
   close(): void {
     this.#isClosed = true
     this.resign()

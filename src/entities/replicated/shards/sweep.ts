@@ -1,12 +1,12 @@
-/** What an owner removes from its replica as time passes. */
+/** Evicts idle entities, old tombstones and expired deduplication records. */
 import type { ReplicatedContext } from '../context.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 import type { ShardChange } from '../shard-data.js'
 
-/** Twice the longest time for which a caller may repeat a batch. */
+/** Twice the longest time for which a caller may retry a batch. */
 const deduplicationTtlMs = 600_000
-/** By then, each process knows of a partition that began before the deletion. */
+/** Long enough for every process to detect a partition that began before the deletion. */
 const tombstoneTtlMs = 600_000
 const maxEntitiesPerSweep = 200
 
@@ -18,13 +18,13 @@ export const sweepOf = (
 ): ShardChange | undefined => {
   const nowMs = scheduler.now()
   const idle = unusedSince(nowMs - idleMs, replica.entities.keys(), replica)
-  // The other side of a partition would bring a deleted entity back, so its tombstone stays while any replica is missing.
+  // A merge would bring a deleted entity back, so its tombstone stays while any member is missing.
   const keepsTombstones = placement.missing.length > 0
   const isNeeded = (id: string): boolean =>
     replica.scheduled.has(id) || isWatched(id) || (keepsTombstones && replica.tombstones.has(id))
   const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneTtlMs, replica.tombstones, replica)
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
-  // These go to the end of the order of use, so the next sweeps do not pass them again.
+  // Marking these entities as used keeps the next sweeps from scanning them again.
   const used = idle.filter(isNeeded)
   const expiredCallers = callersSilentSince(nowMs - deduplicationTtlMs, replica)
   return evicted.length + used.length + expiredCallers.length > 0 ? { evicted, used, expiredCallers } : undefined

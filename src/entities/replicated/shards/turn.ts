@@ -6,7 +6,7 @@ import type { ShardReplica } from './shard-replica.js'
 import { fullLength } from '../../cluster/rpcs.js'
 import type { ShardChange, Written } from '../shard-data.js'
 
-/** The owner leaves the rest of a batch to the next one when its commands have produced this much string. */
+/** A turn ends when its commands have produced this many characters of states and results. This bounds its CPU time. */
 const maxOutputLength = 1024 * 1024
 
 /** The commands and timers that an owner runs for one change. The replica stays as it is until the owner applies that change. */
@@ -14,7 +14,7 @@ export class ShardTurn {
   /** The entities of this turn. Only the last state of each one travels to the backup. */
   readonly activations = new Map<string, Activation>()
   readonly #nowMs: number
-  /** The sums over these entities. */
+  /** The totals over all activations. */
   #length = 0
   #timerWork = 0
 
@@ -50,7 +50,7 @@ export class ShardTurn {
     this.#measured(activation, () => activation.fireTimers())
   }
 
-  /** What the turn has changed, and the entities that it has only used. */
+  /** The entities that the turn has changed, and those that it has only used. */
   get change(): Pick<ShardChange, 'written' | 'used'> {
     const written: Written[] = []
     const used: string[] = []
@@ -72,7 +72,7 @@ export class ShardTurn {
     return activation
   }
 
-  /** Does some work on an entity, and adds its growth and its cost to the sums. */
+  /** Runs `work`, and adds the activation's growth and timer work to the totals. */
   #measured<T>(activation: Activation, work: () => T): T {
     const { length, timerWork } = activation
     const result = work()
