@@ -30,7 +30,7 @@ export class Backlog {
   refusedTopics: string[] = []
   /** The latest members, until they are compared with those that were sent. */
   members: ReadonlyMap<string, Peer> | undefined
-  /** The members that the subscriber knows, each as text. */
+  /** The fingerprint of each member that the subscriber knows. */
   readonly #sentMembers = new Map<string, string>()
   readonly #maps = new Map<string, ChangedMap>()
 

@@ -36,7 +36,7 @@ export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backl
     get: (key) => (typeof keys === 'object' || permits(keys, key) ? from.get(key as never) : undefined),
   }
   backlog.addMap(visible)
-  // The first entries of a map are no changes.
+  // `changes$` does not emit the initial entries of a map, so the whole map is sent again when it is ready.
   const ready$ = defer(() => (from.isReady ? EMPTY : from.ready())).pipe(catchError(() => EMPTY))
   return merge(
     changedKeys$(options).pipe(tap((key) => backlog.addKey(visible, key))),

@@ -18,7 +18,7 @@ export interface MessagesSettings {
 /** Messages and calls are `waiting` until the node has joined, because it knows no peers before. */
 export type Phase = 'waiting' | 'open' | 'closed'
 
-/** What all parts of one node's messages share. Nothing in it refers to these parts. */
+/** The state that all parts of one node's messages share. It has no references back to those parts. */
 export interface MessagesContext extends MessagesSettings {
   readonly gossip: NodeInternals
   readonly keys: Namespace

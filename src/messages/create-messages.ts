@@ -26,7 +26,7 @@ export interface MessagesOptions {
   /** The largest encoded value that this node sends, from 4 KiB to 32 MiB. Default 8 MiB. */
   readonly maxPayloadBytes?: number | undefined
   /**
-   * The memory for messages that peers have not confirmed yet, at least 4 KiB. A broadcast counts once. A peer that has stopped confirming
+   * The memory for messages that peers have not acknowledged yet, at least 4 KiB. A broadcast counts once. A peer that has stopped acknowledging
    * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
    */
   readonly maxUnackedBytes?: number | undefined
@@ -98,7 +98,7 @@ const messagesOf = (node: MessageNode): Messages => {
   const call$: Requests['call$'] = (kind, target, topic, value, options) =>
     requests.call$(kind, target, own(topic), value, options)
 
-  // The casts: only the caller knows what it expects to receive.
+  // The casts are needed because only the caller knows the types of the values.
   return {
     peers$: context.directory.peers$,
     lost$: context.losses.lost$,

@@ -18,11 +18,11 @@ import type { Gossip, Namespace, PeerName } from '../index.js'
 export const startTimeoutMs = 5000
 
 /**
- * Waits for the join, and then gossips once with each live peer, also with those of which it learns meanwhile. When it completes, they
- * have what this node has announced, and this node has what they had announced. Until then, a peer that seems to have no messages, or to
- * have sent no broadcast, may have changed that a moment ago. It gives up after `startTimeoutMs`.
+ * Waits for the join, and then gossips once with each live peer, including those that it learns of meanwhile. Afterwards both sides
+ * have each other's current registrations. Before that, a peer that appears to have no messages or no broadcasts may just have begun.
+ * It gives up after `startTimeoutMs`.
  *
- * @param isKnown Spares the peers that the caller asks in another way.
+ * @param isKnown Skips the peers that the caller contacts in another way.
  */
 export const introduce$ = (
   gossip: Gossip,

@@ -28,7 +28,7 @@ import { Losses } from './delivery/losses.js'
 import { SendQueues } from './delivery/send-queues.js'
 import { introduce$ } from './introduction.js'
 
-/** How long `close` waits for the peers to confirm the last messages. */
+/** How long `close` waits for the peers to acknowledge the last messages. */
 const closeTimeoutMs = 500
 /**
  * How long the start and the end of a node wait for a peer that does not reply. What the peer sends later is reported if it is lost.
@@ -39,8 +39,8 @@ const silentPeerMs = 5000
 /**
  * Builds the parts of one node's messages, and starts and ends them with the gossip node.
  *
- * Each part uses only those that were built before it: the inbox gives envelopes to the calls, the calls send through the outbox, and the
- * outbox dials through the connector. See docs/internals/how-a-request-travels.md.
+ * Each part uses only those that were built before it: the inbox passes envelopes to the calls, the calls write to the send queues,
+ * and those dial through the connector. See docs/internals/how-a-request-travels.md.
  */
 export class MessageNode {
   readonly context: MessagesContext
@@ -48,7 +48,7 @@ export class MessageNode {
   readonly sendQueues: SendQueues
   readonly calls: Calls
   readonly inbox: Inbox
-  /** All that ends at `close`. */
+  /** These subscriptions end at `close`. */
   readonly #subscriptions = new Subscription()
   readonly #ready = new Subject<never>()
   readonly #closed = new Subject<never>()
@@ -79,7 +79,7 @@ export class MessageNode {
     race(this.sendQueues.whenAcked$(), timer(closeTimeoutMs, this.context.scheduler)).subscribe(() => this.#dispose())
   }
 
-  /** A node that leaves waits for its requests in both directions, for the confirmation of what it has sent, and for new senders. */
+  /** A node that leaves waits for its requests in both directions, for the acknowledgement of what it has sent, and for new senders. */
   #delayLeave(): void {
     const { gossip, scheduler } = this.context
     const { requests, answers, runningRequests } = this.calls
@@ -93,7 +93,10 @@ export class MessageNode {
     this.#subscriptions.add(gossip.delayLeave('first broadcasts', this.#firstBroadcasts$(), { isHandover: true }))
   }
 
-  /** A new sender needs seconds to get around a blocked port. If this node ended before that, nothing would tell it of the loss. */
+  /**
+   * Waits until each peer that broadcasts has sent its offset, or reports a gap. A new sender needs seconds to find a relay around a
+   * blocked port, and if this node stopped earlier, it would never learn of the broadcasts that it has missed.
+   */
   #firstBroadcasts$(): Observable<unknown> {
     const { inbox } = this
     const { losses, scheduler } = this.context
@@ -158,7 +161,7 @@ export class MessageNode {
   #dispose(): void {
     this.sendQueues.close()
     this.inbox.close()
-    // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+    // In the same turn, because a new connection would get acknowledgements for messages that no subscriber receives.
     this.#connector.close()
     this.context.directory.close(this.sendQueues.broadcasts)
     this.context.losses.close()

@@ -84,7 +84,7 @@ export class Topics {
     this.#codecs = schema && new Map(Object.entries(schema).map(([topic, entry]) => [topic, codecsOf(entry)]))
   }
 
-  /** What travels for a value of this node. Throws an `UnknownKeyError` or a `ValueError`. */
+  /** Validates and encodes an outgoing value. Throws an `UnknownKeyError` or a `ValueError`. */
   encode(topic: string, direction: Direction, value: unknown, headers?: Plain.MessageHeaders): Payload {
     const codec = this.#codecsOf(topic)[direction]
     try {
@@ -94,7 +94,7 @@ export class Topics {
     }
   }
 
-  /** A value from a peer. Throws an error that says why it fails validation. */
+  /** Validates and decodes a value from a peer. Throws an error that says why it is invalid. */
   decode(topic: string, direction: Direction, value: unknown): unknown {
     return this.#codecsOf(topic)[direction].decode(value as Json)
   }

@@ -13,7 +13,7 @@ export interface ReceivedMessage<T> {
   readonly headers?: MessageHeaders
 }
 
-/** A message that was lost. With `gone` and `unreachable` it may have arrived, and only its confirmation is missing. */
+/** A message that was lost. With `gone` and `unreachable` it may have arrived, and only its acknowledgement is missing. */
 export interface LostMessage {
   /** The receiver; for a message that fails validation, the sender. */
   readonly peer: PeerName
@@ -111,8 +111,8 @@ export interface Messages extends AsyncDisposable {
   /** Sends to all peers that take messages. A failed peer gets the message if it recovers in time. */
   broadcast(topic: string, value?: unknown, options?: BroadcastOptions): void
   /**
-   * Like `send`, but a full queue does not lose the message. Resolves when the queue has room for the next one. Await it, or the queue
-   * has no limit.
+   * Like `send`, with backpressure: a full queue does not lose the message, and the promise resolves when the queue has room for the
+   * next one. Await it, or the queue has no limit.
    *
    * @example for (const row of rows) await messages.sendPaced(peer, 'row', row)
    */

@@ -43,7 +43,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   const codec = schema === undefined ? anyValue : valueCodecOf(schema)
   const topics = new TopicIndex(keys.scheduler)
   const context = { keys, topics, codec }
-  /** The keys of this node, with those in their grace. */
+  /** The keys of this node, including those in their grace period. */
   const ownKeys = new Set<string>()
   const graceBegins = new Subject<string>()
   /** `undefined` before the start. */
@@ -87,7 +87,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     return { update, unsubscribe }
   }
 
-  /** After `close`, no timer runs, so the key expires. */
+  /** No timer runs after `close`, so a TTL on the key ends its grace period. */
   const expire = (key: string): void => {
     const json = keys.get(key)
     if (hasGrace() && json !== undefined) keys.set(key, json, { ttlMs: graceMs })
@@ -117,7 +117,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     mergeMap(() => new PeerSessions(gossip, context, graceMs).followAll$()),
     tap(() => topics.resumeLists()),
   )
-  // A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward.
+  // A timer ends the grace period, because a TTL would end early if the wall clock of this node jumped forward.
   const gone$ = graceBegins.pipe(delay(graceMs, keys.scheduler), tap(remove))
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   const end = (): void => {
@@ -134,7 +134,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     list$: (topic) => topics.list$(checked('topic', topic)),
     changes$: (topic, { skipCurrent = false } = {}) => topics.changes$(checked('topic', topic), skipCurrent),
     ready: async () => {
-      // All topics are released together, so the first list of any topic tells.
+      // All topics resume together, so the first list of any topic shows that all are complete.
       if ((await firstValueFrom(topics.list$(''), { defaultValue: undefined })) !== undefined) return
       throw new LifecycleError('the presence was closed, or its node stopped, before it was ready')
     },

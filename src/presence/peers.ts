@@ -22,19 +22,19 @@ import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { inSlices$, type PresenceContext, MemberSession } from './session.js'
 
-/** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
+/** How long the lists wait for a peer whose state cannot be replicated, because this node is at a limit or cannot reach the peer. */
 const maxLagMs = 20_000
 
 const atOnce$ = of('now')
 
 /**
- * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
+ * Lists the entries of each peer, from the time when its replicated state is up to date until `graceMs` after the peer has gone.
  *
  * A new node cannot get the entries of a peer that went before it joined. So each node that still lists such entries publishes a flag,
  * and the new node waits for these flags to expire.
  */
 export class PeerSessions {
-  /** The latest session of each peer, until the end of its grace. */
+  /** The latest session of each peer, until the end of its grace period. */
   readonly #sessions = new Map<PeerName, MemberSession>()
   readonly #flags: Namespace
   readonly #grace$: Observable<unknown>
@@ -77,7 +77,10 @@ export class PeerSessions {
     )
   }
 
-  /** Begins a session that lasts until the peer's next membership event, and lists it after `start$`. Emits whenever the lists need not wait for it. */
+  /**
+   * Begins a session that lasts until the peer's next membership event, and lists its entries after `start$`. Emits whenever the lists
+   * no longer need to wait for this peer.
+   */
   #follow$(peer: PeerName, start$: Observable<unknown>): Observable<unknown> {
     const { keys } = this.context
     const session = new MemberSession(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
@@ -99,7 +102,7 @@ export class PeerSessions {
     )
   }
 
-  /** Reports a copy that does not catch up, and emits then. */
+  /** Reports a peer whose replicated state does not catch up, and then emits. */
   #lag$(peer: PeerName): Observable<unknown> {
     const { keys } = this.context
     const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
@@ -109,7 +112,7 @@ export class PeerSessions {
     )
   }
 
-  /** Begins the grace of a session, and emits when its entries have left. */
+  /** Begins the grace period of a session, and emits when its entries have been removed. */
   #end$(session: MemberSession): Observable<unknown> {
     session.isCurrent = false
     if (this.graceMs > 0 && session.entries.size > 0) this.#raiseFlag()

@@ -7,7 +7,7 @@ import { slices$ } from '../lib/slices.js'
 import { presenceFormat, versionOfKey } from './keys.js'
 import type { IndexedEntry, TopicIndex } from './topics.js'
 
-/** What the parts of a presence share. */
+/** The state that all parts of a presence share. */
 export interface PresenceContext {
   readonly keys: Namespace
   readonly topics: TopicIndex
@@ -23,9 +23,9 @@ interface SessionEntry extends IndexedEntry {
 
 /** Turns the keys of a live member into entries of the topics, from one of its membership events to the next. */
 export class MemberSession {
-  /** Whether new entries may join. Listed ones change and leave at any time. */
+  /** Whether the replicated state of the member is up to date. Only then are entries added. Updates and removals always apply. */
   isCurrent: boolean
-  /** By key. All sessions of a peer share them, so that an entry in its grace stays listed if a later session finds it. */
+  /** The entries by key. All sessions of a peer share them, so an entry in its grace period stays listed if a later session finds it. */
   readonly entries: Map<string, SessionEntry>
   #hasReportedInvalidEntry = false
   #hasReportedVersion = false
@@ -39,7 +39,7 @@ export class MemberSession {
     this.entries = previous?.entries ?? new Map<string, SessionEntry>()
   }
 
-  /** A key has a new value, or none. An invalid entry is hidden. The caller then lets the topics emit. */
+  /** Applies the new value of a key, or its deletion. An invalid entry is hidden. The caller must then call `topics.emit`. */
   write(key: string, json: Json | undefined): void {
     const before = this.entries.get(key)
     if (before === undefined && !this.isCurrent) return
@@ -88,7 +88,7 @@ export class MemberSession {
     this.#report({ kind: 'value-refused', message, peer: this.peer })
   }
 
-  /** Not at once: a subscriber of the diagnostic would see the topics in the middle of a change. */
+  /** Reports in a later turn, because a subscriber of the diagnostic would otherwise see the topics in the middle of a change. */
   #report(diagnostic: Parameters<Namespace['report']>[0]): void {
     const { keys } = this.context
     keys.scheduler.schedule(() => keys.report(diagnostic))

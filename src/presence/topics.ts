@@ -50,7 +50,7 @@ export class TopicIndex {
   readonly #batches = new Subject<readonly TopicBatch[]>()
   readonly #subscribers = new KeyedSubject<TopicBatch>()
   #sequence = 0
-  /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
+  /** The topics whose `list$` has skipped a batch, and the number of `pauseLists` calls that are still in effect. */
   readonly #paused = { topics: new Set<string>(), reasons: 0 }
 
   constructor(private readonly scheduler: SchedulerLike) {

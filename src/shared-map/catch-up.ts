@@ -29,24 +29,24 @@ import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 
 const tickMs = 1000
-/** A longer time between two ticks is a pause. Peers report a node as failed only after a longer one. */
+/** A longer time between two ticks means that this process was paused. Peers need a longer pause to declare it failed. */
 const pauseMs = 2500
 const parallelExchanges = 4
 
 /**
- * Decides when this node compares its copy with other holders. The copy is current when every live holder has answered since the start,
- * since the last pause of this process, and since that holder has recovered. Then the node compares with its partners, to get what a
- * writer could not deliver.
+ * Schedules anti-entropy. This replica is current once it has compared its entries with every live replica. It must repeat that after
+ * a pause of this process, and with each replica that recovers from a failure. While it is current, it compares with one partner per
+ * second, which repairs the writes that their writers could not deliver.
  */
 export class CatchUp {
-  /** `isCurrent` for a new subscriber, and then each change. */
+  /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
   readonly #hasCaughtUp = new BehaviorSubject(false)
   readonly #pauses = new Subject<void>()
   /** The last moment at which this process is known to have run. */
   #awakeAt: ReturnType<Namespace['clock']>
 
-  /** @param loaded$ Completes when the store has the entries of the file. */
+  /** @param loaded$ Completes when the table has the entries of the file. */
   constructor(
     private readonly context: MapContext,
     private readonly replicaSet: MapReplicaSet,
@@ -69,7 +69,7 @@ export class CatchUp {
     merge(this.#registerWhileAlone$(), steps$).pipe(takeUntil(closed$)).subscribe()
   }
 
-  /** It looks for a pause first, and then starts to catch up: after a pause, a timer of the application may run before the next tick. */
+  /** Checks for a pause first, because after a pause a timer of the application may run before the next tick. */
   isCurrent(): boolean {
     this.#detectPause()
     return this.#hasCaughtUp.value
@@ -83,7 +83,10 @@ export class CatchUp {
     if (Math.max(now.monotonicMs - before.monotonicMs, now.wallMs - before.wallMs) > pauseMs) this.#pauses.next()
   }
 
-  /** A sole seed admits nodes before its members have dialled it again. These nodes must wait for its answer. */
+  /**
+   * Registers at once if this node has no peers. A restarted seed admits new nodes before the old members have reconnected, and those
+   * new nodes must wait for its answer.
+   */
   #registerWhileAlone$(): Observable<unknown> {
     const { gossip } = this.context
     return gossip.status$.pipe(
@@ -92,7 +95,7 @@ export class CatchUp {
     )
   }
 
-  /** Catches up now, and after each recovery of a holder. A pause makes all answers worthless, so the node then begins again. */
+  /** Catches up now, and whenever a replica recovers. After a pause all earlier answers are stale, so it starts over. */
   #catchUps$(): Observable<unknown> {
     const recoveries$ = this.context.space.membership$.pipe(
       filter(({ kind, peer }) => kind === 'recovered' && this.replicaSet.live.has(peer)),
@@ -109,8 +112,8 @@ export class CatchUp {
   }
 
   /**
-   * Compares with the holders that have not answered yet. If none of them has a full copy, the map is new, or its holders were replaced
-   * during a pause. Then this node searches for others.
+   * Compares with the replicas that have not answered yet. If none of them has a full copy, either the map is new or all replicas were
+   * replaced during a pause. This node then looks for replicas that it does not know yet.
    */
   #catchUp$(answered: Set<RemoteReplica>): Observable<unknown> {
     const { replicaSet, rpc } = this
@@ -130,8 +133,8 @@ export class CatchUp {
   }
 
   /**
-   * Gossips once with each live member that is no holder, and with those that this reveals. Such members name no newcomers. But of two
-   * nodes that gossip with each of them, the later one learns of the earlier one.
+   * Gossips once with each live member that has no replica, including the members that it learns of meanwhile. Such members do not
+   * report joiners. But if two new replicas both gossip with all of them, the later replica learns of the earlier one.
    */
   #discoverReplicas$(met: Set<PeerName>): Observable<unknown> {
     const { gossip, space } = this.context
@@ -145,7 +148,7 @@ export class CatchUp {
     })
   }
 
-  /** Compares with one partner at each tick. The next turn of that partner makes up for a comparison that fails. */
+  /** Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again. */
   #antiEntropy$(): Observable<unknown> {
     return interval(tickMs, this.context.space.scheduler).pipe(
       tap(() => this.#detectPause()),

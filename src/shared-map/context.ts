@@ -2,17 +2,17 @@ import type { Observable } from 'rxjs'
 import type { Gossip, Namespace } from '../index.js'
 import type { EntryTable } from './entry-table.js'
 
-/** What all parts of one copy of a map share. */
+/** The state that all parts of a replica share. */
 export interface MapContext {
   readonly gossip: Gossip
   /** The name of the map, not that of the node. */
   readonly name: string
   /** The gossip keys of the map, and the clock and the scheduler of the node. Entries do not travel in these keys. */
   readonly space: Namespace
-  /** The id of this copy as a holder, and as the writer of entries. It is random. */
+  /** The random id of this replica. It is also the `writerId` of its entries. */
   readonly id: number
   readonly table: EntryTable
-  /** Emits when the copy closes, also to later subscribers. */
+  /** Emits when the replica closes, also to later subscribers. */
   readonly closed$: Observable<unknown>
 }
 

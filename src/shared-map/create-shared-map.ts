@@ -11,8 +11,8 @@ import type { SharedMap, SharedMapOptions } from './types.js'
 import { Values } from './values.js'
 
 /**
- * Creates this node's copy of a map that all nodes share. Only nodes that call this function with the same name keep the map alive.
- * It does not start the node. The map takes writes before the start, and closes with the node.
+ * Creates this node's replica of a map that all nodes share. The nodes that call this function with the same name form its replica
+ * set. It does not start the node. The map accepts writes before the start, and closes with the node.
  *
  * @param name Tells the maps of a cluster apart. 1 to 64 characters, without a slash.
  * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already or has stopped.

@@ -3,25 +3,28 @@ import { defaults } from '../api/options/config.js'
 import { isWithinDepth } from '../core/lib/json.js'
 import type { Json } from '../index.js'
 
-/** The latest write of a key: a value, or a deletion. An entry never changes, so it can be the key of a `WeakMap`. */
+/**
+ * The latest write of a key: a last-writer-wins register. A deletion or an expired value is a tombstone. Entries are immutable, so
+ * they can be the keys of a `WeakMap`.
+ */
 export interface MapEntry {
   readonly key: string
   /** Unix time in microseconds, and higher than the stamp of the entry that the writer replaced: a hybrid logical clock per key. */
   readonly stamp: number
-  /** The id of the holder that made the write. It decides between equal stamps. */
+  /** The id of the replica that made the write. It breaks ties between equal stamps. */
   readonly writerId: number
-  /** A deletion has none. `null` is a value like any other. */
+  /** Absent in a deletion. `null` is an ordinary value. */
   readonly value?: Json
   /**
-   * The Unix ms at which the entry dies, by the clock of its writer. It is the same on all holders, so their hashes drop the entry
-   * together. A deletion is dead from its stamp on, and a value that stays has none.
+   * When the entry becomes a tombstone, in Unix ms by the clock of its writer. It is the same on all replicas, so they all drop the
+   * entry from their hashes at the same time. A deletion expires at its stamp. Absent if the value never expires.
    */
   readonly expiresAt?: number
   /** The Unix ms at which an expiring value disappears, by the clock of this node. It travels as a duration. */
   readonly visibleUntil?: number
 }
 
-/** What a write consists of. Without a value it is a deletion. A value stays unless `expiresAt` is finite. */
+/** The input of `entryOf`. Without a value, the entry is a deletion. A value expires only if `expiresAt` is finite. */
 interface EntryFields extends Pick<MapEntry, 'key' | 'stamp' | 'writerId'> {
   readonly value?: Json | undefined
   readonly expiresAt?: number | undefined
@@ -48,7 +51,7 @@ export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | und
 export const { maxDepth } = defaults.limits
 
 /**
- * An entry as it travels and as a file holds it. Names would be a third of a small entry. No other file uses this form.
+ * An entry in a message or in durable storage. It is a tuple, because field names would be a third of a small entry.
  *
  * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and `fileTimeMs`
  * for a file.
@@ -67,6 +70,7 @@ export const fileTimeMs = 0
 
 const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json as number) >= 0
 
+/** Written by hand, because it runs for each entry of a large map, and io-ts has no tuples with optional elements. */
 const isEncodedEntry = (json: unknown): json is EncodedEntry => {
   if (!Array.isArray(json)) return false
   const [key, stamp, writerId, value, expiresAt, visibleForMs] = json as unknown[]
@@ -91,11 +95,11 @@ const encodeEntry = (
   return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
 }
 
-/** The JSON text of a list of entries. */
+/** Encodes a list of entries as a JSON string. */
 export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): string =>
   JSON.stringify(entries.map((entry) => encodeEntry(entry, fromMs)))
 
-/** Reads a parsed `stringifyEntries`. `undefined` if the JSON is anything else. */
+/** Decodes the parsed result of `stringifyEntries`. Returns `undefined` for any other JSON. */
 export const entriesOf = (json: unknown, fromMs: number): MapEntry[] | undefined =>
   Array.isArray(json) && json.every(isEncodedEntry) ? json.map((encoded) => decodeEntry(encoded, fromMs)) : undefined
 
@@ -118,7 +122,7 @@ export const entriesCodecOf = (wallMs: () => number) =>
 export const bytesOf = (entry: MapEntry | undefined): number =>
   entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(encodeEntry(entry, fileTimeMs)))
 
-/** The work of one turn of the event loop, and the size of one message. The last entry of a slice may exceed it. */
+/** A slice is a batch of entries for one message, or for one turn of the event loop. Its last entry may exceed this size. */
 export const sliceBytes = 128 * 1024
 
 /** Takes entries until they fill a slice. The others stay in the iterator. The slice is empty only if the iterator has ended. */

@@ -12,15 +12,15 @@ const bucketsPerTurn = 64
 
 export const bucketOf = (key: string): number => mixed(fnv(key)) % bucketCount
 
-/** A dead entry is in the hashes for this long, so that it reaches all holders. */
+/** The hashes cover a tombstone for this long, so that anti-entropy brings it to all replicas. */
 const gcGraceMs = 3_600_000
-/** After that, a bucket keeps this many deletions and as many expired entries, unless they are large. They win over old files. */
+/** After that, a bucket keeps this many small deletions and as many expired entries, so that an old file cannot resurrect their keys. */
 const keptPerBucket = 10
 const maxKeptBytes = 4096
 
 /**
- * The horizon is the time before which a death is in no hash. It moves by whole minutes, so that nodes with about the same time have
- * the same hashes.
+ * The hashes ignore tombstones that are older than the horizon. It advances in whole minutes, so that nodes with roughly equal clocks
+ * compute equal hashes.
  */
 const horizonAt = (wallMs: number): number => wallMs - (wallMs % 60_000) - gcGraceMs
 
@@ -34,17 +34,17 @@ const hashOf = (entry: MapEntry | undefined, horizonMs: number): number =>
 /** Positive if `a` wins, and negative if `b` wins. For 0, the last write wins. It must be the same on all nodes. */
 export type EntryOrder = (a: MapEntry, b: MapEntry) => number
 
-/** A store has taken an entry. An expiry is no change of the store, and neither is the forgetting of a dead entry. */
+/** The table has accepted an entry. Neither an expiry nor the purge of a tombstone is a change. */
 export interface EntryChange {
   readonly entry: MapEntry
-  /** The entry that it replaces, which may be dead. */
+  /** The replaced entry, which may be a tombstone. */
   readonly previous: MapEntry | undefined
   readonly isFromFile: boolean
 }
 
 /**
- * The entries of a map, with the dead ones: deletions and expired values. They are in buckets, and each bucket has a hash. Two holders
- * compare these hashes to find the entries in which they differ.
+ * The in-memory hash table of a map's entries, including tombstones. The hashes of its buckets and their `root` form a Merkle tree
+ * with two levels, which replicas compare to find the entries in which they differ.
  */
 export class EntryTable {
   /** Four bytes for each bucket: the sum of the hashes of its entries. */
@@ -53,14 +53,14 @@ export class EntryTable {
   root = 0
   /** The size of all entries as JSON. */
   bytes = 0
-  /** The Unix ms of the latest death that this store has forgotten, or the store from which it was copied. */
+  /** The expiry, in Unix ms, of the newest tombstone that this table or the source of its full copy has purged. */
   purgedUntilMs = 0
   /** A bucket gets its map with its first entry. */
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** The horizon for which the hash of each bucket was computed. They differ during a sweep. */
   readonly #horizonsMs: number[]
   readonly #changes = new Subject<EntryChange>()
-  /** Emits inside `put`, when the store has the entry. */
+  /** Emits inside `put`, when the table has the entry. */
   readonly changes$ = this.#changes.asObservable()
 
   constructor(
@@ -86,7 +86,7 @@ export class EntryTable {
     return this.hashes.readInt32LE(4 * bucket)
   }
 
-  /** The buckets that have another hash in the `hashes` of another store. */
+  /** The buckets whose hashes differ from the `hashes` of another table. */
   bucketsDifferingFrom(hashes: Buffer): number[] {
     return buckets.filter((bucket) => hashes.readInt32LE(4 * bucket) !== this.hash(bucket))
   }
@@ -95,7 +95,7 @@ export class EntryTable {
     return (this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId) > 0
   }
 
-  /** Takes an entry if it wins, and freezes its value. Returns the entry that its key has then: a subscriber may have replaced it. */
+  /** Stores an entry if it wins, and freezes its value. Returns the current entry of the key, which a subscriber may have replaced. */
   put(entry: MapEntry, { isFromFile = false } = {}): MapEntry {
     const bucket = bucketOf(entry.key)
     const entries = this.#buckets[bucket] ?? new Map<string, MapEntry>()
@@ -110,7 +110,10 @@ export class EntryTable {
     return entries.get(entry.key) ?? entry
   }
 
-  /** Follows the wall clock with the horizon, also backwards. A node forgets entries behind it without asking, as they are in no hash. */
+  /**
+   * Moves the horizon with the wall clock, also backwards, and purges tombstones. That needs no coordination, because the hashes no
+   * longer cover them.
+   */
   garbageCollection$({ clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (horizonMs: number): Observable<never> =>
       slices$(buckets, scheduler, bucketsPerTurn).pipe(
@@ -134,14 +137,14 @@ export class EntryTable {
     this.#horizonsMs[bucket] = horizonMs
     const tombstones = this.entriesIn(bucket).filter((entry) => expiredBefore(entry, Math.max(beforeMs, horizonMs)))
     for (const entry of tombstones) this.#addHash(bucket, hashOf(entry, horizonMs) - hashOf(entry, beforeMs))
-    // If the clock of its writer is hours behind, a value is dead by its date while it is still visible.
+    // If the clock of its writer is hours behind, a value can be behind the horizon while it is still visible here.
     const behindHorizon = tombstones.filter(
       (entry) => expiredBefore(entry, horizonMs) && (entry.visibleUntil ?? 0) <= horizonMs,
     )
     this.#purgeSurplus(bucket, behindHorizon)
   }
 
-  /** Of these dead entries of a bucket, it keeps the small ones that died last. */
+  /** Keeps the newest small tombstones of a bucket, and purges the others. */
   #purgeSurplus(bucket: number, tombstones: readonly MapEntry[]): void {
     const room = { deleted: keptPerBucket, expired: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {

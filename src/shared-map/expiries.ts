@@ -7,10 +7,10 @@ import type { MapEntry } from './entries.js'
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxDelayMs = 10_000
 
-/** A text that sorts entries by their expiry. */
+/** A string that sorts entries by their expiry. */
 const sortKeyOf = ({ visibleUntil, key }: MapEntry): string => String(visibleUntil).padStart(16, '0') + key
 
-/** The entries whose expiry is still to be announced, with one timer for all of them. Each of them has a `visibleUntil`. */
+/** The entries whose `expired` event is still to be emitted, with one timer for all of them. Each has a `visibleUntil`. */
 export class Expiries {
   /** Emits when it is time to call `emitDue`. */
   readonly due$: Observable<unknown>
@@ -30,12 +30,12 @@ export class Expiries {
     if (this.#first === entry) this.#restarts.next()
   }
 
-  /** The timer stays. It then finds nothing to announce. */
+  /** Leaves the timer running, which is harmless. */
   delete(entry: MapEntry): void {
     this.#entries = this.#entries.without(sortKeyOf(entry))
   }
 
-  /** Whether the wall clock has passed the expiry of any entry, announced or not. */
+  /** Whether the wall clock has passed the expiry of an entry, even if its event has not been emitted yet. */
   hasExpired({ visibleUntil }: MapEntry): boolean {
     return visibleUntil !== undefined && visibleUntil <= this.space.clock().wallMs
   }

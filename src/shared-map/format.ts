@@ -1,16 +1,18 @@
+import * as t from 'io-ts'
 import type { Json } from '../index.js'
-import { Format, versionOf } from '../lib/format.js'
+import { Format } from '../lib/format.js'
 
-/** The requests between holders, their entries and their hashes. */
+/** The requests between replicas, their entries and their hashes. */
 export const mapFormat = new Format('shared-map', 1)
 /** The header and the lines of a file. */
 export const fileFormat = new Format('map-file', 1)
 
-/** The only key that a holder publishes. It is the same in all releases, so that each of them notices the holders of the others. */
+/** The gossip key of a replica's registration. It is the same in all releases, so that they notice each other's replicas. */
 export const replicaKey = 'replica'
+
+const registrationCodec = t.type({ format: t.literal(mapFormat.version), id: t.number })
 
 export const mapRegistrationOf = (id: number): Json => ({ format: mapFormat.version, id })
 
-/** Whether this release can read the announcement, and thus talk to its holder. */
-export const isMapRegistration = (json: unknown): json is { readonly id: number } =>
-  versionOf(json) === mapFormat.version && typeof (json as { readonly id?: unknown }).id === 'number'
+/** Whether this release can read the registration, and can therefore talk to its replica. */
+export const isMapRegistration = registrationCodec.is

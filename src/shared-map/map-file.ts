@@ -19,7 +19,7 @@ const durably = { flag: 'as', mode: 0o600 }
 const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
- * Keeps a store in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
+ * Keeps a table in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
  * has grown to twice the size of the map, or if a crash has left a part of a line.
  */
 export class MapFile {
@@ -27,7 +27,7 @@ export class MapFile {
   readonly #changes = new Subject<void>()
   /** The changes that no save has taken yet, by key. */
   #unsaved = new Map<string, MapEntry>()
-  /** Whether the store has all that the file can give. */
+  /** Whether the table has all that the file can give. */
   #isLoaded: boolean
   /** The size of the complete lines that this node has read or written. */
   #bytes = 0
@@ -139,7 +139,7 @@ export class MapFile {
     }
   }
 
-  /** A save may come before `load$` has ended. It must not replace entries that the store has not read. */
+  /** A save may come before `load$` has ended. It must not replace entries that the table has not read. */
   async #loadRest(): Promise<void> {
     this.#loadSlice()
     while (!this.#isLoaded) {
@@ -153,7 +153,7 @@ export class MapFile {
     return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < 2 * this.context.table.bytes + sliceBytes
   }
 
-  /** Writes the whole store into a new file, and renames that. So a crash leaves either the old file or the new one. */
+  /** Writes the whole table into a new file, and renames that. So a crash leaves either the old file or the new one. */
   async #replace(mode: number): Promise<void> {
     const { name, table } = this.context
     const temporary = `${this.path}.tmp`

@@ -20,21 +20,22 @@ import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 const logLength = 10_000
 
 /**
- * Numbers the writes of this node from 1 on, and brings them to each holder at its own pace. A holder gets the writes that it has not
- * confirmed, one slice at a time. If the log does not reach back so far, the holder fetches them by a comparison.
+ * Replicates the writes of this node, which have sequence numbers from 1 on. Each replica gets the writes that it has not
+ * acknowledged, one slice at a time and at its own pace. If the log does not reach back far enough, the replica pulls them by a
+ * comparison.
  */
 export class OwnWrites {
   /** The number of the last write. */
   count = 0
-  /** Whether no holder has confirmed the last `add`. */
+  /** Whether the last `add` still lacks its first acknowledgement. */
   isUnacked = false
-  /** Emits now, and whenever a holder has confirmed writes, has come or has gone. */
+  /** Emits now, after each acknowledgement, and after each change of the replica set. */
   readonly progress$: Observable<unknown>
   /** The keys of the latest writes. The last one is that of the write `count`. */
   #log: string[] = []
   /** The number of the last `add`. Unlike `count`, this ignores `addWholeTable`. */
   #lastAdded = 0
-  /** The number up to which each holder has confirmed all writes. A new holder has none. */
+  /** The sequence number up to which each replica has acknowledged all writes. A new replica has none. */
   readonly #acked = new WeakMap<RemoteReplica, number>()
   readonly #added = new Subject<void>()
 
@@ -53,12 +54,12 @@ export class OwnWrites {
     this.progress$ = merge(acks$, replicaSet.changed$)
   }
 
-  /** The live holders that have not confirmed the write with this number. */
+  /** The live replicas that have not acknowledged the write with this number. */
   lacking(write: number): RemoteReplica[] {
     return [...this.replicaSet.live.values()].filter((replica) => (this.#acked.get(replica) ?? 0) < write)
   }
 
-  /** Notes a write. The holders later get the entry that the store then has for the key. */
+  /** Logs a write. The log holds only the key, so replicas get the entry that is current when it is sent. */
   add(key: string): void {
     this.#log.push(key)
     if (this.#log.length > 2 * logLength) this.#log.splice(0, logLength)
@@ -68,7 +69,10 @@ export class OwnWrites {
     this.#added.next()
   }
 
-  /** Counts the whole store as one write, and returns its number. A handover needs it: this node may be the last with an entry of another. */
+  /**
+   * Counts the whole table as one write, and returns its sequence number. A handover needs that, because this node may have the last
+   * copy of another node's write.
+   */
   addWholeTable(): number {
     this.#log = []
     this.count += 1
@@ -76,12 +80,12 @@ export class OwnWrites {
     return this.count
   }
 
-  /** Emits when the holder has confirmed its next writes. Empty if it has all. */
+  /** Sends the next writes, and emits at their acknowledgement. Empty if the replica has all writes. */
   #sendNext$(replica: RemoteReplica): Observable<unknown> {
     if (this.count === 0) this.#acked.set(replica, 0)
     const acked = this.#acked.get(replica)
     if (acked === this.count) return EMPTY
-    // A new holder copies the entries anyway, so it does not get the log, too.
+    // A new replica pulls all entries anyway, so it does not need the log.
     const isInLog = acked !== undefined && this.count - acked <= this.#log.length
     return isInLog ? this.#pushSlice$(replica, acked) : this.#letFetch$(replica)
   }

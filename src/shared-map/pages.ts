@@ -3,7 +3,7 @@ import { type MapEntry, takeSlice } from './entries.js'
 import type { MapRequests } from './requests.js'
 import { bucketOf, type EntryTable } from './entry-table.js'
 
-/** What a pull still lacks: these buckets, the first of them from a key on. */
+/** The rest of a pull: these buckets, beginning at the key `from` in the first one. */
 export interface Remainder {
   readonly buckets: readonly number[]
   readonly from: string
@@ -16,9 +16,9 @@ export interface EntryPage {
 }
 
 /**
- * Each request has the current hashes. That spares a bucket that differed only by a write that has arrived meanwhile.
+ * Each request carries the current hashes, so the responder skips a bucket whose missing write has arrived meanwhile.
  *
- * @param uncopied The buckets that the asker wants whatever their hashes are, because it lacks the dead entries that are in no hash.
+ * @param uncopied The buckets to send even if their hashes are equal, because the hashes do not cover old tombstones.
  */
 export const pageRequestOf = (
   table: EntryTable,

@@ -8,8 +8,8 @@ import { takeSlice, stringifyEntries } from './entries.js'
 export const readerService = (name: string): string => `map-reader:${name}`
 
 /**
- * Lets an observer read the store, while the result is subscribed to. No member can connect to an observer, so it cannot use messages.
- * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
+ * Lets an observer, such as the command line tool, read the entries while the result is subscribed to. Members cannot connect to an
+ * observer, so it cannot use messages. Each frame from it is answered with the next slice, and an empty slice marks the end.
  *
  * Throws a `ConfigError` if this node is an observer itself.
  */

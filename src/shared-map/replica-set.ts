@@ -18,6 +18,7 @@ import {
   timer,
 } from 'rxjs'
 import { written$ } from '../api/own-values.js'
+import { backoffMs } from '../core/lib/backoff.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
 import { versionOf } from '../lib/format.js'
@@ -25,7 +26,7 @@ import { mixed } from '../lib/hash.js'
 import type { MapContext } from './context.js'
 import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
 
-/** A process that has the map. The id is random, and tells the processes of one name apart. */
+/** The replica of a peer. Its random id distinguishes it from earlier and later processes with the same name. */
 export interface RemoteReplica {
   readonly name: PeerName
   readonly id: number
@@ -33,25 +34,28 @@ export interface RemoteReplica {
   clockOffsetMs?: number
 }
 
-/** How this node knows of a newcomer: the newcomer has introduced itself, or another holder has named it. */
+/** How this node has learned of a joiner: from the joiner itself, or from an indirect report by another replica. */
 export type JoinerSource = 'direct' | 'indirect'
 
-/** A holder that counts although gossip may not show its id yet. */
+/** A new replica that belongs to the replica set although gossip may not show its registration yet. */
 interface Joiner {
   readonly id: number
   readonly source: JoinerSource
 }
 
-/** The id of each holder whose announcement this release cannot read. It counts like any other, but gets no requests, so it never answers. */
+/**
+ * The id of an incompatible replica. It stays in the replica set but gets no requests, so a wait for all replicas lasts until it has
+ * gone.
+ */
 const incompatibleId = -1
 
-/** A newcomer publishes its id as soon as one holder has answered it. If gossip does not show it after this time, it is asked. */
+/** A joiner registers as soon as one replica has answered it. Until gossip shows that registration, it is probed this often. */
 const probeIntervalMs = 5000
-const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
+const retryBackoff = { firstMs: 100, maxMs: 1000 }
 
-/** The live peers that have the map: those whose id gossip shows, and newcomers, which count from their first request on. */
+/** The live peers that have the map: those whose registration gossip shows, and joiners, which count from their first request on. */
 export class MapReplicaSet {
-  /** A holder that fails and recovers becomes a new object, so it has confirmed and answered nothing. */
+  /** A replica that fails and recovers becomes a new object, which discards its earlier acknowledgements and answers. */
   readonly live = new Map<PeerName, RemoteReplica>()
   /** Emits now, and after each change of `live`. */
   readonly changed$: Observable<void>
@@ -69,12 +73,12 @@ export class MapReplicaSet {
     })
   }
 
-  /** The newcomers that have asked this node. Of two newcomers, the later one thus learns of the earlier one. */
+  /** The joiners that have contacted this node. Responses name them, so the later of two joiners learns of the earlier one. */
   get joiners(): RemoteReplica[] {
     return [...this.#joiners].flatMap(([name, { id, source }]) => (source === 'direct' ? { name, id } : []))
   }
 
-  /** The holders of which this node knows by itself. If nodes passed on hearsay, they would name a dead holder to each other without end. */
+  /** The replicas that this node knows directly. If nodes forwarded indirect reports, a dead replica could circulate forever. */
   get directlyKnown(): RemoteReplica[] {
     const isIndirect = ({ name, id }: RemoteReplica): boolean =>
       this.#joiners.get(name)?.source === 'indirect' && this.#registeredId(name) !== id
@@ -84,8 +88,8 @@ export class MapReplicaSet {
   }
 
   /**
-   * Publishes the id of this node, and emits then. Subscribe only after a holder has answered, if there is one. Otherwise a process in a
-   * crash loop that never connects would make all others wait.
+   * Publishes the registration of this node, and then emits. If other replicas exist, subscribe only after one has answered. Otherwise
+   * a process in a crash loop that never connects would make all others wait.
    */
   register$(): Observable<unknown> {
     const { space, id } = this.context
@@ -98,8 +102,8 @@ export class MapReplicaSet {
   }
 
   /**
-   * One of two partners, in turn. They stay the same, so that a node at rest needs few connections. Each is the next holder in a ring, so
-   * an entry reaches all holders. The second ring has another order, which shortens the way.
+   * The partner for a round of anti-entropy: the successor of this node in one of two rings, alternately. Fixed partners keep the
+   * number of connections small. One ring is enough to reach all replicas, and the second one shortens the paths.
    */
   partner(turn: number): RemoteReplica | undefined {
     const rankOf = (id: number): number => (turn % 2 === 0 ? id : mixed(id))
@@ -108,9 +112,9 @@ export class MapReplicaSet {
   }
 
   /**
-   * Counts a newcomer as a holder, until gossip shows its id or a probe fails.
+   * Keeps a joiner in the replica set until gossip shows its registration, or a probe fails.
    *
-   * @param probe$ Asks the newcomer, and errors without an answer.
+   * @param probe$ Asks the joiner, and errors without an answer.
    */
   addJoiner({ name, id }: RemoteReplica, source: JoinerSource, probe$: Observable<unknown>): void {
     if (id === this.context.id || (source === 'indirect' && this.live.has(name))) return
@@ -132,7 +136,7 @@ export class MapReplicaSet {
     probes$.pipe(tap({ complete: dismiss }), takeUntil(this.context.closed$)).subscribe()
   }
 
-  /** Runs work for each present and future holder, until that holder has gone. It starts the work again after an error. */
+  /** Runs work for each present and future replica until that replica has gone, and retries it after an error. */
   each$<T>(work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
     return this.changed$.pipe(
       mapToMany(() => [...this.live.values()]),
@@ -144,10 +148,10 @@ export class MapReplicaSet {
   }
 
   /**
-   * Asks each holder that is not in `answered` yet, and completes when all live holders are. A holder that goes without an answer may
-   * have handed its entries to one that has answered, so then all are asked again.
+   * Asks each replica that is not in `answered` yet, and completes when all live replicas have answered. A replica that leaves without
+   * an answer may have handed its entries to one that has answered already, so in that case all are asked again.
    *
-   * @param answered The stream adds each holder that answers.
+   * @param answered The stream adds each replica that answers.
    */
   askAll$<T>(ask$: (replica: RemoteReplica) => Observable<T>, answered = new Set<RemoteReplica>()): Observable<T> {
     return defer(() => {
@@ -165,15 +169,16 @@ export class MapReplicaSet {
     })
   }
 
-  /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
+  /** Retries work with backoff until it succeeds or the replica has gone. A failed request never removes a replica: only gossip does. */
   #retryWhileLive$<T>(replica: RemoteReplica, work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
+    const { random, scheduler } = this.context.space
     return defer(() => (isCompatible(replica) ? work$(replica) : NEVER)).pipe(
-      retry({ delay: (_, count) => timer(retryDelayMs(count), this.context.space.scheduler), resetOnSuccess: true }),
+      retry({ delay: (_, count) => timer(backoffMs(count, retryBackoff, random), scheduler), resetOnSuccess: true }),
       takeUntil(this.#changed.pipe(filter(() => this.live.get(replica.name) !== replica))),
     )
   }
 
-  /** The id that gossip shows for a live peer, or `undefined` if that is no holder. */
+  /** The id in the registration of a live peer, or `undefined` if the peer has no replica. */
   #registeredId(name: PeerName): number | undefined {
     const { gossip, space } = this.context
     const registration = gossip.peers.get(name)?.status === 'alive' ? space.value(name, replicaKey) : undefined
@@ -189,7 +194,7 @@ export class MapReplicaSet {
     space.report(mapFormat.diagnose({ subject, version, consequence, peer }))
   }
 
-  /** Brings `live` into line with the newcomers and with gossip. A newcomer is the later news. */
+  /** Updates `live` for one peer. A joiner takes precedence, because gossip may still show an earlier process of that name. */
   #update(name: PeerName): void {
     const id = this.#joiners.get(name)?.id ?? this.#registeredId(name)
     if (id === this.live.get(name)?.id) return

@@ -32,7 +32,7 @@ import type { SharedMapOptions } from './types.js'
 /** A value of 1 MiB, and room for its key. */
 const maxEntryBytes = 2 ** 20 + 4096
 const defaultMaxMapBytes = 2 ** 27
-/** How long `close` waits for the holders. */
+/** How long `close` waits for the replicas. */
 const closeTimeoutMs = 5000
 
 interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes'> {
@@ -41,10 +41,10 @@ interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes
 }
 
 /**
- * This node's copy of a shared map, as JSON. Every holder keeps all entries and none owns any, so nothing moves when a node ends.
+ * This node's replica of a shared map. Replication is leaderless: every replica has all entries and accepts writes.
  *
- * It connects the parts: `EntryTable` has the entries, `MapReplicaSet` knows the other copies, and `MapRpc` talks to them. `OwnWrites` brings
- * them the writes of this node, and `CatchUp` fetches what this node has missed. `Values` and the records of jobs build on it.
+ * `EntryTable` holds the entries, `MapReplicaSet` tracks the other replicas, and `MapRpc` talks to them. `OwnWrites` pushes the writes
+ * of this node, and `CatchUp` pulls what this node has missed. `Values` and the records of jobs build on this class.
  */
 export class MapReplica implements MapContext {
   readonly space: Namespace
@@ -53,12 +53,12 @@ export class MapReplica implements MapContext {
   readonly file: MapFile | undefined
   readonly replicaSet: MapReplicaSet
   readonly ownWrites: OwnWrites
-  /** `isCurrent` for a new subscriber, and then each change. */
+  /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
-  /** The entries that this node takes, from any writer. */
+  /** Emits each entry that the table accepts, from any writer. */
   readonly changes$: Observable<EntryChange>
   readonly #closed = new ReplaySubject<void>(1)
-  /** Emits when the replica closes, which the end of the node also causes. It never completes, but all other streams do then. */
+  /** Emits when the replica closes or the node stops. All other streams complete then, but this one never does. */
   readonly closed$ = this.#closed.asObservable()
   readonly #rpc: MapRpc
   readonly #catchUp: CatchUp
@@ -90,7 +90,7 @@ export class MapReplica implements MapContext {
     this.#endWithNode()
   }
 
-  /** Whether this node has all that the live holders had after its start, and after its last pause. See `CatchUp`. */
+  /** Whether this node has caught up with all live replicas since its start and its last pause. See `CatchUp`. */
   isCurrent(): boolean {
     return this.#catchUp.isCurrent()
   }
@@ -111,7 +111,10 @@ export class MapReplica implements MapContext {
     this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id }))
   }
 
-  /** Emits when this node is current, and every live holder has its entry of the key. A better entry of a holder has replaced it by then. */
+  /**
+   * Writes the entry of a key to all live replicas, and adopts any newer entry from their responses. Emits when all have answered
+   * while this node was current.
+   */
   confirm$(key: string): Observable<unknown> {
     const ask$ = (replica: RemoteReplica): Observable<unknown> => {
       const entry = this.table.get(key)
@@ -194,7 +197,7 @@ export class MapReplica implements MapContext {
     })
   }
 
-  /** Completes when the holders and the file have all that this node has. */
+  /** Completes when the replicas and the file have all that this node has. */
   #handOver$(): Observable<unknown> {
     return defer(() => {
       const { ownWrites, file } = this
@@ -208,7 +211,7 @@ export class MapReplica implements MapContext {
     })
   }
 
-  /** Only an orderly end promises a handover, so only it reports writes that may be lost. */
+  /** Only a graceful shutdown promises a handover, so a plain `stop` does not report the writes that may be lost. */
   #end({ isGraceful }: { readonly isGraceful: boolean }): void {
     if (this.#isClosed) return
     this.#isClosed = true

@@ -10,11 +10,11 @@ export class ReplicationError extends GossipError {
   readonly code = 'REPLICATION'
 }
 
-/** How far a write has come among the live holders. */
+/** The acknowledgements of one write by the live replicas. */
 interface Acks {
-  /** The holders that have not confirmed it. */
+  /** The replicas that have not acknowledged it. */
   readonly pending: readonly PeerName[]
-  /** How many have confirmed it, and do not drain. */
+  /** How many have acknowledged it, and do not drain. */
   readonly acked: number
 }
 
@@ -33,7 +33,7 @@ export const replicated$ = (
   const fail = (reason: string, cause?: unknown): never => {
     throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
   }
-  // Only a node that is current knows all holders.
+  // Only a node that is current knows all replicas.
   const isEnough = ({ pending, acked }: Acks): boolean =>
     peers === undefined ? pending.length === 0 && replica.isCurrent() : acked >= peers
   const acks$ = merge(ownWrites.progress$, replica.isCurrent$).pipe(

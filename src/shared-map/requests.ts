@@ -8,27 +8,27 @@ const hashes = t.refinement(
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
 )
 
-/** A response names the holder that gives it, and the time on its wall clock. */
+/** A response names the replica that gives it, and the time on its wall clock. */
 const responder = t.type({ id: t.number, wallMs: t.number })
 const response = <P extends t.Props>(props: P) => t.intersection([responder, t.partial(props)])
 
-/** The requests between the holders of a map. Each may safely arrive twice. */
+/** The RPCs between the replicas of a map. All of them are idempotent. */
 const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
   compare: {
-    /** A node that catches up introduces itself with its `id`. */
+    /** A node that catches up sends its `id`, which adds it to the replica set of the responder. */
     request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number })]),
     response: response({
       /** Left out if the roots are equal. */
       hashes,
-      /** After an introduction: the holders that the asker may not know from gossip. */
+      /** Only for a request with an `id`: the replicas that the caller may not know from gossip yet. */
       replicas: t.array(t.type({ name: t.string, id: t.number })),
-      /** After an introduction, and only from a holder with a full copy. */
+      /** Only for a request with an `id`, and only from a replica with a full copy. */
       purgedUntilMs: t.number,
     }),
   },
   pull: {
     request: t.type({
-      /** Pairs of a bucket and the asker's hash of it. With `null` for the hash, it wants the bucket in any case. */
+      /** Pairs of a bucket and the caller's hash of it. With `null` for the hash, it wants the bucket in any case. */
       wanted: t.array(t.tuple([t.number, t.union([t.number, t.null])])),
       /** The first key that it wants of the first bucket. */
       from: t.string,
@@ -38,9 +38,9 @@ const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
   },
   /** The response has the entries that win over these. */
   confirm: { request: entriesCodec, response: response({ entries: entriesCodec }) },
-  /** Each write goes to each holder, so the response is only that holder's id. */
+  /** The response is only the id of the replica, because this is the most frequent RPC. */
   push: { request: entriesCodec, response: t.number },
-  /** The request is the id of the asker. The holder compares with the asker, and then responds with its own id. */
+  /** The request is the id of the caller. The replica compares with the caller, and then responds with its own id. */
   fetch: { request: t.number, response: t.number },
 })
 

@@ -27,13 +27,13 @@ import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } fr
 import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
 import { buckets } from './entry-table.js'
 
-/** So a full copy has 8 pulls in flight. */
+/** With 1,024 buckets, a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
-/** Gossip cannot report the failure of a newcomer that it has never shown. */
+/** A joiner needs a probe of its own, because the failure detector does not cover a peer that gossip has never shown. */
 const probeTimeoutMs = 2000
 /**
- * For the requests that move entries. A late one is still on its way, so a repetition would only add its bytes to a busy link. Messages
- * end a request much earlier if its peer has gone, or confirms nothing.
+ * The timeout for requests that carry entries is long, because retrying a slow transfer would only add load to a busy link. Such a
+ * request fails much earlier if its peer has gone or stops acknowledging.
  */
 const transferOptions: RequestOptions = { timeoutMs: 300_000 }
 /** A stamp that is further ahead of the wall clock is reported. */
@@ -41,26 +41,29 @@ const maxAheadMs = 60_000
 
 /** The result of a comparison. */
 export interface Comparison {
-  /** Whether the holder has a full copy. It tells that only after an introduction. */
+  /** Whether the remote replica has a full copy. It reports that only if the comparison registers this node. */
   readonly hasFullCopy: boolean
 }
 
 /**
- * Makes the requests to other holders, and answers theirs. Each stream makes one attempt, and errors if a request fails or the holder
- * has restarted. `MapReplicaSet` repeats them.
+ * The client and the server of the RPCs between replicas. Each stream makes one attempt, and errors if a request fails or the remote
+ * replica has restarted. `MapReplicaSet` retries it.
  */
 export class MapRpc {
-  /** Whether the store is a full copy, or the map began here. Only a full copy brings the dead entries that are in no hash. */
+  /**
+   * Whether this replica has completed a full state transfer, or has founded the map. Only a full transfer brings the old tombstones
+   * that the hashes no longer cover.
+   */
   hasFullCopy = false
   /**
-   * The buckets that no full copy has brought yet. A copy that a pause or an error has ended goes on with these. If it began again, a
-   * busy node might never finish.
+   * The buckets that the full transfer still lacks. After a pause or an error it resumes with these, because a busy node might never
+   * finish if it started over.
    */
   readonly #uncopied = new Set(buckets)
   readonly #messages: TypedMessages<MapRequests>
-  /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
+  /** Other pulls wait for a large one, so that most entries are transferred only once. */
   readonly #hasLargePull = new BehaviorSubject(false)
-  /** The pulls in flight arrive together, and so do their responses. Each is the work of one turn. */
+  /** Spreads the work on parallel pulls over several turns of the event loop, because their messages arrive together. */
   readonly #nextTurn$: Observable<unknown>
   /** The writers whose clocks this node has reported. */
   readonly #writersAhead = new Set<number>()
@@ -85,7 +88,7 @@ export class MapRpc {
     this.#messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => ownId)))
   }
 
-  /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
+  /** Call this when the file is loaded and the node knows the members. Until then, joiners retry their comparisons. */
   answerComparisons(): void {
     const { table } = this.context
     this.#messages.answer('compare', ({ root, id }, { peer }) => {
@@ -103,30 +106,30 @@ export class MapRpc {
     return this.#messages.close()
   }
 
-  /** Emits when the holder has these entries or better ones. */
+  /** Emits when the remote replica has these entries or newer ones. */
   push$(replica: RemoteReplica, entries: readonly MapEntry[]): Observable<unknown> {
     return this.#messages
       .request(replica.name, 'push', entries, transferOptions)
       .pipe(tap((id) => checkId(replica, id)))
   }
 
-  /** Emits when the holder has fetched from this node all that it lacks. */
+  /** Emits when the remote replica has pulled from this node all the entries that it lacked. */
   fetch$(replica: RemoteReplica): Observable<unknown> {
     return this.#messages
       .request(replica.name, 'fetch', this.context.id, transferOptions)
       .pipe(tap((id) => checkId(replica, id)))
   }
 
-  /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
+  /** Like `push$`, but this node also receives the newer entries of these keys, and the time of the remote replica. */
   confirm$(replica: RemoteReplica, entries: readonly MapEntry[], options = transferOptions): Observable<unknown> {
     const response$ = this.#messages.request(replica.name, 'confirm', entries, options)
     return response$.pipe(tap((response) => this.#take(replica, response)))
   }
 
   /**
-   * Emits when this node has all that the holder had at its response. The holder gets no entries.
+   * Pulls the entries in which the hashes differ, and emits when this node has all that the remote replica had at its response.
    *
-   * With `registers`, the holder counts this node as a holder from now on, and this node publishes its id.
+   * With `registers`, the remote replica adds this node to its replica set, and this node publishes its registration.
    */
   compare$(replica: RemoteReplica, { registers = false } = {}): Observable<Comparison> {
     const { table, id } = this.context
@@ -152,7 +155,7 @@ export class MapRpc {
     this.replicaSet.addJoiner(joiner, source, probe$)
   }
 
-  /** Takes a full copy if the holder has one and this node has none. Otherwise it pulls the buckets that differ. */
+  /** Pulls all buckets if only the remote replica has a full copy. Otherwise it pulls the buckets that differ. */
   #pullMissing$(
     replica: RemoteReplica,
     { hashes, purgedUntilMs }: MapRequests['compare']['response'],
@@ -198,14 +201,14 @@ export class MapRpc {
     return { id: this.context.id, wallMs: Math.floor(this.context.space.clock().wallMs), ...content }
   }
 
-  /** Takes the time and the entries of a response. */
+  /** Records the clock of the responder, and merges its entries. */
   #take(replica: RemoteReplica, { id, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
     checkId(replica, id)
     replica.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
     this.#merge(entries, replica.name)
   }
 
-  /** Puts the entries of a peer into the store. Returns the entries of the store that have won over them. */
+  /** Merges the entries of a peer into the table. Returns the local entries that have won over them. */
   #merge(entries: readonly MapEntry[], peer: PeerName): MapEntry[] {
     if (this.hasFullCopy) this.#reportOutdated(entries, peer)
     this.#reportClockAhead(entries, peer)
@@ -217,7 +220,7 @@ export class MapRpc {
     return winners
   }
 
-  /** A full copy that lacks an old value has probably deleted it, and forgotten the deletion. */
+  /** Warns of resurrected values: if a full copy lacks an old value, it has probably deleted it and purged the tombstone. */
   #reportOutdated(entries: readonly MapEntry[], peer: PeerName): void {
     const { table, space, name } = this.context
     const { wallMs } = space.clock()
@@ -243,7 +246,7 @@ export class MapRpc {
   }
 }
 
-/** A later process of the same name knows nothing of earlier requests. */
+/** Rejects the response of a restarted process, which has lost the effects of the earlier requests. */
 const checkId = (replica: RemoteReplica, id: number): void => {
   if (id !== replica.id) throw new Error(`${replica.name} has restarted`)
 }

@@ -128,6 +128,6 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>
 
-  /** Hands the entries over to the peers and the file, for at most 5 s, and ends this copy. `leave` does that, too. Idempotent. */
+  /** Hands the entries over to the peers and the file, for at most 5 s, and ends this replica. `leave` does that, too. Idempotent. */
   close(): Promise<void>
 }

@@ -37,7 +37,7 @@ interface KeyValue<V = Json | undefined> {
 
 /**
  * The application's view of the entries: the values that pass validation and have not expired, and their changes. It only reads the
- * store. `SharedMap` documents the public members.
+ * table. `SharedMap` documents the public members.
  */
 export class Values {
   isReady = false
@@ -150,12 +150,12 @@ export class Values {
     return this.#expiries.hasExpired(entry) ? undefined : this.#valueOf(entry)
   }
 
-  /** The value for the subscribers, which ends a little later: when its expiry is announced. */
+  /** The value that subscribers have seen last. It lasts until the `expired` event, which comes shortly after the expiry. */
   #emittedValueOf(entry: MapEntry): Json | undefined {
     return entry.visibleUntil === undefined || this.#expiries.has(entry) ? this.#valueOf(entry) : undefined
   }
 
-  /** Builds the first map in slices, and applies the changes of that time to it, too. */
+  /** Builds the first snapshot in slices, and also applies the changes that happen meanwhile. */
   #snapshots$(): Observable<SortedMap<Json>> {
     const changed$ = this.changes$.pipe(map((change): SnapshotUpdate => ({ values: [change] })))
     const current$ = slices$(this.visible(), this.replica.space.scheduler).pipe(

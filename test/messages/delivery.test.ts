@@ -14,7 +14,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
     ['a partition', (cluster) => cluster.network.partition(['b'])],
     ['a paused receiver', (cluster) => cluster.pause('b')],
     ['a cut link', (cluster) => cluster.network.cut('a', 'b')],
-    ['a link that loses all confirmations', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
+    ['a link that loses all acknowledgements', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
     ['repeated resets [slow]', (cluster) => cluster.resetConnections('b')],
   ])('%s', async (_, interrupt) => {
     const { cluster, a, b } = startThree()
@@ -31,7 +31,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
   })
 })
 
-test('a minute of steady messages, some always unconfirmed, loses none and keeps its connection [slow]', async () => {
+test('a minute of steady messages, some always unacknowledged, loses none and keeps its connection [slow]', async () => {
   const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
   const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
   for (const i of numbers(600)) {
@@ -169,7 +169,7 @@ describe('losses', () => {
     expect(b.received.filter((value) => typeof value === 'string')).toEqual(['new'])
   })
 
-  test('a live peer that confirms nothing causes a warning after 10 s, and a loss after 45 s [slow]', async () => {
+  test('a live peer that acknowledges nothing causes a warning after 10 s, and a loss after 45 s [slow]', async () => {
     const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
     a.broadcast('x', 'x'.repeat(6000))

@@ -127,7 +127,7 @@ describe('a node that drains or leaves', () => {
     expect([cluster.names, new Set(outcomes.map(String))]).toEqual([['a', 'c'], new Set(['pong'])])
   })
 
-  test('waits until a paused peer has confirmed its messages', async () => {
+  test('waits until a paused peer has acknowledged its messages', async () => {
     const { cluster, a, b } = startThree()
     cluster.pause('b')
     a.broadcast('x', 1)
@@ -161,7 +161,7 @@ describe('closing', () => {
     expect([b.received, a.lost]).toEqual([[1, 2], []])
   })
 
-  test('close confirms what has arrived, and the peers stop sending', async () => {
+  test('close acknowledges what has arrived, and the peers stop sending', async () => {
     const { cluster, a, b, c } = startThree()
     a.broadcast('x', 1)
     cluster.advanceBy(10)
@@ -411,7 +411,7 @@ test('a node that leaves answers the request of a peer that it has not heard of 
 
 test.each([
   ['has nothing queued', false],
-  ['waits for a confirmation', true],
+  ['waits for an acknowledgement', true],
 ])('a node that %s reports a gap if it stops in the same turn [slow]', async (_, hasQueued) => {
   const { cluster, a, b, c } = startThree()
   cluster.network.partition(['b'])

@@ -94,7 +94,7 @@ describe('a slow dial', () => {
 })
 
 describe('messages and timers', () => {
-  test('a request on open connections costs two messages, two confirmations and their timers', () => {
+  test('a request on open connections costs two messages, two acknowledgements and their timers', () => {
     const requests = (count: number): number =>
       costOf(2, 0, ({ cluster, first, second }) => {
         second.answer('echo', (value) => value)

@@ -32,7 +32,7 @@ const startRawPeer = () => {
   return { ...three, hello, connect }
 }
 
-test('a receiver skips and confirms unknown kinds, and ignores unknown fields', async () => {
+test('a receiver skips and acknowledges unknown kinds, and ignores unknown fields', async () => {
   const { a, hello, connect } = startRawPeer()
   const replies = connect(
     [[...hello, 'new']],

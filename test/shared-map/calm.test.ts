@@ -19,7 +19,7 @@ test('a new replica does not name a replica of which it has only heard', async (
   const map = cluster.open('new')
   await cluster.advanceByAsync(2000)
   const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
-  expect(map.isReady).toBe(false) // it waits for the holder that has gone
+  expect(map.isReady).toBe(false) // it waits for the replica that has gone
   expect(response).toMatchObject({ replicas: [{ name: 'seed:7000', id: 1 }] })
 })
 

@@ -3,13 +3,13 @@ import { types } from 'node:util'
 /** Converts a value while a payload is read, like the second argument of `JSON.parse`. */
 export type Reviver = (this: unknown, key: string, value: unknown) => unknown
 
-/** Precedes the text of a `Date`. A string that begins with it gets a second one. */
+/** The prefix of an encoded `Date`. A string that begins with it is escaped with a second one. */
 const mark = '\0'
 
 /** The JSON of a payload, with its dates marked. `undefined` for a payload without JSON. Throws for a bigint and for a cycle. */
 export const encodePayload = (payload: unknown): string | undefined => JSON.stringify(payload, markDates)
 
-/** `JSON.stringify` has called `toJSON` already, so only the holder still has the `Date`. */
+/** `JSON.stringify` has called `toJSON` already, so only the parent object still has the `Date`. */
 function markDates(this: Record<string, unknown>, key: string, value: unknown): unknown {
   if (typeof value !== 'string') return value
   return types.isDate(this[key]) || value.startsWith(mark) ? mark + value : value

@@ -1,5 +1,6 @@
 import { GraphQLError } from 'graphql'
 import { PubSubEngine } from 'graphql-subscriptions'
+import * as t from 'io-ts'
 import { merge, Subject, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
@@ -41,15 +42,14 @@ const closedError = (): GraphQLError =>
     extensions: { code: 'LIFECYCLE' },
   })
 
-/** Each event names it. */
+/** Each event carries the version of this format. */
 export const graphqlFormat = new Format('graphql', 1)
 
-interface PubSubEvent {
-  readonly format: number
-  readonly trigger: string
-  /** See `encodePayload`. */
-  readonly json?: string | undefined
-}
+/** `json` is the result of `encodePayload`. */
+const eventCodec = t.intersection([
+  t.type({ format: t.literal(graphqlFormat.version), trigger: t.string }),
+  t.partial({ json: t.union([t.string, t.undefined]) }),
+])
 
 type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
 
@@ -57,7 +57,7 @@ type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterable
 export class GossipPubSub<E extends object = Record<string, unknown>> extends PubSubEngine implements AsyncDisposable {
   readonly #options: PubSubOptions
   readonly #keys: Namespace
-  readonly #messages: TypedMessages<{ event: PubSubEvent }>
+  readonly #messages: TypedMessages<{ event: unknown }>
   readonly #payloads = new KeyedSubject<unknown>()
   /** Emits when the iterators must end because of missed events, and completes at the close. */
   readonly #losses = new Subject<void>()
@@ -74,7 +74,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     })
     this.#options = options
     this.#keys = gossip.namespace('graphql')
-    this.#messages = createAdapterMessages<{ event: PubSubEvent }>(gossip, { namespace: 'graphql' })
+    this.#messages = createAdapterMessages<{ event: unknown }>(gossip, { namespace: 'graphql' })
     this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
     this.#messages.gaps$.subscribe({
       next: ({ count }) => this.#miss(count === undefined ? 'possible-loss' : 'loss'),
@@ -88,7 +88,11 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
    */
   publish<K extends keyof E & string>(trigger: K, payload: E[K]): Promise<void> {
     return new Promise((resolve) => {
-      const event: PubSubEvent = { format: graphqlFormat.version, trigger, json: encodePayload(payload) }
+      const event: t.TypeOf<typeof eventCodec> = {
+        format: graphqlFormat.version,
+        trigger,
+        json: encodePayload(payload),
+      }
       this.#messages.broadcast('event', event, { includeSelf: true })
       resolve()
     })
@@ -128,9 +132,9 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   readonly close = (): Promise<void> => this.#messages.close()
   readonly [Symbol.asyncDispose] = this.close
 
-  #receive(peer: PeerName, event: PubSubEvent): void {
-    const version = versionOf(event)
-    if (version !== graphqlFormat.version) {
+  #receive(peer: PeerName, event: unknown): void {
+    if (!eventCodec.is(event)) {
+      const version = versionOf(event)
       const unreadable = { subject: `a GraphQL event of ${peer}`, version, consequence: 'it counts as missed', peer }
       this.#keys.report(graphqlFormat.diagnose(unreadable))
       return this.#miss('loss')

@@ -9,7 +9,7 @@ export type ClusterEvent = Update<UnknownValues> | MembershipEvent
 
 const logger = new Logger('Gossip')
 
-/** The name of the wait, which a worker that never runs the hooks finds in its log. */
+/** The name for `delayReady`. It appears in the log of a worker that never runs the hooks. */
 const hooks = 'the hooks of app.listen() or app.init(), unless waitsForInit is false'
 
 const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const

@@ -28,7 +28,7 @@ const replicationTimeoutMs = 1000
 /** How far the clock of the build machine may be ahead of the clocks of the instances. */
 const maxClockErrorMs = 10_000
 
-/** Each entry of the map names it. */
+/** Each entry of the map carries the version of this format. */
 export const nextFormat = new Format('next', 1)
 
 /** The latest revalidation of a tag by one instance. `at` is Unix ms. Without `durations`, the entries of the tag expire at once. */
@@ -38,7 +38,7 @@ const revalidationCodec = t.intersection([
 ])
 type Revalidation = t.TypeOf<typeof revalidationCodec>
 
-/** The map may lack the revalidations up to this time. The checksum covers those that were removed last. */
+/** Revalidations up to this time may have been compacted away. The checksum covers those of the last compaction. */
 const watermarkCodec = t.type({ at: t.number, checksum: t.number })
 type Watermark = t.TypeOf<typeof watermarkCodec>
 
@@ -95,7 +95,7 @@ export class SharedTags {
       if (kind !== 'joined') this.#hasLostPeer = true
     })
     const ready = this.#map.ready().then(() => this.#readMap())
-    // In steps, so that the time does not count in which Next.js blocks the event loop to load the application.
+    // The timeout counts ticks, so it excludes the time in which Next.js blocks the event loop to load the application.
     const timeout$ = interval(startTimeoutMs / 50, this.#space.scheduler).pipe(skip(49))
     const settled = ready.catch(() => undefined)
     this.#started = firstValueFrom(race(settled, timeout$), { defaultValue: undefined })
@@ -140,10 +140,10 @@ export class SharedTags {
       .catch((cause: unknown) => this.warn('some instances get a revalidation late', cause))
   }
 
-  /** The first entries of a map are no changes. */
+  /** Reads the initial entries, which `changes$` does not emit. */
   #readMap(): void {
     for (const [key, value] of this.#map.entries()) this.#receive(key, value)
-    // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
+    // A new cluster has no record of earlier revalidations, and a peer that has gone meanwhile may have sent only some of them.
     if (this.#watermark === undefined) this.#expireEverywhere()
     else if (this.#hasLostPeer) this.#orWarn(() => this.#compactUpTo(this.#takeTime()))
   }

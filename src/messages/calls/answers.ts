@@ -22,12 +22,12 @@ export type Handler = (value: unknown, caller: Caller) => unknown
 const maxErrorLength = 600
 const closedDetail = 'the peer has closed its messages'
 
-/** The side that answers: it holds the handlers, runs one for each opening, and sends its values or its error to the caller. */
+/** The RPC server: it holds the handlers, runs one for each incoming call, and sends its values or its error to the caller. */
 export class Answers {
   readonly #handlers = new Map<string, { readonly kind: CallKind; readonly handler: Handler }>()
   readonly #added = new Subject<void>()
   readonly #registrations = new Subscription()
-  /** A handler that answers at once never gets here. */
+  /** The handlers that are still running. One that answers synchronously is never added. */
   readonly #runs = new CallsByPeer<HandlerRun>()
   /** The caller cancels at its timeout, but it may be unable to reach this node. */
   readonly #timeouts: Deadlines<HandlerRun>
@@ -69,11 +69,11 @@ export class Answers {
   start(peer: PeerName, callStart: CallStart): void {
     const run = new HandlerRun(peer, callStart)
     this.lastIds.set(peer, run.id)
-    this.sendQueues.open(peer)?.keepOpen() // the outbox also reports the caller's end
+    this.sendQueues.open(peer)?.keepOpen() // the send queues also report when the caller has gone
     if (run.kind === 'request') this.runningRequests.started()
     if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, callStart.body.value))
     else this.#awaitHandler(run, callStart.body.value)
-    if (this.#registrations.closed) this.#fail(run, 'UNAVAILABLE', closedDetail) // by the handler itself
+    if (this.#registrations.closed) this.#fail(run, 'UNAVAILABLE', closedDetail) // the handler has closed the messages
     if (run.isOver) return
     this.#runs.add(peer, run)
     if (run.timeoutMs !== undefined) this.#timeouts.add(run, run.timeoutMs)
@@ -136,7 +136,7 @@ export class Answers {
     }
   }
 
-  /** Sends the result of a handler, whatever its form. */
+  /** Sends the result of a handler: a value, a promise, an Observable or an async iterable. */
   #follow(run: HandlerRun, result: unknown): void {
     if (isThenable(result)) this.#await(run, result).catch((cause: unknown) => this.#threw(run, cause))
     else if (isObservable(result)) this.#subscribe(run, result)
@@ -254,7 +254,7 @@ export class Answers {
   }
 }
 
-/** An error has four texts: the detail, and the name, message and code of its cause. */
+/** An error has four strings, which share the limit: the detail, and the name, message and code of its cause. */
 const cut = (text: string): string => text.slice(0, maxErrorLength / 4)
 
 const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> => Symbol.asyncIterator in Object(value)

@@ -4,9 +4,10 @@ import type { PeerName } from '../../index.js'
 const maxSkippedRounds = 10
 
 /**
- * Chooses among the nodes that answer one topic: the one with the fewest open calls, and equal ones in turn.
+ * Balances the calls of one topic: it picks the node with the fewest outstanding calls, and breaks ties round-robin.
  *
- * A node that fails at once never has an open call, and would attract most of them. So it skips a round for each failure in a row.
+ * A node that fails fast never has an outstanding call, and would attract most calls. So it is skipped for one round per consecutive
+ * failure.
  */
 export class Balancer {
   readonly #failing = new Map<PeerName, { failures: number; chosenAtCall: number }>()

@@ -12,7 +12,7 @@ import { type RemoteError, RequestError } from './request-error.js'
 /** The target of a call that any node may answer. */
 export const anyNode = Symbol('any node')
 
-/** What the application has asked for. All subscriptions to a request or a stream share it. */
+/** The arguments of a request or a stream. All its subscriptions share them. */
 export interface CallSpec {
   readonly kind: CallKind
   readonly target: PeerName | undefined | typeof anyNode
@@ -22,7 +22,7 @@ export interface CallSpec {
   readonly timeoutMs: number
 }
 
-/** How far a call to `anyNode` has come. It tries one peer after the other for as long as no handler has run. */
+/** The routing state of a call to `anyNode`. The call moves from peer to peer for as long as no handler has run. */
 export interface Routing {
   readonly balancer: Balancer
   readonly tried: Set<PeerName>
@@ -38,12 +38,12 @@ export class Call {
   // These describe the current attempt.
   peer: PeerName | undefined
   id = 0
-  /** The place of the opening in the queue for the peer. */
+  /** The entry of the first envelope in the send queue for the peer. */
   entry: QueueEntry | undefined
   hasValues = false
   /** How long the peer has said nothing about a stream. */
   quietMs = 0
-  /** What the attempt waits for: the join, a node, or the turn of its error. */
+  /** The current wait of the attempt: for the join, for an available node, or for the deferred delivery of its error. */
   waiting: Subscription | undefined
 
   /** @param search Only for `anyNode`. */

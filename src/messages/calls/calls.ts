@@ -8,7 +8,7 @@ import type { DeliveryEvent } from '../delivery/peer-sender.js'
 import { Answers } from './answers.js'
 import { Requests } from './requests.js'
 
-/** The requests and streams of one node. Passes what the inbox and the outbox report to the side that calls, or the side that answers. */
+/** The requests and streams of one node. Routes incoming envelopes and delivery events to the RPC client and the RPC server. */
 export class Calls implements CallReceiver {
   /** The requests in both directions. Streams do not count, because they may never end. */
   readonly runningRequests = new RunningCount()

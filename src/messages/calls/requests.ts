@@ -31,9 +31,9 @@ const remoteCodes: readonly Code[] = ['UNAVAILABLE', 'INVALID_INPUT', 'NO_HANDLE
 /** The statistics count the calls of the application. Other entry points expect theirs to fail during a deploy, and repeat them. */
 const countedServices: readonly string[] = ['messages', 'messages:nestjs']
 
-/** The side that calls: it chooses the peer, sends the opening, and gives the replies or an error to the subscriber. */
+/** The RPC client: it chooses the peer, sends the call, and passes the replies or an error to the subscriber. */
 export class Requests {
-  /** The calls that are on their way or run. Only the peer that was asked can reply. */
+  /** The outstanding calls. Only the peer that was called can reply. */
   readonly #open = new CallsByPeer<Call>()
   readonly #balancers = new BoundedMap<string, Balancer>(maxBalancedTopics)
   readonly #timeouts: Deadlines<Call>

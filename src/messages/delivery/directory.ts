@@ -16,7 +16,7 @@ import {
   topicKey,
 } from './registration.js'
 
-/** The messages of one process, as its peers know them. */
+/** One instance of `createMessages`, as its peers know it. */
 export interface Endpoint {
   /** Random. Another process may get the same name later, and a running process may get another address or generation. */
   readonly endpointId: string
@@ -27,7 +27,7 @@ export interface Endpoint {
   readonly unreadable?: Unreadable | undefined
 }
 
-/** What gossip says about a peer. */
+/** The membership status and the registration of a peer, according to gossip. */
 export interface PeerView extends Pick<Peer, 'status' | 'generation' | 'address'> {
   readonly registration: EndpointRegistration | undefined
 }
@@ -48,12 +48,12 @@ const unregisteredTimeoutMs = 10_000
 export const hasDeregistered = (peer: PeerView | undefined): boolean =>
   peer?.status === 'left' || peer?.registration?.isClosed === true
 
-/** Which peers take messages, and which topics they answer. Gossip spreads both. A peer that connects also introduces itself. */
+/** Tracks the endpoints of the peers and the topics that they answer, from their gossiped registrations and from incoming connections. */
 export class Directory {
   readonly endpointId: string = randomId()
   readonly views = new Map<PeerName, PeerView>()
   readonly #registered = new Map<PeerName, Endpoint>()
-  /** Endpoints that have connected before gossip lists them. */
+  /** Endpoints that have connected before gossip shows their registration. */
   readonly #connectedOnly = new Map<PeerName, Endpoint>()
   /** Endpoints that gossip has shown to be closed or replaced. Their last connections must not bring them back. */
   readonly #ended = new BoundedMap<string, true>(maxRememberedEndpoints)
@@ -114,7 +114,7 @@ export class Directory {
     return replica?.status === 'left' ? this.keys.clock().monotonicMs - replica.statusSinceMs : 0
   }
 
-  /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */
+  /** Publishes the broadcast count. A draining node does so after each broadcast, so that peers have the final count when it leaves. */
   publish(broadcasts: number): void {
     const number = broadcasts === 0 || this.gossip.status === 'draining' ? broadcasts : null
     if (number === this.#publishedBroadcasts) return
@@ -195,7 +195,7 @@ export class Directory {
     this.#live.complete()
   }
 
-  /** A full node may refuse a listing that has grown. That must not stop a drain or `close`. */
+  /** A node at its state limit may refuse a registration that has grown. That must not stop a drain or `close`. */
   #updateRegistration(broadcasts: number | null, isClosed: boolean): void {
     try {
       this.#writeRegistration(broadcasts, isClosed)

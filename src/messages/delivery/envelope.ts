@@ -1,5 +1,6 @@
 /**
- * All that the messages of two nodes say to each other. An envelope is a record here, and a list of its fields on the wire.
+ * The protocol between two endpoints. An envelope is a record in memory, and a list of its fields on the wire. The decoder is written
+ * by hand, because it runs for every message and request.
  *
  * A later release may add kinds, and fields at the end of a list. This one skips both.
  */
@@ -73,13 +74,13 @@ export interface Hello {
   readonly port: number
 }
 
-/** The receiver expects this number next. The first confirmation of a connection answers the hello. */
+/** A cumulative acknowledgement: the receiver expects this sequence number next. The first ack of a connection answers the hello. */
 export interface Ack {
   readonly kind: 'ack'
   readonly number: number
 }
 
-/** Messages and the envelopes of calls wait in a queue. Both sides count them, so their numbers need not travel. */
+/** Messages and the envelopes of calls have sequence numbers. Both sides count them, so the numbers are not transmitted. */
 export type Envelope = MessageEnvelope | CallEnvelope | Skip | Hello | Ack
 
 /** An envelope of a later release has the kind `unknown`. */

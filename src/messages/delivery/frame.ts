@@ -17,7 +17,7 @@ import {
   toFields,
 } from './envelope.js'
 
-/** The binary parts of a value, in the order in which its JSON has the marker in their place. */
+/** The binary parts of a value, in the order in which its JSON has the placeholder in their place. */
 export interface Binaries {
   /** Random, so that no string of the value equals it. */
   readonly placeholder: string
@@ -107,7 +107,7 @@ export const envelopesIn = (frame: Buffer): ReceivedEnvelope[] => {
   return items.map((item) => fromFields(Array.isArray(item) ? item : withParts(item as WithBinaries)))
 }
 
-/** Replaces each marker in parsed JSON with the next binary part. */
+/** Replaces each placeholder in parsed JSON with the next binary part. */
 const attach = (json: unknown, placeholder: unknown, nextPart: () => Buffer): unknown => {
   if (json === placeholder) return nextPart()
   if (typeof json !== 'object' || json === null) return json

@@ -12,7 +12,7 @@ import { type Endpoint, maxRememberedEndpoints } from './directory.js'
 import type { CallEnvelope, MessageEnvelope, ReceivedEnvelope, Skip } from './envelope.js'
 import { encode, envelopesIn, frameOf, fullFrameBytes } from './frame.js'
 
-/** Takes what the inbox learns about requests and streams. */
+/** Receives the envelopes of requests and streams from the inbox. */
 export interface CallReceiver {
   receive(peer: PeerName, envelope: CallEnvelope): void
   /** The peer has emptied its queue for this node, so envelopes of calls may be missing. */
@@ -40,7 +40,7 @@ interface IncomingConnection {
   sender: SendingEndpoint | undefined
   readonly helloTimeout: Subscription
   unackedBytes: number
-  /** When this node has last written a confirmation. */
+  /** When this node has last written an acknowledgement. */
   ackedMs: number
 }
 
@@ -48,9 +48,9 @@ interface IncomingConnection {
 const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([peer, endpointId])
 
 const helloTimeoutMs = 10_000
-/** One confirmation covers the envelopes of this time, or a full frame. */
+/** One acknowledgement covers the envelopes of this time, or a full frame. */
 const ackDelayMs = 50
-/** While a long frame arrives, the node repeats its confirmation this often, so that the sender keeps the connection. */
+/** While a long frame arrives, the node repeats its acknowledgement this often, so that the sender keeps the connection. */
 const repeatAfterMs = 500
 /** Bounds the memory of an application that never finishes its start. */
 const maxBufferedMessages = 10_000
@@ -63,11 +63,11 @@ const maxBufferedMessages = 10_000
 export class Inbox {
   readonly #open = new Set<IncomingConnection>()
   readonly #progress = new BoundedMap<string, ReceiveProgress>(maxRememberedEndpoints)
-  /** Waits for the time to confirm on all connections. */
+  /** One timer for the delayed acks of all connections. */
   #delayedAck: Subscription | undefined
-  /** Emits when a sender has greeted this node: with a skip, or with its first broadcast. */
+  /** Emits when a sender's broadcast offset arrives: the number of its earlier broadcasts. A skip or its first broadcast conveys it. */
   readonly #offsetArrivals = new Subject<void>()
-  /** While `delayReady` holds the node, it keeps the messages for the subscribers that are still to come. */
+  /** While `delayReady` keeps the node unready, messages are buffered for the subscribers that are still to come. */
   readonly #buffered: { readonly peer: PeerName; readonly message: MessageEnvelope }[] = []
   #earlyArrivals = 0
 
@@ -96,7 +96,7 @@ export class Inbox {
     })
   }
 
-  /** Whether gossip shows that a peer has broadcast. It then tells each new endpoint its number. */
+  /** Whether gossip shows that a peer has broadcast. Such a peer sends its broadcast offset to each new endpoint. */
   expectsOffset(peer: PeerName): boolean {
     const registration = this.context.directory.views.get(peer)?.registration
     return registration !== undefined && registration.broadcasts !== 0 && !registration.isUnreadable
@@ -113,12 +113,12 @@ export class Inbox {
     return [...directory.livePeers].filter((peer) => !hasOffset(peer))
   }
 
-  /** Emits when this node awaits no greeting. */
+  /** Emits when this node has the offsets of all peers that broadcast. */
   offsetsKnown$(): Observable<unknown> {
     return merge(this.context.directory.peers$, this.#offsetArrivals).pipe(filter(() => this.awaitedPeers.length === 0))
   }
 
-  /** Takes the number of the broadcasts that an endpoint has made so far. Returns how many of them this node has newly missed. */
+  /** Advances to the broadcast count of an endpoint. Returns how many of those broadcasts this node has newly missed. */
   settleBroadcasts(peer: PeerName, endpointId: string, broadcasts: number): number {
     const progress = this.#progressOf(keyOf(peer, endpointId))
     const missed = Math.max(0, broadcasts - progress.broadcasts)
@@ -168,7 +168,10 @@ export class Inbox {
     if (!hadOffset && sender.progress.broadcasts > 0) this.#offsetArrivals.next()
   }
 
-  /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
+  /**
+   * The last messages of a replaced endpoint are still delivered. Its calls are dropped, because the replies would reach its
+   * successor.
+   */
   #take(peer: PeerName, sender: SendingEndpoint, envelope: ReceivedEnvelope, isCurrent: boolean): void {
     if (envelope.kind === 'hello' || envelope.kind === 'ack') throw new Error(`an unexpected ${envelope.kind}`)
     if (envelope.kind === 'skip') return this.#skip(peer, sender, envelope)
@@ -269,7 +272,7 @@ export class Inbox {
     if (sender === undefined) return
     connection.ackedMs = this.context.scheduler.now()
     connection.unackedBytes = 0
-    // Confirmations fill the buffers only if the sender never reads them.
+    // Acknowledgements fill the buffers only if the sender never reads them.
     if (!channel.write(frameOf([encode({ kind: 'ack', number: sender.progress.nextNumber })]))) this.#end(connection)
   }
 

@@ -1,6 +1,6 @@
 /**
- * The gaps that no sender can announce over a connection, because it has ended or is out of reach. The receiver derives them from
- * gossip. A sender that says goodbye publishes the number of its broadcasts, so a calm deploy causes no gap.
+ * Infers from gossip the gaps that a sender cannot report itself, because it has stopped or is unreachable. A sender that deregisters
+ * publishes its final broadcast count, so a graceful shutdown causes no gap.
  */
 import {
   EMPTY,
@@ -23,7 +23,10 @@ import { hasDeregistered, type PeerViewChange } from './directory.js'
 import type { Inbox } from './inbox.js'
 import { isSameRegistration } from './registration.js'
 
-/** Gossip may tell of a sender's end before its last frames arrive. If they take even longer, the gap is needless, and harms nothing. */
+/**
+ * Gossip may report that a sender has stopped before its last frames arrive. If they take longer than this, the gap is a false
+ * positive.
+ */
 const lastFramesMs = 3000
 
 const possibleGap = (peer: PeerName | undefined): Gap => ({ peer, count: undefined })
@@ -36,13 +39,13 @@ export const inferredGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenc
 
   const afterDeregistration$ = ({ peer, before, now }: PeerViewChange): Observable<Gap> => {
     if (now === undefined || !hasDeregistered(now)) return EMPTY
-    // Messages that were closed already are settled, or have ended before this node was ready.
+    // An endpoint that was closed already has been accounted for, or had closed before this node was ready.
     if (now.registration?.isClosed === true && isSameRegistration(now.registration, before?.registration)) return EMPTY
     // A node may hear only now of a sender that had left before the node was ready.
     if (directory.leftAgoMs(peer) > scheduler.now() - readyMs) return EMPTY
     return lastFrames$.pipe(
       filterMap(() => {
-        // The final number may arrive after the goodbye, but it must be that of the same endpoint.
+        // The final count may arrive after the peer has left, but it must belong to the same endpoint.
         const latest = directory.viewOf(peer)
         const final = hasDeregistered(latest) ? latest?.registration : undefined
         const registration =

@@ -55,7 +55,7 @@ export class Losses {
     this.#reports = this.#counted.pipe(paced(pace, scheduler)).subscribe(() => this.#reportCounts())
   }
 
-  /** This node gave up a parcel. Calls are left out: they end with an error. */
+  /** Reports an envelope that this node has dropped. It ignores calls, because they end with an error. */
   lost(peer: PeerName, { topic, isMulticast }: OutgoingEnvelope, cause: LossCause): void {
     if (topic === undefined) return
     // No subscriber runs during a `send`, because it may send again.

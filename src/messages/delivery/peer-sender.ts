@@ -19,7 +19,7 @@ export type DeliveryEvent =
   /** The endpoint is gone, and its queue with it. */
   | { readonly kind: 'ended'; readonly peer: PeerName; readonly detail: string }
 
-/** What the senders of one node share. */
+/** The state that all senders of one node share. */
 export interface SenderContext {
   readonly connector: Connector
   /** A sender removes itself at its end. */
@@ -41,14 +41,13 @@ const warnAfterMs = 10_000
 /** An interruption of 30 s, and time to connect again after it. */
 const giveUpAfterMs = 45_000
 const idleTimeoutMs = 10_000
-/** A connection without confirmations is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
+/** A connection without acknowledgements is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
 const stallTimeoutMs = 2000
-const firstRedialMs = 25
-const maxRedialMs = 1000
+const redialBackoff = { firstMs: 25, maxMs: 1000 }
 
 interface OutgoingConnection {
   readonly channel: Channel
-  /** Gives the connection up, so that another one follows. */
+  /** Closes the connection, which causes a reconnect. */
   readonly close: (detail: string) => void
   /** `handshake` lasts until the receiver has said where to resume. */
   state: 'handshake' | 'ready' | 'congested'
@@ -67,7 +66,7 @@ export class PeerSender {
   #ticks: Subscription | undefined
   #dials: Subscription | undefined
   #connection: OutgoingConnection | undefined
-  /** These four describe the time since the last new confirmation. */
+  /** These four describe the time since the last new acknowledgement. */
   #failedDials = 0
   #waitedMs = 0
   #idleMs = 0
@@ -175,7 +174,7 @@ export class PeerSender {
     const { scheduler, keys } = this.context
     const redial$ = (): Observable<unknown> => {
       this.#failedDials += 1
-      return timer(backoffMs(this.#failedDials, { firstMs: firstRedialMs, maxMs: maxRedialMs }, keys.random), scheduler)
+      return timer(backoffMs(this.#failedDials, redialBackoff, keys.random), scheduler)
     }
     this.#dials?.unsubscribe()
     const connections$ = this.endpoint && this.#connect$(this.endpoint).pipe(repeat({ delay: redial$ }))

@@ -1,7 +1,7 @@
 import type { Envelope } from './envelope.js'
 import { encode, type Encoded, fullFrameBytes } from './frame.js'
 
-/** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
+/** An encoded envelope. For a broadcast, the queues of all peers share one such object. */
 export interface OutgoingEnvelope {
   readonly encoded: Encoded
   readonly kind: Envelope['kind']
@@ -20,10 +20,10 @@ interface Position {
   readonly broadcastsBefore: number
 }
 
-/** A parcel in one queue. */
+/** An envelope at its position in one queue. */
 export interface QueueEntry extends Position {
   readonly queue: SendQueue
-  /** `undefined` once it is confirmed or dropped. */
+  /** `undefined` once it is acknowledged or dropped. */
   outgoing: OutgoingEnvelope | undefined
   /** While this is `false`, the peer has certainly not seen the envelope. */
   wasWritten: boolean
@@ -33,7 +33,7 @@ export interface QueueEntry extends Position {
 const overheadBytes = 100
 
 /**
- * The envelopes that one endpoint has not confirmed yet.
+ * The envelopes that one endpoint has not acknowledged yet.
  *
  * Each envelope takes the next number, even if it is dropped. Where numbers are missing, the queue writes a `skip`, from which the
  * receiver computes how many messages it has missed. Broadcasts count from the start of the sender, so the receiver also learns of those
@@ -50,7 +50,7 @@ export class SendQueue {
   #writtenNumber = 0
   #writtenEntries = 0
 
-  /** @param total The size of all queues of the node, in which a shared parcel counts once. */
+  /** @param total The size of all queues of the node, in which a shared envelope counts once. */
   constructor(private readonly total: { bytes: number }) {}
 
   get isFullyAcked(): boolean {
@@ -75,7 +75,7 @@ export class SendQueue {
     return entry
   }
 
-  /** Gives a parcel its number. Without an entry, it becomes a gap. */
+  /** Assigns the next sequence number to an envelope. If the envelope is not also queued, the receiver sees a gap. */
   count({ kind }: OutgoingEnvelope): void {
     this.nextNumber += 1
     if (kind === 'message') this.#messages += 1
@@ -119,7 +119,7 @@ export class SendQueue {
     return true
   }
 
-  /** Starts over for a new connection, whose receiver has just confirmed this number. */
+  /** Starts over for a new connection, whose receiver has just acknowledged this number. */
   rewind(number: number): void {
     this.#writtenNumber = number
     this.#writtenEntries = 0

@@ -1,10 +1,11 @@
+import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
 import { isCount, isEndpointId } from './envelope.js'
 
-/** Covers the listing, the keys of topics, the frames and the envelopes. */
+/** Covers the registration, the keys of topics, the frames and the envelopes. */
 export const messagesFormat = new Format('messages', 1)
 
-/** The gossip key of the listing. */
+/** The gossip key of the registration. */
 export const endpointKey = 'endpoint'
 
 export const topicKey = (topic: string): string => `answers/${topic}`
@@ -20,18 +21,26 @@ export type EndpointRegistration = {
   readonly isUnreadable?: true
 }
 
+const endpointIdCodec = t.refinement(t.string, isEndpointId)
+const registrationCodec = t.type({
+  format: t.literal(messagesFormat.version),
+  endpointId: endpointIdCodec,
+  broadcasts: t.union([t.refinement(t.number, isCount), t.null]),
+  isClosed: t.boolean,
+})
+
+/** The fields that this release can read in a registration of any version. */
+const withEndpointId = t.type({ endpointId: endpointIdCodec })
+const closed = t.type({ isClosed: t.literal(true) })
+
 /** Returns `undefined` only if the peer has published nothing. */
 export const readEndpointRegistration = (json: unknown): EndpointRegistration | undefined => {
-  if (json === undefined) return undefined
-  const { endpointId, broadcasts, isClosed } = Object(json) as Partial<EndpointRegistration>
-  const format = versionOf(json)
-  const isValid = isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts))
-  if (format === messagesFormat.version && isValid) return json as EndpointRegistration
+  if (json === undefined || registrationCodec.is(json)) return json
   return {
-    format,
-    endpointId: isEndpointId(endpointId) ? endpointId : 'unreadable',
+    format: versionOf(json),
+    endpointId: withEndpointId.is(json) ? json.endpointId : 'unreadable',
     broadcasts: null,
-    isClosed: isClosed === true,
+    isClosed: closed.is(json),
     isUnreadable: true,
   }
 }

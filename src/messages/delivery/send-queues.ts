@@ -35,14 +35,14 @@ interface PendingMessage {
   readonly isPaced: boolean
 }
 
-/** The share of `maxUnackedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
+/** The share of `maxUnackedBytes` for a peer that has stopped acknowledging. Senders that can wait use half of that. */
 const stalledShare = 1 / 8
 /** An envelope that follows the last write within this time is part of a burst. */
 const burstMs = 1
 /** After a write of this many envelopes, the next one probably begins a further burst. */
 const minBurstSends = 4
 
-/** Takes all that a node sends, and holds the queues for all peers within their limits. */
+/** Holds one in-memory send queue for each peer, enforces their limits, and batches their writes. */
 export class SendQueues {
   readonly #senders: SenderContext
   readonly #unflushed = new Set<PeerSender>()
@@ -52,14 +52,14 @@ export class SendQueues {
   #hasDiscarded = false
   #lastQueueId = 0
   #unflushedSends = 0
-  /** From this time on, an envelope counts as a single one. */
+  /** From this time on, an envelope no longer belongs to the last burst, and is written at once. */
   #quietFromMs = -Infinity
   #plannedFlush: Subscription | undefined
   #isClosed = false
 
   /** How many broadcasts this node has made. */
   broadcasts = 0
-  /** What happens to the peers for which the outbox has a sender. */
+  /** The delivery events of all peers that have a sender. */
   readonly events$: Observable<DeliveryEvent>
 
   constructor(
@@ -78,14 +78,14 @@ export class SendQueues {
     })
   }
 
-  /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
+  /** Emits once, when the live peers have acknowledged all that is queued now. In a steady flow, the queues never become empty. */
   whenAcked$(): Observable<unknown> {
     const goals = [...this.#senders.byPeer.values()].map((sender) => ({ sender, number: sender.queue.nextNumber }))
     const isAway = ({ isSuspended, endpoint }: PeerSender): boolean => isSuspended || endpoint?.isAlive === false
     return this.when$(() => goals.every(({ sender, number }) => sender.queue.ackedNumber >= number || isAway(sender)))
   }
 
-  /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
+  /** The total limit does not apply to a queue below its fair share, so that failed peers cannot block healthy ones. */
   isFull(peer: PeerName): boolean {
     const sender = this.#senders.byPeer.get(peer)
     const maxBytes = this.context.maxUnackedBytes
@@ -94,7 +94,7 @@ export class SendQueues {
     return this.#senders.bytes >= maxBytes && sender.queue.bytes >= maxBytes / this.#senders.byPeer.size
   }
 
-  /** Whether a sender that can wait should do so. */
+  /** Whether to apply backpressure to the producers that can wait. */
   isBusy(peer: PeerName): boolean {
     const bytes = this.#senders.byPeer.get(peer)?.queue.bytes ?? 0
     return bytes >= (stalledShare / 2) * this.context.maxUnackedBytes || this.isFull(peer)
@@ -151,7 +151,7 @@ export class SendQueues {
     return entry
   }
 
-  /** The sender for a peer, unless the peer is gone or has another format. From now on, the outbox reports the events of this peer. */
+  /** Gets or creates the sender for a peer, unless the peer is gone or incompatible. From then on, `events$` covers this peer. */
   open(peer: PeerName): PeerSender | undefined {
     const known = this.#senders.byPeer.get(peer)
     if (known !== undefined) return known

@@ -130,7 +130,7 @@ const expectWrites = (
   }
 }
 
-/** Only a partition can keep a new process from all holders of a confirmed write. */
+/** Only a partition can keep a new process from all replicas of a confirmed write. */
 const canReach = (history: History, { reader, atMs }: Snapshot, write: Write): boolean => {
   const { fault, processes } = history
   if (fault?.kind !== 'partition') return true

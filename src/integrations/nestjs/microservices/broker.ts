@@ -2,9 +2,10 @@
  * What the clients and the server of one process share, and how Nest's packets travel.
  *
  * The topic is the pattern of the handler. A call is a stream, because the caller cannot know how many values a handler returns. An
- * event is a broadcast, and a request for each queue. Values are JSON texts: Nest converts dates and class instances, which messages
+ * event is a broadcast, and a request for each queue. Values are JSON strings: Nest converts dates and class instances, which messages
  * would refuse. A packet's metadata are the headers.
  */
+import * as t from 'io-ts'
 import { identity, type Observable, Subject } from 'rxjs'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Gossip, Json, Namespace, PeerName } from '../../../index.js'
@@ -16,7 +17,7 @@ import type { GossipFeatureOptions } from '../options.js'
 /** The values of `status` of the client and the server, and the events of their `on`. */
 export type GossipStatus = 'connected' | 'disconnected'
 
-/** Covers routes, packets and replies. Each route and each packet names it. */
+/** The format of routes, packets and replies. Each route and each packet carries its version. */
 export const nestjsFormat = new Format('nestjs', 1)
 
 /** A call or an event. Its pattern differs from the topic if the handler's has wildcards. */
@@ -43,6 +44,12 @@ export interface Route {
   readonly queue?: string
 }
 
+/** A route as a process publishes it. Its pattern is the gossip key. */
+const routeCodec = t.intersection([
+  t.type({ format: t.literal(nestjsFormat.version), takesCalls: t.boolean }),
+  t.partial({ queue: t.string }),
+])
+
 /** `*` stands for one of the tokens between dots, and `>` for all remaining ones. */
 const matches = (pattern: string, subject: string): boolean => {
   const wanted = pattern.split('.')
@@ -63,7 +70,7 @@ export const brokerOf = (gossip: Gossip, options: GossipFeatureOptions): Broker 
   return broker
 }
 
-/** The messages of the transport, and the handlers of all processes as a broker would know them. Each pattern of a process is one key. */
+/** Takes the place of a message broker: it has the messages of the transport, and the routing table. Each route is one gossip key. */
 export class Broker {
   readonly messages: Messages
   readonly keys: Namespace
@@ -135,11 +142,11 @@ export class Broker {
 
   /** A route of another version still has a handler. Its process gets the packets, and either reads them or refuses them. */
   #read(peer: PeerName, pattern: string, published: Json): Route {
-    const version = versionOf(published)
-    if (version === nestjsFormat.version) {
-      const { takesCalls, queue } = published as Record<string, unknown>
-      return { pattern, takesCalls: takesCalls === true, ...(typeof queue === 'string' && { queue }) }
+    if (routeCodec.is(published)) {
+      const { takesCalls, queue } = published
+      return { pattern, takesCalls, ...(queue !== undefined && { queue }) }
     }
+    const version = versionOf(published)
     const consequence = 'this node sends it all calls and events of its pattern, which it may refuse'
     this.keys.report(nestjsFormat.diagnose({ subject: `a NestJS handler of ${peer}`, version, consequence, peer }))
     return { pattern, takesCalls: true }
