@@ -47,6 +47,9 @@ export interface ShutdownOptions {
   readonly close?: (() => PromiseLike<unknown>) | undefined
 }
 
+/** The default of `delayMs` after SIGTERM. */
+export const sigtermDelayMs = 3000
+
 const upToAnHour = numberIn(0, 3_600_000)
 export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, eventStreamsMs: upToAnHour }
 
@@ -75,7 +78,7 @@ export const shutDownOnSignal = (gossip: Gossip, server: HttpServer, options: Sh
 
   const shutDown = async (signal: string): Promise<void> => {
     connections.endKeepAlive()
-    await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? 3000 : 0))])
+    await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? sigtermDelayMs : 0))])
     const closed = Promise.resolve().then(close)
     gossip.delayLeave('HTTP requests', closed)
     // A node that has stopped on its own waits for nothing, but the requests still get their time.

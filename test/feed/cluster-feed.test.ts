@@ -12,6 +12,7 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { firstValueFrom } from 'rxjs'
+import { applyMessage, emptyState, updatesBetween } from '../../src/integrations/angular/feed-state.js'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()
@@ -40,6 +41,19 @@ const changed = (name: string, entries: object, ...deleted: string[]) => ({
 })
 
 describe('the feed of members', () => {
+  it('gives a browser that reconnects updates only for the values that have changed', () => {
+    const before = applyMessage(emptyState, {
+      kind: 'all',
+      values: [whole('a', { same: [1], load: 1 }), whole('b', { load: 2 })],
+    })
+    const after = applyMessage(before, { kind: 'all', values: [whole('a', { same: [1], load: 3, added: null })] })
+    expect([...updatesBetween(before, after)]).toEqual([
+      { kind: 'set', peer: 'a', key: 'load', value: 3, previous: 1 },
+      { kind: 'set', peer: 'a', key: 'added', value: null },
+      { kind: 'deleted', peer: 'b', key: 'load', previous: 2 },
+    ])
+  })
+
   it('begins with all members and the values of the chosen keys', () => {
     expect(follow(twoNodes().a, { keys: ['load'] }).messages).toMatchObject([
       {

@@ -1,3 +1,4 @@
+import { type Json, jsonEqual } from '../../core/lib/json.js'
 import { type ClusterFeedMessage, feedVersion, type MapChanges, type MemberView } from '../../feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 
@@ -47,3 +48,28 @@ const applyChanges = (before: Maps, changes: readonly MapChanges[] = [], known =
     for (const key of deleted) map = map.without(key)
     return map.size === 0 ? maps.without(name) : maps.with(name, map)
   }, before)
+
+/** A change of one value of a member. Testing `key` and `kind` narrows the value. A feed reports an expired value as `deleted`. */
+export type FeedUpdate<V extends object = Record<string, unknown>> = {
+  [K in keyof V & string]: { readonly peer: string; readonly key: K; readonly previous: V[K] | undefined } & (
+    { readonly kind: 'set'; readonly value: V[K] } | { readonly kind: 'deleted'; readonly value: undefined }
+  )
+}[keyof V & string]
+
+/** The values of members that differ between two states. It compares by content, because a reconnect sends all values again. */
+export function* updatesBetween(before: FeedState, after: FeedState): Generator<FeedUpdate> {
+  for (const peer of changedKeys(before.values, after.values)) {
+    const oldValues = before.values.get(peer) ?? SortedMap.empty()
+    const newValues = after.values.get(peer) ?? SortedMap.empty()
+    for (const key of changedKeys(oldValues, newValues)) {
+      const previous = oldValues.get(key)
+      const value = newValues.get(key)
+      if (value === undefined) yield { kind: 'deleted', peer, key, value, previous }
+      else if (previous === undefined || !jsonEqual(value as Json, previous as Json))
+        yield { kind: 'set', peer, key, value, previous }
+    }
+  }
+}
+
+const changedKeys = <V>(before: SortedMap<V>, after: SortedMap<V>): string[] =>
+  [...new Set([...before.keys(), ...after.keys()])].filter((key) => before.get(key) !== after.get(key))

@@ -1,14 +1,15 @@
 /**
- * Presence, shared maps and the members of a cluster as Angular signals: `grapevine-rx/angular`. Works with Angular 20 to 22, with
+ * Presence, shared maps and the members of a cluster as Angular signals and Observables: `grapevine-rx/angular`. Works with Angular 20 to 22, with
  * and without zone.js. Contains no Node code.
  *
  * @see docs/guides/browsers.md
  * @module
  */
 
+export type { FeedUpdate } from './feed-state.js'
 export type { ConnectionState } from './server-sent-events.js'
 export { injectCluster, injectPresence, injectSharedMap, provideGossip } from './signals.js'
 export type { Cluster, GossipFeedOptions, SharedValues } from './signals.js'
-export type { MembershipEvent } from '../../core/state/events.js'
+export type { Failure, MembershipEvent } from '../../core/state/events.js'
 export type { ClusterFeedMessage, MapChanges, MemberView } from '../../feed/message.js'
 export type { PresenceItem, PresenceList } from '../../lib/presence-list.js'

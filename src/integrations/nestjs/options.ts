@@ -12,7 +12,7 @@ export interface ShutdownOptions extends Pick<HttpShutdownOptions, 'eventStreams
    * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
    * needs to notice that.
    *
-   * @defaultValue `0`
+   * @defaultValue `3000` after SIGTERM, and `0` after another signal or a plain `app.close()`
    */
   readonly delayMs?: number | undefined
   /**
@@ -73,9 +73,9 @@ export interface AsyncOptions<O> extends Pick<ModuleMetadata, 'imports'> {
 
 export const optionsToken = Symbol('GossipModuleOptions')
 
-/** Fills in the defaults. Throws a `ConfigError` that names the option. */
-export const readShutdownOptions = (options: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
+/** Fills in the defaults, except that of `delayMs`, which depends on the signal. Throws a `ConfigError` that names the option. */
+export const readShutdownOptions = (options: ShutdownOptions = {}) => {
   checkOptions('"shutdown" of GossipModule', options, shutdownTimes, 'shutdown.')
-  const { delayMs = 0, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
+  const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
   return { delayMs, timeoutMs, eventStreamsMs }
 }

@@ -170,6 +170,12 @@ it.each([
     ada.set('load', 0.75)
     const again = await serve(site, feedOf, port)
     await page.getByText('ada 0.75').waitFor()
+    await page.getByText('update: 0.25 to 0.75').waitFor()
+    const cy = createGossip({ ...options, name: 'cy', seeds })
+    await cy.start()
+    await page.getByText('peers: 3, failure: none').waitFor()
+    await cy.stop()
+    await page.getByText('failure: cy').waitFor()
     expect(await page.locator('#connection').innerText()).toBe('open')
 
     expect(errors).toEqual([])

@@ -9,6 +9,7 @@ import {
   provideZoneChangeDetection,
   provideZonelessChangeDetection,
 } from '@angular/core'
+import { toSignal } from '@angular/core/rxjs-interop'
 import { bootstrapApplication, type BootstrapContext, provideClientHydration } from '@angular/platform-browser'
 import { injectCluster, injectPresence, injectSharedMap, provideGossip } from 'grapevine-rx/angular'
 
@@ -40,6 +41,8 @@ class Room {
         <li>{{ member.name }} {{ loads().get(member.name) ?? '-' }}</li>
       }
     </ul>
+    <p>update: {{ update()?.previous }} to {{ update()?.value }}</p>
+    <p>peers: {{ peers()?.size }}, failure: {{ failure()?.peer ?? 'none' }}</p>
     <app-room />
     <p>refused: {{ cluster.refusedTopics().join() || 'none' }}</p>
     <p>beta: {{ flags().get('beta') ?? 'unknown' }}, flags: {{ flags().size }}</p>
@@ -56,6 +59,9 @@ class Room {
 class Page {
   readonly cluster = injectCluster<{ load: number }>()
   readonly loads = this.cluster.values('load')
+  readonly update = toSignal(this.cluster.updates$)
+  readonly peers = toSignal(this.cluster.peers$)
+  readonly failure = toSignal(this.cluster.failures$)
   readonly flags = injectSharedMap<{ beta: boolean }>('flags')
   readonly session = inject(Session)
   readonly stringify = JSON.stringify

@@ -206,6 +206,17 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
   })
 
+  it('delays its shutdown by default only after SIGTERM', async () => {
+    expect(await observe('delaysShutdown', 'SIGTERM')).toBe(true)
+    expect(await observe('delaysShutdown', 'SIGINT')).toBe(false)
+    expect(await observe('delaysShutdown')).toBe(false)
+  })
+
+  it('lets SIGTERM end an application without shutdown hooks', async () => {
+    await observe('withoutShutdownHooks')
+    expect(await runner?.end('SIGTERM')).toEqual({ signal: 'SIGTERM' })
+  })
+
   it('a simulated application is healthy only while its node is ready, survives a handler that throws, and can await a request', () => {
     const { stdout: output } = execaSync(process.execPath, [join(folder, 'simulated.mjs')])
     const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']

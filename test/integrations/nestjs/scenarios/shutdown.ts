@@ -7,7 +7,7 @@ import { WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
 import { type EventEmitter, once } from 'node:events'
 import { connect } from 'node:net'
 import type { Gossip } from 'grapevine-rx'
-import { GossipHealthIndicator, GossipService, MessagesService } from 'grapevine-rx/nestjs'
+import { GossipHealthIndicator, GossipModule, GossipService, MessagesService } from 'grapevine-rx/nestjs'
 import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
 import { NEVER, type Observable, startWith } from 'rxjs'
 import type { Server } from 'socket.io'
@@ -119,7 +119,7 @@ export const shutdown = async (platform: Platform) => {
 /** The seed belongs to another cluster, so the node never joins. */
 export const refusedAndDelayed = async () => {
   const seed = await startSeed()
-  const node = nodeBeside(seed, 'stranger', { cluster: 'other', shutdown: { delayMs: 700 } })
+  const node = nodeBeside(seed, 'outsider', { cluster: 'other', shutdown: { delayMs: 700 } })
   const app = await NestFactory.create(moduleOf({ imports: [node] }), quiet)
   await app.listen(0, '127.0.0.1')
   await until(() => logged.some((line) => line.startsWith('refused-by-peer: ')))
@@ -130,4 +130,20 @@ export const refusedAndDelayed = async () => {
   const servedMs = once(app.getHttpServer() as EventEmitter, 'close').then(() => performance.now() - startMs)
   await Promise.all([app.close(), seed.leave()])
   return { health, hasServedForDelay: (await servedMs) > 690 }
+}
+
+/** Whether the application goes on for 3 s before it closes. */
+export const delaysShutdown = async (signal?: 'SIGTERM' | 'SIGINT') => {
+  const app = await NestFactory.create(moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest' })] }), quiet)
+  await app.listen(0, '127.0.0.1')
+  if (signal !== undefined)
+    await Promise.all([once(process, signal), Promise.resolve(process.kill(process.pid, signal))])
+  const startMs = performance.now()
+  await app.close()
+  return performance.now() - startMs > 2990
+}
+
+/** Leaves an application running that has not called `enableShutdownHooks`. */
+export const withoutShutdownHooks = async () => {
+  await NestFactory.createApplicationContext(moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest' })] }), quiet)
 }

@@ -143,7 +143,14 @@ export const sharedMap = async () => {
     }
   }
 
-  const imports = [SharedMapModule.forRoot('flags'), SharedMapModule.forRoot('limits'), nodeBeside(seed, 'app')]
+  const imports = [
+    SharedMapModule.forRoot('flags'),
+    SharedMapModule.forRootAsync('limits', {
+      inject: [GossipService],
+      useFactory: (gossip: GossipService) => gossip.joined().then(() => ({})),
+    }),
+    nodeBeside(seed, 'app'),
+  ]
   const app = await NestFactory.createApplicationContext(moduleOf({ imports, providers: [Flags] }), quiet)
   const indicator = app.get(GossipHealthIndicator)
   await until(() => indicator.isHealthy().gossip.status === 'up')
