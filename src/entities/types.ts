@@ -60,6 +60,15 @@ type InputOf<Command> = Command extends (state: never, ...rest: infer Rest) => u
 
 /** The last argument of `dispatch`. */
 export interface DispatchOptions {
+  /**
+   * Makes a retry safe, from any process: a string of 1 to 255 bytes that identifies the request among those for this entity. If a
+   * command with this key has been committed, the call returns that command's reply and has no effect. A command that was refused or has
+   * failed runs again. The same key with another command or input rejects with `KEY_REUSED`.
+   *
+   * An entity remembers its last 100 keys for 24 hours, also after its deletion, with up to 64 KiB of replies in total. A retry whose
+   * reply had no room rejects with `REPLY_DROPPED`.
+   */
+  readonly idempotencyKey?: string | undefined
   /** Stops the wait. The call rejects with `ABORTED`, or with `OUTCOME_UNKNOWN` if the command was sent already. */
   readonly signal?: AbortSignal | undefined
   /** Replaces the `timeoutMs` of the entities for this call. At most 5 minutes. */
@@ -146,8 +155,11 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
    */
   readonly role?: string | undefined
   /**
-   * An entity without a command for this long is deleted, unless it has a subscriber, a timer or an undelivered event. By default,
-   * entities stay. With a database, it only leaves the memory of its owner, by default after 5 minutes.
+   * With a database, an entity without a command for this long is passivated: it only leaves the memory of its owner. Default 5
+   * minutes.
+   *
+   * With `replicatedMemory`, it is deleted, unless it has a subscriber, a timer, an undelivered event or an idempotency key. By
+   * default, entities stay.
    */
   readonly idleMs?: number | undefined
   /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
@@ -172,8 +184,8 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
 export interface Entities<S, C, V = NoSchema> extends AsyncDisposable {
   /**
    * Runs a command on the owner of an entity, and resolves with the reply once the outcome is committed. While the entity moves, the
-   * command waits. The commands of one node for one entity keep their order. Each call is a new command: to make a repetition safe, give
-   * the input an id, and let the command skip an id that it has in its state.
+   * command waits. The commands of one node for one entity keep their order. Each call is a new command, unless it repeats an
+   * `idempotencyKey`. To pass options to a command without an input, give `undefined` as the input.
    *
    * Rejects with the `Refusal` that the command has thrown, or with an `EntityError`.
    *

@@ -14,7 +14,14 @@ export type RequestErrorCode =
 
 /** The values of {@link CallError.code}. */
 export type CallErrorCode =
-  RequestErrorCode | 'OUTCOME_UNKNOWN' | 'MIGRATION_FAILED' | 'STORE_FAILED' | 'ABORTED' | 'CLOSED'
+  | RequestErrorCode
+  | 'OUTCOME_UNKNOWN'
+  | 'MIGRATION_FAILED'
+  | 'STORE_FAILED'
+  | 'KEY_REUSED'
+  | 'REPLY_DROPPED'
+  | 'ABORTED'
+  | 'CLOSED'
 
 /** A call to another process has failed. This is the base class of `RequestError` and `EntityError`. */
 export abstract class CallError<Code extends CallErrorCode = CallErrorCode> extends GossipError {
@@ -33,6 +40,8 @@ export abstract class CallError<Code extends CallErrorCode = CallErrorCode> exte
    * - `OUTCOME_UNKNOWN`: the call has ended after the command was sent. The command may have been committed, or may still be.
    * - `MIGRATION_FAILED`: `migrate` has thrown `cause`, or has returned a value that is not JSON.
    * - `STORE_FAILED`: the store is down or too slow, or it rejects the entity's row.
+   * - `KEY_REUSED`: the idempotency key was used before with another command or input.
+   * - `REPLY_DROPPED`: an earlier call with this idempotency key was committed, but the entity had no room to keep its reply.
    * - `ABORTED`: the caller's signal was aborted before the command was sent.
    * - `CLOSED`: the entities of this node were closed before the command was sent.
    */

@@ -42,6 +42,8 @@ const noTotals = (): CommandTotals => ({
     UNAVAILABLE: 0,
     STORE_FAILED: 0,
     OUTCOME_UNKNOWN: 0,
+    KEY_REUSED: 0,
+    REPLY_DROPPED: 0,
     CLOSED: 0,
   },
   durationMs: 0,

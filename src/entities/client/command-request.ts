@@ -1,7 +1,10 @@
+import { createHash } from 'node:crypto'
+import type { Json } from '../../index.js'
 import { checkOptions, hasMethod, where } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { EntityError } from '../errors.js'
 import { checkId, encodeCall, errorOf, type Failure, invalidInput } from '../runtime/commands.js'
+import { toJsonString } from '../runtime/json-string.js'
 import { isInCrowdedHandler } from '../runtime/outbox.js'
 import { aTimeout, type Settings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
@@ -14,7 +17,13 @@ export interface CommandRequest {
   readonly options: DispatchOptions | undefined
 }
 
+const maxKeyBytes = 255
+
 const optionRules = {
+  idempotencyKey: where(
+    `a string of 1 to ${maxKeyBytes} bytes`,
+    (value) => typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= maxKeyBytes,
+  ),
   signal: where('an AbortSignal', (value) => hasMethod(value, 'throwIfAborted')),
   timeoutMs: aTimeout,
 }
@@ -30,11 +39,38 @@ export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settin
   }
   try {
     if (options !== undefined) checkOptions('dispatch', options, optionRules)
-    return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), input: command.codec.encode(input) })
+    const encoded = command.codec.encode(input)
+    const key = options?.idempotencyKey
+    const idempotency = key === undefined ? undefined : { key, fingerprint: fingerprintOf(request, encoded) }
+    return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), idempotency, input: encoded })
   } catch (thrown) {
     throw commandError(invalidInput(thrown), request)
   }
 }
 
-export const commandError = (failure: Failure, { id, name }: Omit<CommandRequest, 'input'>): EntityError =>
-  errorOf(failure, `the command ${show(name)}`, id)
+export const commandError = (failure: Failure, { id, name, options }: Omit<CommandRequest, 'input'>): EntityError =>
+  errorOf(failure, `the command ${show(name)}`, id, options?.idempotencyKey !== undefined)
+
+/** Hashes the input as the caller gave it, because a schema may add defaults that differ in each call, such as the time. */
+const fingerprintOf = ({ name, input }: CommandRequest, encoded: unknown): string => {
+  let json: string
+  try {
+    json = canonicalJsonOf(input)
+  } catch {
+    // Only the schema can convert this input to JSON.
+    json = canonicalJsonOf(encoded)
+  }
+  return createHash('sha256')
+    .update(JSON.stringify(name) + json)
+    .digest()
+    .toString('base64url', 0, 12)
+}
+
+/** A client may serialize the same request with its properties in another order. */
+const canonicalJsonOf = (value: unknown): string =>
+  value === undefined ? '' : JSON.stringify(JSON.parse(toJsonString(value), withSortedKeys))
+
+const withSortedKeys = (_: string, value: Json): Json =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+    ? Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)))
+    : value

@@ -1,7 +1,8 @@
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
 import { Refusal } from '../errors.js'
-import type { Call } from './commands.js'
+import type { Call, Idempotency } from './commands.js'
+import { addKey, lastExpiryMs, lengthOfKeys, maxKeys, maxResultsBytes, resultOfDuplicate } from './idempotency.js'
 import { toJsonString } from './json-string.js'
 import type { CommandContext } from '../types.js'
 import {
@@ -54,18 +55,19 @@ export class Activation {
     // Another release may have written the record, without the timers of this one.
     const timers = this.#timersFor(record.state)
     if (timers !== record.timers) this.#change({ timers })
+    if (record.usedKeys.length > 0) this.#removeExpiredKeys()
   }
 
-  /** The characters of the state, and of the events if this turn has added any. */
+  /** The characters of the state and the idempotency keys, and of the events if this turn has added any. */
   get length(): number {
-    return (this.record.state?.length ?? 0) + (this.#eventsLength ?? 0)
+    return (this.record.state?.length ?? 0) + lengthOfKeys(this.record.usedKeys) + (this.#eventsLength ?? 0)
   }
 
-  /** When the timers next need a turn, in Unix ms, or `Infinity`. */
+  /** When the timers or the expiry of the idempotency keys next need a turn, in Unix ms, or `Infinity`. */
   get dueMs(): number {
-    if (this.record.timers === absent.timers) return Infinity
+    let first = lastExpiryMs(this.record.usedKeys)
+    if (this.record.timers === absent.timers) return first
     const { nowMs } = this.about
-    let first = Infinity
     for (const [name, dueMs] of Object.entries(this.record.timers)) {
       const mustPause = dueMs <= nowMs && (this.#isStalled || this.#failedTimers.includes(name))
       first = Math.min(first, mustPause ? retryMsOf(dueMs, nowMs, minTimerRetryMs) : dueMs)
@@ -75,6 +77,8 @@ export class Activation {
 
   /** Runs the due timers and then a command. Returns the JSON of its `Result`. */
   run(call: Call): string {
+    const replayed = call.idempotency && resultOfDuplicate(this.record.usedKeys, call.idempotency)
+    if (replayed !== undefined) return replayed
     try {
       this.fireTimers()
       // A stalled timer waits for the handlers, so their commands must not wait for it.
@@ -85,6 +89,7 @@ export class Activation {
       if (!this.#hasRoomFor(effect, call.mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength))
         throw new CommandFailure('OVERLOADED', 'too many of its events wait for their handler; it was not applied')
       this.#apply(effect, this.#timersAfter(effect))
+      if (call.idempotency !== undefined) this.#rememberKey(call.idempotency, effect.result)
       return effect.result
     } catch (thrown) {
       return this.#resultOf(thrown as Refusal | CommandFailure, call.name)
@@ -140,6 +145,28 @@ export class Activation {
     const added = events.map((json): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, json }))
     this.#change({ events: { removedCount: 0, added } })
     this.#eventsLength = (this.#eventsLength ?? 0) + lengthOfEvents(added)
+  }
+
+  #rememberKey(idempotency: Idempotency, result: string): void {
+    const { id, nowMs } = this.about
+    const usedKeys = addKey(this.record.usedKeys, idempotency, result, nowMs)
+    this.#change({ usedKeys })
+    const warn = (detail: string): void => this.context.reports.warn('limit-exceeded', `${show(id)} ${detail}`, detail)
+    if (usedKeys.removed.length > 0)
+      warn(
+        `keeps only ${maxKeys} idempotency keys, and has dropped the oldest early; a retry with that key would run again`,
+      )
+    if (usedKeys.written.some((used) => used.result === undefined))
+      warn(
+        `keeps only ${maxResultsBytes} bytes of replies for idempotency keys, so a retry may get REPLY_DROPPED; return smaller replies`,
+      )
+  }
+
+  #removeExpiredKeys(): void {
+    const removed = this.record.usedKeys
+      .filter(({ expiresAtMs }) => expiresAtMs <= this.about.nowMs)
+      .map(({ key }) => key)
+    if (removed.length > 0) this.#change({ usedKeys: { removed, written: [] } })
   }
 
   #change(diff: RecordDiff): void {

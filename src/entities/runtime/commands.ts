@@ -12,21 +12,34 @@ export interface Call {
   readonly name: string
   /** Whether the handler of an entity with many waiting events has sent the command: see `Outbox`. */
   readonly mayExceedEventLimit: boolean
+  readonly idempotency?: Idempotency | undefined
   readonly input: unknown
 }
 
+export interface Idempotency {
+  readonly key: string
+  /** A hash of the command's name and input. It tells a retry from another command with the same key. */
+  readonly fingerprint: string
+}
+
+/** The fields that most calls lack. */
+type CallHeaders = Partial<Omit<Call, 'id' | 'name' | 'input'>>
+
 /** The compact encoding of a `Call`. A command without an input omits the last item. */
-type CallOnWire = [id: string, name: string, mayExceedEventLimit: 0 | 1, input?: Json]
+type CallOnWire = [id: string, name: string, headers: CallHeaders | 0, input?: Json]
 
 /** Throws if the input is not JSON, or is too large. */
-export const encodeCall = ({ id, name, mayExceedEventLimit, input }: Call): string => {
-  const head = `${JSON.stringify(id)},${JSON.stringify(name)},${mayExceedEventLimit ? 1 : 0}`
+export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, input }: Call): string => {
+  const hasHeaders = mayExceedEventLimit || idempotency !== undefined
+  const headers = hasHeaders ? JSON.stringify({ mayExceedEventLimit, idempotency } satisfies CallHeaders) : '0'
+  const head = `${JSON.stringify(id)},${JSON.stringify(name)},${headers}`
   return input === undefined ? `[${head}]` : `[${head},${toJsonString(input)}]`
 }
 
 export const decodeCall = (json: string): Call => {
-  const [id, name, mayExceedEventLimit, input] = JSON.parse(json) as CallOnWire
-  return { id, name, mayExceedEventLimit: mayExceedEventLimit === 1, input }
+  const [id, name, headers, input] = JSON.parse(json) as CallOnWire
+  const call = { id, name, mayExceedEventLimit: false, input }
+  return headers === 0 ? call : { ...call, ...headers }
 }
 
 export type Result =
@@ -50,9 +63,14 @@ export const invalidInput = (thrown: unknown): Failure => {
 }
 
 /** @param call Names what has failed, such as `the command "join"`. */
-export const errorOf = ({ code, cause, issues = [] }: Failure, call: string, id: string | undefined): EntityError => {
+export const errorOf = (
+  { code, cause, issues = [] }: Failure,
+  call: string,
+  id: string | undefined,
+  isIdempotent = false,
+): EntityError => {
   const subject = id === undefined ? call : `${call} of the entity ${show(id)}`
-  const facts = { code, id, issues, isRetrySafe: code !== 'OUTCOME_UNKNOWN' }
+  const facts = { code, id, issues, isRetrySafe: isIdempotent || code !== 'OUTCOME_UNKNOWN' }
   return typeof cause === 'string'
     ? new EntityError(`${subject} failed: ${cause}`, facts)
     : new EntityError(`${subject} failed: ${cause.message}`, facts, cause)

@@ -3,7 +3,7 @@ import { BaseExceptionFilter } from '@nestjs/core'
 import { EntityError, Refusal } from '../../entities/index.js'
 
 /**
- * Gives the errors of entities an HTTP status: 409 for a `Refusal`, 400 for an invalid input, 500 for a bug, and 503 for a temporary
+ * Gives the errors of entities an HTTP status: 409 for a `Refusal`, 4xx for an invalid call, 500 for a bug, and 503 for a temporary
  * failure. The body has the `code` and `data` of a refusal, or the `code`, `isRetrySafe` and `issues` of an `EntityError`.
  *
  * @see docs/guides/nestjs.md
@@ -28,6 +28,10 @@ const bodyOf = (error: Refusal | EntityError) => {
   switch (code) {
     case 'INVALID_INPUT':
       return { statusCode: HttpStatus.BAD_REQUEST, code, message, isRetrySafe, issues }
+    case 'KEY_REUSED':
+      return { statusCode: HttpStatus.UNPROCESSABLE_ENTITY, code, message, isRetrySafe }
+    case 'REPLY_DROPPED':
+      return { statusCode: HttpStatus.GONE, code, message, isRetrySafe }
     case 'NO_HANDLER':
     case 'HANDLER_FAILED':
     case 'MIGRATION_FAILED':

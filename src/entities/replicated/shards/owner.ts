@@ -21,7 +21,8 @@ import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
 import type { ReplicatedContext } from '../context.js'
 import { Alarms } from '../../runtime/alarms.js'
 import { Outbox } from '../../runtime/outbox.js'
-import { firstTimerMs, lengthOfEvents } from '../../runtime/record.js'
+import { firstDueMs, lengthOfEvents } from '../../runtime/record.js'
+import { lengthOfKeys } from '../../runtime/idempotency.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
 import type { Process } from '../../cluster/replica-set.js'
@@ -67,7 +68,7 @@ export class Owner {
     this.#alarms = new Alarms(context)
     this.#outbox = new Outbox(context, (id, key) => this.#commit({ delivered: { id, key } }, () => undefined))
     for (const [id, entity] of replica.scheduled) {
-      this.#alarms.set(id, firstTimerMs(entity))
+      this.#alarms.set(id, firstDueMs(entity))
       this.#outbox.add(id, entity.events)
     }
     const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler).pipe(exhaustMap(() => this.#sweep$()))
@@ -216,7 +217,8 @@ export class Owner {
 
 const lengthOf = ({ written = [], deduplicationRecord }: ShardChange): number => {
   let length = deduplicationRecord?.results.length ?? 0
-  for (const { id, state, events } of written)
-    length += id.length + (state?.length ?? 0) + lengthOfEvents(events?.added ?? [])
+  for (const { id, state, events, usedKeys } of written)
+    length +=
+      id.length + (state?.length ?? 0) + lengthOfEvents(events?.added ?? []) + lengthOfKeys(usedKeys?.written ?? [])
   return length
 }

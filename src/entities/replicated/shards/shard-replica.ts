@@ -9,6 +9,7 @@ import {
   hasTimers,
   lengthOfEvents,
 } from '../../runtime/record.js'
+import { lengthOfKeys } from '../../runtime/idempotency.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { IdsPage } from '../../cluster/rpcs.js'
@@ -44,7 +45,7 @@ const maxIdsLength = 512 * 1024
 export class ShardReplica {
   /** The least recently used entity comes first. */
   readonly entities = new Map<string, Entity>()
-  /** The entities that have a timer or an undelivered event. A new owner reads only these. */
+  /** The entities that have a timer, an undelivered event or an idempotency key. A new owner reads only these. */
   readonly scheduled = new Map<string, Entity>()
   /** The ids of the deleted entities that have no undelivered event, in the order of use. */
   readonly tombstones = new Set<string>()
@@ -139,7 +140,7 @@ export class ShardReplica {
     }
     for (const [id, entity] of this.entities) {
       page.entities.push(rowOf(id, entity, nowMs))
-      length += id.length + (entity.state?.length ?? 0) + lengthOfEvents(entity.events)
+      length += id.length + (entity.state?.length ?? 0) + lengthOfEvents(entity.events) + lengthOfKeys(entity.usedKeys)
       if (isFull()) yield takePage()
     }
     yield { ...page, isLast: true }
@@ -193,7 +194,7 @@ export class ShardReplica {
   #putLast(id: string, entity: Entity): void {
     this.#remove(id)
     this.entities.set(id, entity)
-    if (entity.events.length > 0 || hasTimers(entity)) this.scheduled.set(id, entity)
+    if (entity.events.length > 0 || hasTimers(entity) || entity.usedKeys.length > 0) this.scheduled.set(id, entity)
     else if (entity.state === null) this.tombstones.add(id)
   }
 
