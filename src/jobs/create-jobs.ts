@@ -1,14 +1,28 @@
 import { concat, filter, firstValueFrom, merge, Subject, take } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
-import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
+import {
+  aFlag,
+  aFunction,
+  anObject,
+  aText,
+  checkNode,
+  checkOptions,
+  checkValue,
+  maxTimerMs,
+  numberIn,
+  wholeNumberIn,
+} from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
+import { delayReadyIfStarting } from '../lib/readiness.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { MapReplica } from '../shared-map/replica.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job } from './job.js'
-import { byProgress, hasEnded, jobsFormat, Records, recordsName } from './records.js'
-import { Registry } from './registry.js'
+import { byProgress, hasEnded, jobsFormat, recordsName } from './record.js'
+import { Records } from './records.js'
+import { JobRegistry } from './registry.js'
+import { replicatedBackend } from './replicated-backend.js'
 import { Schedule } from './schedule.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
@@ -29,15 +43,24 @@ export class JobError extends GossipError {
  */
 export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
-  checkOptions('createJobs', options, { file: aText })
+  checkOptions('createJobs', options, { file: aText, delaysReady: aFlag })
   const replica = new MapReplica(gossip, recordsName, { file: options.file, order: byProgress })
   const { space } = replica
   const clock = new ClusterClock(replica)
   const records = new Records(replica, clock)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
-  const context = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
-  const registry = new Registry(records)
+  const context = {
+    gossip,
+    space,
+    replica,
+    records,
+    backend: replicatedBackend,
+    clock,
+    emit,
+    nextTurn$: nextTurn$(jobsPerTurn, space.scheduler),
+  }
+  const registry = new JobRegistry(records)
   const { idle$ } = registry
   /** Calls of `once` with the same name share their result. */
   const pendingOnce = new Map<string, Promise<void>>()
@@ -58,6 +81,8 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     registry.clear()
     return closed
   }
+  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))
+  if (options.delaysReady !== false) delayReadyIfStarting(gossip, 'jobs', ready$)
   gossip.delayLeave('jobs', idle$)
   gossip.status$.subscribe({ complete: () => void close() })
   concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })
@@ -66,8 +91,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     runs$: events.asObservable(),
     statuses$: records.statuses$,
     ready: async () => {
-      if (!(await firstValueFrom(replica.isCurrent$.pipe(filter(Boolean)), { defaultValue: false })))
-        throw closedError()
+      if (!(await firstValueFrom(ready$, { defaultValue: false }))) throw closedError()
     },
     close,
     [Symbol.asyncDispose]: close,
@@ -98,7 +122,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
 /** Settles when the run of `once` has ended on any node, and removes the job. */
 const endOf = (job: Job): Promise<void> =>
   new Promise((resolve, reject) => {
-    const { replica, records } = job.context
+    const { replica, records, backend } = job.context
     const check = (): void => {
       if (!replica.isCurrent()) return
       const unreadable = records.unreadable(job.key)
@@ -108,10 +132,10 @@ const endOf = (job: Job): Promise<void> =>
         return job.unsubscribe()
       }
       const record = records.get(job.key)
-      if (record === undefined || !hasEnded(record)) return
+      if (record === undefined || !hasEnded(record) || !backend.isCommitted(record)) return
       const message = `the job ${show(job.name)} failed on ${record.node}: ${record.error}`
       if (record.state === 'completed') resolve()
-      else reject(new JobError(message, { cause: job.thrown }))
+      else reject(new JobError(message, { cause: records.isOwn(job.key) ? job.thrown : undefined }))
       job.unsubscribe()
     }
     job.add(() => reject(closedError()))
@@ -122,4 +146,4 @@ const closedError = (): Error => new LifecycleError('the jobs of this node are c
 
 const jobsPerTurn = 50
 const maxNameBytes = 200
-const jobRules = { role: aText, lock: aFunction, maxAttempts: numberIn(1), timeoutMs: numberIn(1, maxTimerMs) }
+const jobRules = { role: aText, retry: anObject, maxAttempts: wholeNumberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

@@ -4,5 +4,6 @@
  * @see docs/guides/scheduled-jobs.md
  * @module
  */
+export type { RetryOptions } from '../lib/retry.js'
 export { createJobs, JobError } from './create-jobs.js'
 export type * from './types.js'

@@ -1,22 +1,30 @@
 import { type Observable, Subscription, timer } from 'rxjs'
+import { formatDuration } from '../core/lib/clock.js'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
+import { type RetryPolicy, retryPolicyOf } from '../lib/retry.js'
 import { messageOf } from '../lib/show.js'
 import type { MapReplica } from '../shared-map/replica.js'
+import type { JobBackend } from './backend.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { Schedule } from './schedule.js'
-import type { Records, RunRecord } from './records.js'
+import type { RunRecord } from './record.js'
+import type { Records } from './records.js'
 import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
-export const retryDelayMs = 5000
+/** Without `maxAttempts`, this limit keeps a job that kills its process from killing all processes in turn. */
+const maxInterruptions = 5
+const noRetry = retryPolicyOf({ maxRetries: 0 })
+const pauseAfterErrorMs = 5000
 
 /** What all jobs of a node share. */
 export interface JobContext {
-  readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
+  readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners'>
   readonly space: Namespace
   readonly replica: MapReplica
   readonly records: Records
+  readonly backend: JobBackend
   readonly clock: ClusterClock
-  /** Each job waits for this before it looks at its record, because all of them may start or be due together. */
+  /** Spreads the jobs over turns of the event loop, because all of them may be due together. */
   readonly nextTurn$: Observable<unknown>
   readonly emit: (event: JobEvent) => void
 }
@@ -25,14 +33,15 @@ export interface JobContext {
 export class Job extends Subscription {
   /** The key of its record. */
   readonly key: string
-  /** What the work has thrown on this node. */
+  /** The error of the last attempt on this node. */
   thrown: unknown
   /** The end of the last gap in its record that this node has checked. */
   checkedGapMs: number | undefined
-  /** What this node has reported about a silent runner, while that silence lasts. */
-  reportedSilence: string | undefined
+  /** The warning that this node has reported about the runner, for as long as the runner is unresponsive. */
+  runnerWarning: string | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
+  readonly #retry: RetryPolicy
 
   /** @param schedule Left out for `once`. */
   constructor(
@@ -43,11 +52,12 @@ export class Job extends Subscription {
     readonly schedule?: Schedule,
   ) {
     super()
+    this.#retry = options.retry === undefined ? noRetry : retryPolicyOf(options.retry)
     this.key = `${schedule === undefined ? 'once' : 'schedule'}:${name}`
     this.#registeredMs = context.space.clock().monotonicMs
   }
 
-  /** In Unix ms. */
+  /** When this node registered the job, in Unix ms on the clock of the cluster. */
   get registeredAt(): number {
     return this.context.clock.nowMs() - Math.round(this.context.space.clock().monotonicMs - this.#registeredMs)
   }
@@ -70,13 +80,33 @@ export class Job extends Subscription {
     return this.schedule === undefined ? this.name : `${this.name}@${isoOf(atMs)}`
   }
 
-  write(record: RunRecord): void {
-    this.context.records.write(this.key, record, this.options.keepMs)
+  hasAttemptAfter({ attempt, interruptions }: RunRecord): boolean {
+    const { maxAttempts } = this.options
+    return maxAttempts === undefined ? interruptions < maxInterruptions : attempt < maxAttempts
   }
 
-  fail(record: RunRecord, reason: string, details = reason): void {
-    this.report('job-failed', `"${this.idOf(record.atMs)}" failed: ${details}`)
-    this.write({ ...record, state: 'failed', error: reason.slice(0, 500) })
+  write$(previous: RunRecord | undefined, record: RunRecord): Observable<never> {
+    return this.context.backend.write$(this, previous, record)
+  }
+
+  /** Reports a failed attempt, and schedules a retry if the options allow one. Only `reason` is sent to the other nodes. */
+  failAttempt$(running: RunRecord, reason: string, details = reason): Observable<never> {
+    const { space, clock } = this.context
+    const failures = running.failures + 1
+    if (failures > this.#retry.maxRetries || !this.hasAttemptAfter(running))
+      return this.failRun$(running, reason, details)
+    const delayMs = this.#retry.delayMs(failures, space.random)
+    const subject = `attempt ${running.attempt} of "${this.idOf(running.atMs)}"`
+    this.report('job-failed', `${subject} failed, and a retry follows in ${formatDuration(delayMs)}: ${details}`)
+    const retryAtMs = clock.nowMs() + delayMs
+    return this.write$(running, { ...running, state: 'pending', failures, retryAtMs, error: storable(reason) })
+  }
+
+  /** Reports a failure, and ends the run. */
+  failRun$(last: RunRecord, reason: string, details = reason): Observable<never> {
+    const { retryAtMs: _, ...run } = last
+    this.report('job-failed', `"${this.idOf(run.atMs)}" failed: ${details}`)
+    return this.write$(last, { ...run, state: 'failed', error: storable(reason) })
   }
 
   /** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
@@ -85,12 +115,15 @@ export class Job extends Subscription {
       'job-failed',
       `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`,
     )
-    return timer(retryDelayMs, this.context.space.scheduler)
+    return timer(pauseAfterErrorMs, this.context.space.scheduler)
   }
 
   report(kind: Diagnostic['kind'], message: string): void {
     this.context.space.report({ kind, message, key: this.name })
   }
 }
+
+/** Shortens an error message, and replaces the characters that a store refuses: NUL and lone surrogates. */
+const storable = (message: string): string => message.slice(0, 500).replace(/[\0\p{Surrogate}]/gu, '\uFFFD')
 
 export const isoOf = (unixMs: number): string => new Date(unixMs).toISOString()

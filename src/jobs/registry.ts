@@ -4,10 +4,11 @@ import { show } from '../lib/show.js'
 import { attempt$ } from './attempt.js'
 import { claims$, reportGap } from './claims.js'
 import type { Job } from './job.js'
-import type { Records, RunRecord } from './records.js'
+import type { RunRecord } from './record.js'
+import type { Records } from './records.js'
 
 /** The jobs of this node and their attempts. Each job alternates between the search for a claim and the attempt that follows it. */
-export class Registry {
+export class JobRegistry {
   readonly #jobs = new Map<string, Job>()
   /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
   readonly #attempts = new Map<string, AbortController>()
@@ -22,8 +23,8 @@ export class Registry {
     if (this.#jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(job.name)} already`)
     this.#jobs.set(job.key, job)
     job.add(() => this.#jobs.delete(job.key))
-    const turns$ = this.records.changesOf$(job.key).pipe(switchMap(() => this.#search$(job)))
-    job.add(turns$.subscribe((claim) => this.#begin(job, claim)))
+    const ownClaims$ = this.records.changesOf$(job.key).pipe(switchMap(() => this.#search$(job)))
+    job.add(ownClaims$.subscribe((claim) => this.#begin(job, claim)))
     this.records.touch(job.key)
   }
 
@@ -33,7 +34,7 @@ export class Registry {
     for (const controller of this.#attempts.values()) controller.abort()
   }
 
-  /** Follows a change of the record. A `tap` for the report would cost each waiting job about 1 kB. */
+  /** Runs after each change of the record. It also reports gaps, because a separate `tap` would cost each waiting job about 1 kB. */
   #search$(job: Job): Observable<RunRecord> {
     reportGap(job)
     return this.#attempts.has(job.key) ? EMPTY : claims$(job)

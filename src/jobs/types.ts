@@ -1,4 +1,5 @@
 import type { Observable, Unsubscribable } from 'rxjs'
+import type { RetryOptions } from '../lib/retry.js'
 
 /** Jobs that run on one of the nodes that have registered them. Each run starts once, unless its node dies or the network splits. */
 export interface Jobs extends AsyncDisposable {
@@ -46,7 +47,7 @@ export interface JobStatus {
   readonly kind: 'schedule' | 'once'
   /** The latest attempt on any node; `undefined` before the first. */
   readonly lastRun: LastRun | undefined
-  /** The time of the run after that; `undefined` if there is none. It is in the past while the run waits, or no node has the job. */
+  /** The time of the next run or retry; `undefined` if there is none. It is in the past while the run waits, or no node has the job. */
   readonly nextRunAt: Date | undefined
 }
 
@@ -58,9 +59,9 @@ export interface LastRun {
   readonly attempt: number
   /** The name of the node that made the attempt. */
   readonly node: string
-  /** If that node dies, the state stays `running` until another node takes over. A run that the lock refused is `completed`. */
+  /** If that node dies, the state stays `running` until another node takes over. */
   readonly state: 'running' | 'completed' | 'failed'
-  /** Why the run failed, in at most 500 characters. */
+  /** Why the attempt failed, in at most 500 characters. */
   readonly error: string | undefined
 }
 
@@ -80,7 +81,10 @@ export interface JobRun {
   readonly scheduledAt: Date
   /** Starts at 1. A higher number means that another attempt may have done a part of the work. */
   readonly attempt: number
-  /** Aborts after `timeoutMs`, on `close`, and when this node stops or learns that another node has taken over the run. */
+  /**
+   * Aborts after `timeoutMs`, on `close`, and when this node stops or loses the lease of the run. Work that ends early because of it
+   * must throw, as `signal.throwIfAborted()` does. Work that returns counts as completed.
+   */
   readonly signal: AbortSignal
 }
 
@@ -88,20 +92,13 @@ export interface JobRun {
 export interface JobEvent extends Omit<JobRun, 'signal'> {
   /**
    * - `started`, `completed`.
-   * - `failed`: the work threw, or took longer than `timeoutMs`. The run is not repeated.
-   * - `aborted`: this node stopped or lost the run, or the lock threw. The cluster repeats the run unless it has ended elsewhere.
-   * - `locked`: the lock did not call the work. The run is not repeated.
+   * - `failed`: the work threw, or took longer than `timeoutMs`. Another attempt follows only with `retry`.
+   * - `aborted`: this node stopped or lost the run. The cluster repeats the run unless it has ended elsewhere.
    */
-  readonly kind: 'started' | 'completed' | 'failed' | 'aborted' | 'locked'
-  /** What the work or the lock threw. */
+  readonly kind: 'started' | 'completed' | 'failed' | 'aborted'
+  /** What the work threw. */
   readonly error?: unknown
 }
-
-/**
- * Guards a run with a lock outside the cluster. It calls and awaits `work`, or resolves without the call if the run is taken. If it
- * rejects without the call, another attempt follows after 5 s.
- */
-export type JobLock = (run: JobRun, work: () => Promise<void>) => Promise<unknown>
 
 /** The options of `createJobs`. */
 export interface JobsOptions {
@@ -111,6 +108,13 @@ export interface JobsOptions {
    * @defaultValue The records are in the memory of the nodes.
    */
   readonly file?: string | undefined
+  /**
+   * Whether the node becomes ready only after `ready()` of the jobs has resolved. That never waits for a run. It applies to jobs that are
+   * created before `start`, or while the node still waits for other work.
+   *
+   * @defaultValue `true`
+   */
+  readonly delaysReady?: boolean | undefined
 }
 
 /** The options of every job. */
@@ -122,20 +126,22 @@ export interface JobOptions {
    */
   readonly role?: string | undefined
   /**
-   * For work that must never run twice.
+   * Retries a run whose work has thrown or timed out, on any node with the job. Later runs of a schedule wait meanwhile. Retries
+   * count towards `maxAttempts`, if that is set.
    *
-   * @defaultValue No lock: during a partition, each side may run the job.
+   * @defaultValue No retry.
    */
-  readonly lock?: JobLock | undefined
+  readonly retry?: RetryOptions | undefined
   /**
-   * A run fails after this many interrupted attempts, at least 1. So a job that kills its process does not kill all processes in turn.
-   * An attempt whose node leaves does not count.
+   * The most attempts that one run may have, whatever has ended the earlier ones: a failure, a crash or a shutdown. The run then
+   * fails. With `1`, work that has begun is not repeated.
    *
-   * @defaultValue `5`
+   * @defaultValue A run fails after five attempts whose process has crashed or lost its lease, so that a job cannot kill all
+   * processes in turn. `retry` has its own limit, and graceful shutdowns have none.
    */
   readonly maxAttempts?: number | undefined
   /**
-   * A run fails if an attempt takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1. Its
+   * An attempt fails if it takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1. Its
    * `signal` then aborts. The next run does not wait for work that ignores the signal.
    *
    * @defaultValue No limit. Another node repeats a run that blocks its process for a minute, the next one after two more, and so on.

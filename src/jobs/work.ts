@@ -1,4 +1,4 @@
-// Calls the functions of the application: the work of a job, and its lock.
+// Calls the user code of a job, and waits for its end.
 import {
   catchError,
   defer,
@@ -17,49 +17,23 @@ import {
 import { isThenable } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
-import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
+import type { JobEvent, JobRun, JobWork } from './types.js'
 
 /** How an attempt has ended. */
 export type Outcome = Pick<JobEvent, 'kind' | 'error'>
 
-/** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
-export const outcome$ = (
-  run: JobRun,
-  work: JobWork,
-  lock: JobLock | undefined,
-  scheduler: SchedulerLike,
-): Observable<Outcome> => {
+/** Does the work of one attempt. Emits the outcome, and never errors. */
+export const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observable<Outcome> => {
   const work$ = defer(() => {
-    run.signal.throwIfAborted() // the node may have stopped while the lock waited
+    run.signal.throwIfAborted() // a subscriber of `runs$` may have closed the jobs
     const result = inEmptyContext(() => work(run))
     const end$ = endOf$(result, run.signal)
     return isThenable(result) ? merge(refuseStall$(run, scheduler), end$) : end$
   })
-  const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
-  if (lock === undefined) {
-    return work$.pipe(
-      endWith<Outcome>({ kind: 'completed' }),
-      catchError((error: unknown) => of(thrown(error))),
-    )
-  }
-  const locked$ = defer(async (): Promise<Outcome> => {
-    const call: { working?: Promise<void> } = {}
-    const lockedWork = (): Promise<void> => {
-      call.working ??= work$.forEach(() => undefined)
-      call.working.catch(() => undefined) // the lock may not await it
-      return call.working
-    }
-    try {
-      await inEmptyContext(() => lock(run, lockedWork))
-      await call.working
-      return { kind: call.working === undefined ? 'locked' : 'completed' }
-    } catch (error) {
-      if (call.working === undefined) return { kind: 'aborted', error }
-      await Promise.allSettled([call.working])
-      return thrown(error)
-    }
-  })
-  return merge(refuseStall$(run, scheduler), locked$)
+  return work$.pipe(
+    endWith<Outcome>({ kind: 'completed' }),
+    catchError((error: unknown) => of<Outcome>({ kind: run.signal.aborted ? 'aborted' : 'failed', error })),
+  )
 }
 
 /**
@@ -71,7 +45,7 @@ const refuseStall$ = ({ name }: JobRun, scheduler: SchedulerLike): Observable<ne
     void Promise.resolve().then(() => subscriber.complete())
     return scheduler.schedule(() => {
       throw new Error(
-        `the work or the lock of the job ${show(name)} returned a promise, which cannot settle while a test advances the time synchronously: ` +
+        `the work of the job ${show(name)} returned a promise, which cannot settle while a test advances the time synchronously: ` +
           'use "await cluster.advanceByAsync(ms)" or "await cluster.runUntilAsync(...)"; in a marble test, let the work return an Observable',
       )
     }, 1)

@@ -241,7 +241,7 @@ export class SimulatedCluster<S extends object = Schema> {
    * Lets virtual time pass. No promise settles meanwhile, so code with `await` needs `advanceByAsync`. `Date.now()` and `setTimeout` stay
    * real: the virtual time in Unix ms is `cluster.now()`.
    *
-   * @throws If the work or the lock of a job returns a promise meanwhile.
+   * @throws If the work of a job returns a promise meanwhile.
    */
   advanceBy(ms: number): void {
     this.scheduler.advanceBy(ms)

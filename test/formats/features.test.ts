@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ConfigError, type Diagnostic, type Json } from '../../src/index.js'
 import { createJobs, JobError } from '../../src/jobs/index.js'
-import { byProgress, jobsFormat, recordsName } from '../../src/jobs/records.js'
+import { byProgress, jobsFormat, recordsName } from '../../src/jobs/record.js'
 import { rankedByScore } from '../../src/lib/hash.js'
 import { createMessages } from '../../src/messages/index.js'
 import { createPresence } from '../../src/presence/index.js'
@@ -124,7 +124,7 @@ describe('the format of jobs', () => {
   })
 
   it('has the golden order of the nodes that claim a run', () => {
-    expect(rankedByScore('schedule:report', ['a', 'b', 'c', 'd', 'e'])).toEqual(golden['line of schedule:report'])
+    expect(rankedByScore('schedule:report', ['a', 'b', 'c', 'd', 'e'])).toEqual(golden['ranking of schedule:report'])
   })
 
   it.each([

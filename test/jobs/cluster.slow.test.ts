@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createGossip } from 'grapevine-rx'
-import { createJobs, JobError, type JobLock, type OnceOptions } from 'grapevine-rx/jobs'
+import { createJobs, JobError, type OnceOptions } from 'grapevine-rx/jobs'
 import { concat, throwError } from 'rxjs'
 import { MapReplica } from '../../src/shared-map/replica.js'
 import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
@@ -85,7 +85,7 @@ describe('an interrupted run', () => {
     expect(fleet.seconds).toEqual([60, 60, 120])
     expect(fleet.diagnostics).toMatchObject([
       { kind: 'job-repeated' },
-      { kind: 'job-failed', message: expect.stringMatching(/2 attempts/) as string },
+      { kind: 'job-failed', message: expect.stringMatching(/attempt 2 was interrupted/) as string },
     ])
   })
 
@@ -318,37 +318,5 @@ describe('once', () => {
       rmSync(folder, { recursive: true })
     }
     expect(work).toHaveBeenCalledTimes(1)
-  })
-
-  test('repeats the attempt if the lock throws, without calling the work', async () => {
-    const lock: JobLock = ({ attempt }, work) => (attempt === 1 ? Promise.reject(new Error('no database')) : work())
-    const { fleet, outcomes } = calling({ lock })
-    await fleet.cluster.advanceByAsync(12_000)
-    expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'completed'])
-    expect([fleet.calls.length, outcomes.size]).toEqual([1, 3])
-    expect(fleet.diagnostics[0]?.message).toMatch(/the lock of "import" failed.*no database/)
-  })
-
-  test('tries a lock that always throws every 5 s, and rejects after five attempts', async () => {
-    const seconds: number[] = []
-    const lock: JobLock = () => {
-      seconds.push(fleet.nowMs / 1000)
-      throw new Error('no database')
-    }
-    const fleet: JobFleet = new JobFleet(() => undefined)
-    const { jobs, work } = fleet.start('a')
-    const outcome = jobs.once('import', work(), { lock }).catch(String)
-    await fleet.cluster.advanceByAsync(60_000)
-    expect(seconds.slice(1).map((second, i) => Math.floor(second - seconds[i]!))).toEqual([5, 5, 5, 5])
-    expect(await outcome).toMatch(/^JobError: .*5 attempts/)
-  })
-
-  test('rejects if the lock refuses to repeat an interrupted attempt, because the work may be incomplete', async () => {
-    const { fleet, outcomes } = calling({ lock: ({ attempt }, work) => (attempt === 1 ? work() : Promise.resolve()) })
-    await fleet.cluster.advanceByAsync(1000)
-    fleet.cluster.crash(fleet.calls[0]!.node)
-    await fleet.cluster.advanceByAsync(10_000)
-    expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'locked'])
-    for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeInstanceOf(JobError)
   })
 })

@@ -21,7 +21,7 @@ describe('a claim', () => {
     }
   })
 
-  test('beats its rivals if all claims cross on slow links', () => {
+  test('beats competing claims if all claims cross on slow links', () => {
     const link = { latencyMs: 900 }
     const fleet = new JobFleet(() => undefined, { link })
     const members = ['a', 'b', 'c'].map((name) => fleet.start(name))
@@ -120,17 +120,6 @@ describe('one node cannot stop a job', () => {
     fleet.cluster.advanceBy(24_000)
     expect(fleet.seconds.filter((second) => second > 0)).toEqual([10, 20, 30, 40, 50, 60])
   })
-
-  test('with a lock that fails only there', async () => {
-    const first = scheduling(every10s, 0).untilNextCall().node
-    const fleet = new JobFleet(({ name, jobs, work }) =>
-      jobs.schedule('report', every10s, work(), {
-        lock: (_, locked) => (name === first ? Promise.reject(new Error('no route')) : locked()),
-      }),
-    )
-    await fleet.startThree().cluster.advanceByAsync(18_000)
-    expect(fleet.calls).toMatchObject([{ scheduledMs: 10_000, attempt: 2 }])
-  })
 })
 
 describe('a job that blocks its process', () => {
@@ -192,7 +181,7 @@ describe('a job that blocks its process', () => {
     const fleet = blocking(dayMs, { timeoutMs: 8000 })
     fleet.cluster.advanceBy(30_000)
     expect(fleet.calls).toHaveLength(1)
-    expect(fleet.diagnostics.at(-1)?.message).toMatch(/failed: .* was silent for longer than "timeoutMs"/)
+    expect(fleet.diagnostics.at(-1)?.message).toMatch(/failed: .* was unresponsive for longer than "timeoutMs"/)
   })
 
   test('starts again as soon as that process is restarted', () => {
@@ -239,7 +228,7 @@ test('a node that reads the answers of its peers after a pause does not take its
   expect(kindsOf(fleet.diagnostics)).not.toContain('clock-skew')
 })
 
-test('a node that is not first in line catches up without waiting before each run', () => {
+test('a node that is not first in the ranking catches up without waiting before each run', () => {
   const first = scheduling(every10s, 0).untilNextCall().node
   const only = first === 'a' ? 'b' : 'a'
   const fleet = new JobFleet(
@@ -249,10 +238,13 @@ test('a node that is not first in line catches up without waiting before each ru
   expect(fleet.seconds).toEqual(range(1, 20))
 })
 
-test('an attempt that a leave interrupts does not count towards maxAttempts', () => {
-  const fleet = scheduling('0 * * * * *', 30_000, { maxAttempts: 1 })
-  for (let i = 0; i < 2; i++) void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 500 })
-  expect([fleet.untilNextCall().attempt, overlapping(fleet.calls)]).toEqual([3, []])
+test('attempts that a leave interrupts have no limit by default', () => {
+  const fleet = scheduling('0 * * * * *', 30_000)
+  for (let i = 0; i < 5; i++) {
+    void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 500 })
+    fleet.start(`new-${i}`, { seeds: fleet.cluster.names })
+  }
+  expect([fleet.untilNextCall().attempt, overlapping(fleet.calls)]).toEqual([6, []])
 })
 
 test('the record of a removed job expires after a week, and the job then returns without a stale run', () => {

@@ -31,7 +31,10 @@ export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
     private readonly main: (member: Member) => unknown,
     options: SimulatedClusterOptions = {},
   ) {
-    super(({ host, gossip }) => this.#createMember(host, gossip), { ...options, diagnosticKinds: /^job-/ })
+    super(({ host, gossip }) => this.#createMember(host, gossip), {
+      ...options,
+      diagnosticKinds: /^(job-|store-|clock-skew|unknown-format)/,
+    })
   }
 
   /** The scheduled times of the calls, in seconds. */

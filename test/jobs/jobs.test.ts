@@ -1,14 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import * as Task from 'fp-ts/lib/Task.js'
 import { ConfigError, LifecycleError } from 'grapevine-rx'
-import {
-  createJobs,
-  type JobLock,
-  type JobStatus,
-  type JobWork,
-  type OnceOptions,
-  type ScheduleOptions,
-} from 'grapevine-rx/jobs'
+import { createJobs, type JobStatus, type JobWork, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
 import { Schedule } from '../../src/jobs/schedule.js'
@@ -87,7 +80,7 @@ describe('registration', () => {
     ['0 3 * * *', { timezone: 'Europe/Atlantis' }, /"timezone" must be an IANA name/],
     ['0 3 * * *', { timeZone: 'UTC' } as ScheduleOptions, /did you mean "timezone"/],
     ['0 3 * * *', { catchUpMs: NaN }, /"catchUpMs" must be a number of at least 0/],
-    ['0 3 * * *', { maxAttempts: 0 }, /"maxAttempts" must be a number of at least 1/],
+    ['0 3 * * *', { maxAttempts: 0 }, /"maxAttempts" must be a whole number of at least 1/],
     ['0 3 * * *', { timeoutMs: Infinity }, /"timeoutMs" must be a number from 1 to/],
     ['0 3 * * *', { role: '' }, /"role" must be a non-empty string/],
   ])('schedule throws for %j with %j', (expression, options, message) => {
@@ -205,7 +198,7 @@ test('close aborts a run, which a peer repeats, and then refuses further calls',
   const isReady = jest.fn()
   void a.jobs.ready().then(isReady)
   fleet.untilNextCall()
-  void b.jobs.once('import', b.work(), { maxAttempts: 1 })
+  void b.jobs.once('import', b.work())
   const closed = a.jobs[Symbol.asyncDispose]()
   await fleet.cluster.advanceByAsync(3000)
   await closed
@@ -224,10 +217,31 @@ test('close aborts a run, which a peer repeats, and then refuses further calls',
 test('a job that a request has registered runs outside the context of that request', async () => {
   const storage = new AsyncLocalStorage<string>()
   const stores: unknown[] = []
-  const lock: JobLock = (_, work) => {
-    stores.push(storage.getStore())
-    return work()
+  await storage.run('request', () => failureOf(() => stores.push(storage.getStore())))
+  expect(stores).toEqual([undefined])
+})
+
+test.each([
+  [undefined, 'starting'],
+  [false, 'ready'],
+])('with delaysReady %p, a node that still waits for the records is %s', (delaysReady, status) => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a', { seeds: ['a'] })
+  createJobs(gossip, { delaysReady })
+  cluster.run('a')
+  cluster.advanceBy(2000)
+  expect(gossip.status).toBe(status)
+  cluster.advanceBy(2000)
+  expect(gossip.status).toBe('ready')
+})
+
+test('calls of once share one run until keepMs has passed', async () => {
+  const cluster = new SimulatedCluster()
+  const { once } = createJobs(cluster.start('a'))
+  const work = jest.fn()
+  for (const calls of [1, 1, 2]) {
+    await cluster.settle(Promise.all([1, 2].map(() => once('import', work, { keepMs: 1000 }))))
+    expect(work).toHaveBeenCalledTimes(calls)
+    cluster.advanceBy(600)
   }
-  await storage.run('request', () => failureOf(() => stores.push(storage.getStore()), { lock }))
-  expect(stores).toEqual([undefined, undefined])
 })

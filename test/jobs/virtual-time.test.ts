@@ -1,11 +1,10 @@
 // No promise settles during `advanceBy`, so an asynchronous job would stand still in silence.
-import { createJobs, type JobLock, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { createJobs, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 
 const everyTwoSeconds = '*/2 * * * * *'
 const advice = /the job "report" returned a promise.*await cluster\.advanceByAsync/
 const asyncWork: JobWork = () => Promise.resolve()
-const lock: JobLock = (_, work) => Promise.resolve().then(work)
 
 const scheduling = (work: JobWork, options: ScheduleOptions) => {
   const cluster = new SimulatedCluster()
@@ -20,7 +19,6 @@ const scheduling = (work: JobWork, options: ScheduleOptions) => {
 describe.each<[string, JobWork, ScheduleOptions]>([
   ['asynchronous work', asyncWork, {}],
   ['asynchronous work and a timeout', asyncWork, { timeoutMs: 100 }],
-  ['a lock', () => undefined, { lock }],
 ])('a job with %s', (_, work, options) => {
   test('makes advanceBy throw, and the test can go on with advanceByAsync', async () => {
     const { cluster, calls, problems } = scheduling(work, options)

@@ -53,7 +53,7 @@ export const breakingChanges: readonly BreakingChange[] = [
   {
     change: 'one more state of the record of a job',
     edits: [
-      { file: 'jobs/records.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
+      { file: 'jobs/record.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
       { file: 'jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
       { file: 'jobs/create-jobs.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
     ],

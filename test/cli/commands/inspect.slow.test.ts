@@ -12,7 +12,7 @@ import { createEntities, replicatedMemory } from '../../../src/entities/index.js
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
-import { recordsName } from '../../../src/jobs/records.js'
+import { recordsName } from '../../../src/jobs/record.js'
 import { spaceOf } from '../../../src/shared-map/context.js'
 import { replicaKey, mapRegistrationOf } from '../../../src/shared-map/format.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
