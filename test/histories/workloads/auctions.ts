@@ -68,8 +68,10 @@ export class Auctions {
   /** By the first bid of an auction, and then by the number of the step. */
   readonly #deliveries = new Map<number, Map<number, Delivery>>()
   readonly #keys = new Set<string>()
-  /** The lists of bids that a reply or a subscriber has shown. */
+  /** The lists of bids that a reply or an event has shown. */
   readonly #shown: (readonly number[])[] = []
+  /** The lists of bids that a subscriber has seen. */
+  readonly #watched: (readonly number[])[] = []
   readonly #refusedTokens = new Set<number>()
   readonly #lastStates = new Map<Process, Map<string, Auction>>()
 
@@ -77,6 +79,7 @@ export class Auctions {
   constructor(
     private readonly history: History,
     private readonly suspect: History['violate'],
+    private readonly wasRolledBack: (bids: readonly number[]) => boolean,
   ) {}
 
   /** The timers and the handler for a process. */
@@ -96,7 +99,7 @@ export class Auctions {
     const states$ = auctions.state$(watched).pipe(takeUntil(process.ended$))
     states$.subscribe((auction = initial) => {
       states.set(watched, auction)
-      this.#shown.push(auction.bids)
+      this.#watched.push(auction.bids)
     })
     const bid = async (token: number): Promise<void> => {
       try {
@@ -131,7 +134,7 @@ export class Auctions {
     }
     const allBids = [...longestBids.values()].flat()
     if (new Set(allBids).size < allBids.length) suspect('a command is applied once', 'a bid is in two places')
-    for (const bids of this.#shown) {
+    for (const bids of [...this.#shown, ...this.#watched.filter((one) => !this.wasRolledBack(one))]) {
       const final = longestBids.get(bids[0]!) ?? []
       if (bids.some((token, i) => final[i] !== token))
         suspect('each confirmed command has its event', `${bids.join()} is not the start of ${final.join()}`)

@@ -70,6 +70,8 @@ export interface Backend {
   ) => Entities<Auction, typeof commands>
   /** Whether a fault excuses the timeout of a command that this process has sent at this time. */
   readonly mayWait: (process: Process, calledMs: number) => boolean
+  /** Whether the database has shown this list without committing it, and has then dropped it. Only a read may have seen it. */
+  readonly wasRolledBack?: (list: List) => boolean
 }
 
 /** The application and its checks, for both backends. */
@@ -86,7 +88,8 @@ export const runEntities = (history: History, backend: Backend): Run => {
   const expectLate = (error: unknown): void => {
     if (!isLate(error)) history.violate('a read is answered or times out', String(error))
   }
-  const auctions = new Auctions(history, suspect)
+  const { wasRolledBack = () => false } = backend
+  const auctions = new Auctions(history, suspect, wasRolledBack)
   return {
     start: (process) => {
       const lists = backend.create(process, { initial, commands, ...auctions.optionsFor(process) })
@@ -94,7 +97,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
       seen.set(process, states)
       const see = (id: string, list: List): void => {
         const before = states.get(id) ?? []
-        if (!startsWith(list, before))
+        if (!startsWith(list, before) && !wasRolledBack(before))
           suspect('state$ never goes back', `${process.id} sees ${id} as ${list.join()} after ${before.join()}`)
         if (new Set(list).size < list.length) history.violate('a command is applied once', `${id}: ${list.join()}`)
         states.set(id, list)
@@ -153,8 +156,11 @@ export const runEntities = (history: History, backend: Backend): Run => {
         const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
         if (final === undefined || others.some((list) => list?.join() !== final.join()))
           history.violate('state$ reaches the last state', id)
-        for (const [process, states] of seen)
-          if (!startsWith(final ?? [], states.get(id) ?? [])) suspect('all nodes see one order', `${process.id}, ${id}`)
+        for (const [process, states] of seen) {
+          const last = states.get(id) ?? []
+          if (!startsWith(final ?? [], last) && !wasRolledBack(last))
+            suspect('all nodes see one order', `${process.id}, ${id}`)
+        }
         checkOrder(
           suspect,
           final ?? [],

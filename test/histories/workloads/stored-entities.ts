@@ -4,7 +4,7 @@
  */
 import { createEntities } from 'grapevine-rx/entities'
 import { interval, map, NEVER, takeUntil, takeWhile } from 'rxjs'
-import { type Fate, SimulatedDatabase, type StoreCall } from '../../storage/simulated-database.js'
+import { DatabaseFaults } from '../database-faults.js'
 import type { History, Process } from '../history.js'
 import { isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
@@ -22,16 +22,11 @@ export const storedEntities: Workload = {
   begin: (history) => {
     const { dice, plan } = history
     const isCalm = plan.fault.kind === 'none'
-    const faults = new DatabaseFaults(
-      history,
-      isCalm ? 'sound' : dice.one(['sound', 'flaky', 'flaky', 'failing', 'failing']),
-    )
-    const database = new SimulatedDatabase(history.cluster.scheduler)
-    database.fateOf = (call) => faults.fateOf(call)
+    const faults = new DatabaseFaults(history)
     const hasOldRelease = !isCalm && dice.chance(0.5)
 
     const create: Backend['create'] = (process, options) => {
-      const store = database.storeFor(process.host, () => process.time)
+      const store = faults.database.storeFor(process.host, () => process.time)
       const isOld = hasOldRelease && history.processes.slice(0, plan.size).includes(process) && dice.chance(0.7)
       // The older release lacks a timer and the handler.
       const release = isOld ? { timers: { close: options.timers!.close! }, onEvent: undefined } : {}
@@ -49,8 +44,8 @@ export const storedEntities: Workload = {
     const run = runEntities(history, {
       create,
       mayWait: (process, calledMs) => mayWait(history, faults.kind, process, calledMs),
+      wasRolledBack: (bids) => faults.rolledBack.some(({ state }) => state?.includes(`"bids":[${bids.join()}]`)),
     })
-    history.count(`histories with a ${faults.kind} database`)
     if (hasOldRelease) history.count('histories with two releases')
     if (dice.chance(0.33)) startSecondCluster(history, run)
     return run
@@ -103,45 +98,4 @@ const startSecondCluster = (history: History, run: Run): void => {
   )
   ticks$.subscribe(act)
   history.count('histories with two clusters')
-}
-
-/** Decides about each call of the store, from the fault of the plan until the applications stop acting. */
-class DatabaseFaults {
-  #outage:
-    | { readonly fromMs: number; readonly untilMs: number; readonly fate: Fate; readonly host: string | undefined }
-    | undefined
-
-  /**
-   * @param kind With `flaky`, single calls fail or are slow, and each command must still be committed. With `failing`, calls also hang or
-   * arrive after their timeout, and the database is down for a while, for one process or for all.
-   */
-  constructor(
-    private readonly history: History,
-    readonly kind: 'sound' | 'flaky' | 'failing',
-  ) {}
-
-  fateOf({ host }: StoreCall): Fate | undefined {
-    const { dice, fault, nowMs, quietMs } = this.history
-    if (this.kind === 'sound' || fault === undefined || nowMs >= quietMs) return undefined
-    if (this.kind === 'failing') {
-      this.#outage ??= this.#drawOutage()
-      const outage = this.#outage
-      if (nowMs >= outage.fromMs && nowMs < outage.untilMs && (outage.host ?? host) === host) return outage.fate
-      if (dice.chance(0.02)) return dice.one<Fate>(['hangs', { requestMs: dice.between(5000, 20_000), replyMs: 1 }])
-    }
-    if (dice.chance(0.1)) return dice.one(['refused', 'reply lost'] as const)
-    return dice.chance(0.2) ? { requestMs: dice.between(1, 100), replyMs: dice.between(1, 100) } : undefined
-  }
-
-  #drawOutage() {
-    const { dice, nowMs, running } = this.history
-    const fromMs = nowMs + dice.between(0, 5000)
-    const untilMs = fromMs + dice.between(2000, 40_000)
-    const fate = dice.one(['refused', 'hangs', 'reply lost'] as const)
-    const host = dice.chance(0.5) ? dice.one(running).host : undefined
-    this.history.note(
-      `FAULT: the calls of ${host ?? 'all processes'} to the database will be "${fate}" from ${fromMs} to ${untilMs} ms`,
-    )
-    return { fromMs, untilMs, fate, host }
-  }
 }
