@@ -24,8 +24,10 @@ export const candidatesAmong = (live: readonly LiveProcess[]): readonly LiveProc
 
 /** The first process of each zone comes before all others. So the voters are in different zones where there are enough. */
 export const replicaSetAmong = (ranked: readonly LiveProcess[]): ReplicaSet => {
+  // A starting process runs no event handlers, so it owns shards only while no process is ready.
+  const readyFirst = [...ranked].sort((a, b) => Number(b.isReady) - Number(a.isReady))
   const firstByZone = new Map<string, LiveProcess>()
-  for (const candidate of ranked) if (!firstByZone.has(candidate.zone)) firstByZone.set(candidate.zone, candidate)
-  const preferred = new Set([...firstByZone.values(), ...ranked])
+  for (const candidate of readyFirst) if (!firstByZone.has(candidate.zone)) firstByZone.set(candidate.zone, candidate)
+  const preferred = new Set([...firstByZone.values(), ...readyFirst])
   return [...preferred].slice(0, replicaSetSize).map(({ process }) => process)
 }

@@ -68,6 +68,10 @@ export class Placement {
   isMinority = false
   /** Whether this node was given a zone, and yet all candidates are in one. */
   lacksZones = false
+  /** When the replica sets last changed, in Unix ms. */
+  changedMs = 0
+  /** The candidates that are ready. */
+  #ready: readonly Process[] = []
   /** The peers that this node has not heard from since its entities began. */
   #unheard: readonly PeerName[] = []
   /** The members that this node knew when `hasHeardPeers` became true. Later members know this process from their start. */
@@ -258,7 +262,10 @@ export class Placement {
 
   #place(candidates: readonly LiveProcess[]): void {
     const processes = candidates.map(({ process }) => process)
-    if (isSameReplicaSet(processes, this.candidates)) return
+    const ready = candidates.filter(({ isReady }) => isReady).map(({ process }) => process)
+    if (isSameReplicaSet(processes, this.candidates) && isSameReplicaSet(ready, this.#ready)) return
+    this.#ready = ready
+    this.changedMs = this.keys.clock().wallMs
     this.candidates = processes
     this.lacksZones = this.keys.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
     const byName = new Map(candidates.map((candidate) => [nameOf(candidate.process), candidate]))
