@@ -82,7 +82,7 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
     expect((await findingsOn(games, 'a', '17')).Owner).toMatch(/^! none, .* "role"/)
   })
 
-  it('ends with the entities, and does not take a member without them for unresponsive [slow]', async () => {
+  it('ends with the entities, and does not report a member without them as unresponsive [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(games.on('a').close())
     expect(registryOf(games.cluster.gossip('a')).lookUps.size).toBe(0)

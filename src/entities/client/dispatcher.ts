@@ -11,7 +11,7 @@ import { commandError, type CommandRequest, encodeRequest } from './command-requ
 import { aborted, closed, type LocalFailure, overloaded, unavailable } from './failures.js'
 
 /** The memory limit for the pending commands of one entity type, in characters. */
-const maxPendingLength = 256 * 1024 * 1024
+const defaultMaxPendingLength = 256 * 1024 * 1024
 /** An estimate of the memory that a pending command needs in addition to its JSON. */
 const overheadLength = 200
 
@@ -39,6 +39,7 @@ export class Dispatcher {
     private readonly backend: Pick<Backend, 'commandQueueOf'>,
     private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
+    private readonly maxPendingLength = defaultMaxPendingLength,
   ) {
     const { scheduler, timeoutMs } = context
     const pauseMs = (): number => {
@@ -98,7 +99,7 @@ export class Dispatcher {
 
   /** Throws under overload. Shedding load early lets the queues recover soon after the overload ends. */
   #queueWithRoomFor(request: CommandRequest): CommandQueue {
-    const queue = this.#pendingLength < maxPendingLength ? this.backend.commandQueueOf(request.id) : undefined
+    const queue = this.#pendingLength < this.maxPendingLength ? this.backend.commandQueueOf(request.id) : undefined
     if (queue?.hasRoom === true) return queue
     const detail = 'this node refuses commands, because they come faster than their owners commit them'
     this.context.reports.warn('entities-backlog', detail)

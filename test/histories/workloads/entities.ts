@@ -16,6 +16,7 @@ import { isClockFault, isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
 import type { Run, Workload } from '../workload.js'
 import { type Auction, auctionCommands, Auctions, initial, isLate } from './auctions.js'
+import { KeyedRetries } from './keyed-retries.js'
 
 type List = readonly number[]
 
@@ -89,6 +90,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
     if (!isLate(error)) history.violate('a read is answered or times out', String(error))
   }
   const { wasRolledBack = () => false } = backend
+  const keyedRetries = new KeyedRetries(history, ids.slice(0, 4), suspect)
   const auctions = new Auctions(history, suspect, wasRolledBack)
   return {
     start: (process) => {
@@ -125,6 +127,10 @@ export const runEntities = (history: History, backend: Backend): Run => {
       const act = (): void => {
         if (history.dice.chance(0.3)) return bid()
         if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
+        if (history.dice.chance(0.15))
+          return keyedRetries.act((id, token, options) =>
+            lists.dispatch(id, 'append', { token, attachment: '' }, options),
+          )
         const id = history.dice.one(ids)
         const token = history.dice.chance(0.75) ? operations.length : null
         const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
@@ -161,6 +167,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
           if (!startsWith(final ?? [], last) && !wasRolledBack(last))
             suspect('all nodes see one order', `${process.id}, ${id}`)
         }
+        keyedRetries.check(id, final ?? [])
         checkOrder(
           suspect,
           final ?? [],

@@ -110,6 +110,18 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedEntities')).toMatch(/a deploy cannot add or remove "store"/)
   })
 
+  it('gives the errors of entities their HTTP status, and hides internal messages', async () => {
+    expect(await observe('entityErrors')).toMatchObject([
+      { status: 409, code: 'FULL', message: 'sold out', data: { free: 1 } },
+      { status: 400, code: 'INVALID_INPUT', issues: [{ message: 'too few', path: [] }] },
+      { status: 500, message: 'Internal server error' },
+      { status: 200 },
+      { status: 410, code: 'REPLY_DROPPED' },
+      { status: 422, code: 'KEY_REUSED' },
+      { status: 503, code: 'CLOSED', message: 'Service Unavailable', isRetrySafe: true },
+    ])
+  })
+
   it('lets ThrottlerGuard allow exactly 10 requests to three applications, one of which replaces another', async () => {
     const remaining = ['9', '8', '7', '6', '5', '4', '3', '2', '1', '0']
     expect(await observe('throttler')).toEqual([...remaining, ...Array<number>(8).fill(429)])

@@ -1,14 +1,15 @@
 // Entities, the rate limit and the PubSub, wired as their guides show.
-import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common'
-import { APP_GUARD, NestFactory } from '@nestjs/core'
+import { Controller, Get, Injectable, type ModuleMetadata, Param } from '@nestjs/common'
+import { APP_FILTER, APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities, type Entities, replicatedMemory } from 'grapevine-rx/entities'
+import { createEntities, type Entities, replicatedMemory, Refusal } from 'grapevine-rx/entities'
 import { memoryStore } from 'grapevine-rx/testing'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
-import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
+import { EntitiesExceptionFilter, EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { PubSubEngine } from 'graphql-subscriptions'
+import { z } from 'zod'
 import { moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
 
 const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }: ModuleMetadata) => {
@@ -118,4 +119,45 @@ export const pubSub = async () => {
   const result = await next
   await Promise.all([app.close(), seed.leave()])
   return result
+}
+
+/** The HTTP responses for the errors of entities. */
+export const entityErrors = async () => {
+  const commands = {
+    buy: (_: number, seats: number) => {
+      if (seats === 9) throw new Refusal('FULL', 'sold out', { free: 1 })
+      if (seats === 13) throw new Error('a secret')
+      return { reply: 'x'.repeat(70_000) }
+    },
+  }
+
+  @Controller()
+  class Shop {
+    constructor(@InjectEntities('show') readonly shows: Entities<number, typeof commands>) {}
+
+    @Get(':seats')
+    async buy(@Param('seats') seats: string) {
+      await this.shows.dispatch('x', 'buy', Number(seats), { idempotencyKey: 'k' })
+      return {}
+    }
+  }
+
+  const seed = await startSeed()
+  const schema = { buy: z.number().positive('too few') }
+  const app = await listen(seed, 'a', {
+    imports: [EntitiesModule.forRoot('show', { store: memoryStore(), initial: 0, commands, schema })],
+    controllers: [Shop],
+    providers: [{ provide: APP_FILTER, useClass: EntitiesExceptionFilter }],
+  })
+  const buy = async (seats: number) => {
+    const response = await fetch(`${await app.getUrl()}/${seats}`)
+    return { status: response.status, ...((await response.json()) as object) }
+  }
+  const responses = []
+  for (const seats of [9, 0, 13, 1, 1, 2]) responses.push(await buy(seats))
+  await app.get(Shop).shows.close()
+  responses.push(await buy(1))
+  await app.close()
+  await seed.leave()
+  return responses
 }

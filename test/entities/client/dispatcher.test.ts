@@ -1,0 +1,252 @@
+// The dispatcher and its command queue. The test plays the owner, and answers each batch by hand.
+import { getEventListeners } from 'node:events'
+import { type DispatchOptions, type EntityError, replicatedMemory } from 'grapevine-rx/entities'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Subject, take } from 'rxjs'
+import { z } from 'zod'
+import { CommandCounter } from '../../../src/entities/client/command-counter.js'
+import {
+  type BatchResponse,
+  CommandQueue,
+  type OpenBatch,
+  type Route,
+} from '../../../src/entities/client/command-queue.js'
+import { Dispatcher } from '../../../src/entities/client/dispatcher.js'
+import type { EntitiesContext } from '../../../src/entities/context.js'
+import { decodeCall } from '../../../src/entities/runtime/commands.js'
+import { settingsOf } from '../../../src/entities/settings.js'
+
+const settings = settingsOf({
+  store: replicatedMemory(),
+  initial: 0,
+  commands: { add: () => ({}), sum: () => ({}) },
+  schema: { sum: z.array(z.object({ n: z.number() })) },
+  timeoutMs: 3000,
+})
+
+const setUp = (maxPendingLength?: number) => {
+  const time = new SimulatedCluster()
+  const attempts: { batch: OpenBatch; respond: (answer: BatchResponse) => void }[] = []
+  const owners = new Subject<string>()
+  let number = 0
+  const route: Route = {
+    owner: 'a',
+    servingOwner$: () => owners.pipe(take(1)),
+    nextNumber: () => ++number,
+    send: (_, batch, respond) => attempts.push({ batch, respond }),
+  }
+  const [warn, queueBecameIdle] = [jest.fn(), jest.fn()]
+  const context = {
+    ...settings,
+    scheduler: time.scheduler,
+    placement: { incompatiblePeers: [] },
+    reports: { warn },
+  } as unknown as EntitiesContext
+  const queue = new CommandQueue(route, context, queueBecameIdle)
+  const counter = new CommandCounter()
+  counter.expect(['add'])
+  const dispatcher = new Dispatcher({ commandQueueOf: () => queue }, counter, context, maxPendingLength)
+  const answer = (response: BatchResponse): void => attempts.at(-1)!.respond(response)
+  /** Resolves with the reply or the error code. */
+  const add = (input: unknown, options?: DispatchOptions) =>
+    dispatcher.dispatch('x', 'add', input, options).catch((error: unknown) => (error as EntityError).code)
+  return {
+    time,
+    owners,
+    dispatcher,
+    counter,
+    warn,
+    queueBecameIdle,
+    answer,
+    add,
+    addMany: (count: number, input: unknown = 0) => Array.from({ length: count }, () => add(input)),
+    reply: (...replies: unknown[]) =>
+      answer({ kind: 'done', response: JSON.stringify(replies.map((reply) => ({ reply }))) }),
+    /** The number and the inputs of each batch that was sent. */
+    sent: () =>
+      attempts.map(
+        ({ batch }) => `${batch.number}:${batch.commands.map(({ json }) => decodeCall(json).input).join('')}`,
+      ),
+    lastBatchSize: () => attempts.at(-1)!.batch.commands.length,
+    pendingCount: () => dispatcher.pendingCommands().length,
+  }
+}
+
+describe('batches', () => {
+  test('one batch is in flight at a time, and the commands without a result go into the next', async () => {
+    const { add, reply, sent, queueBecameIdle } = setUp()
+    const calls = [add('a'), add('b'), add('c')]
+    reply(1)
+    reply(2)
+    expect(queueBecameIdle).not.toHaveBeenCalled()
+    reply(3)
+    expect([await Promise.all(calls), sent()]).toEqual([
+      [1, 2, 3],
+      ['1:a', '2:bc', '3:c'],
+    ])
+    expect(queueBecameIdle).toHaveBeenCalledTimes(1)
+  })
+
+  test.each([
+    { limit: '500 commands', input: 0, size: 500 },
+    { limit: '64 KiB', input: 'x'.repeat(32_768 - '["x","add",0,""]'.length), size: 2 },
+  ])('a batch ends at $limit', ({ input, size }) => {
+    const { addMany, reply, lastBatchSize } = setUp()
+    void addMany(size + 2, input)
+    reply(0)
+    expect(lastBatchSize()).toBe(size)
+  })
+
+  test.each<[Exclude<BatchResponse['kind'], 'done'>[], string[], string]>([
+    [['refused', 'refused'], ['1:a', '2:ab'], 'UNAVAILABLE'],
+    [['inDoubt', 'refused'], ['1:a', '1:a'], 'OUTCOME_UNKNOWN'],
+    [['gone', 'refused'], ['1:a', '1:a'], 'OUTCOME_UNKNOWN'],
+  ])('the answers %j lead to the attempts %j, and a timeout gives %s', async ([first, second], attempts, code) => {
+    const { add, answer, owners, sent, time } = setUp()
+    const call = add('a')
+    answer({ kind: first! })
+    void add('b')
+    expect(sent()).toEqual(['1:a'])
+    owners.next('b')
+    answer({ kind: second! })
+    time.advanceBy(3000)
+    expect([await call, sent(), owners.observed]).toEqual([code, attempts, false])
+  })
+
+  test('a retried batch that is answered in part continues under a new number', () => {
+    const { addMany, answer, reply, owners, sent } = setUp()
+    void addMany(3)
+    reply(1)
+    answer({ kind: 'gone' })
+    owners.next('b')
+    reply(2)
+    expect(sent()).toEqual(['1:0', '2:00', '2:00', '3:0'])
+  })
+
+  test('a batch is given up when two different owners have failed with it', async () => {
+    const { add, answer, owners, sent } = setUp()
+    const [poison] = [add('p'), add('q')]
+    for (const next of ['a', 'b', 'c']) {
+      answer({ kind: 'gone' })
+      owners.next(next)
+    }
+    expect([await poison, sent()]).toEqual(['OUTCOME_UNKNOWN', ['1:p', '1:p', '1:p', '2:q']])
+  })
+
+  test('an outage fails the commands that have waited for a third of their timeout and have certainly not run', async () => {
+    const { add, answer, dispatcher, time } = setUp()
+    const calls = [add('in doubt'), add('patient', { timeoutMs: 3003 }), add('old')]
+    time.advanceBy(1)
+    calls.push(add('young'))
+    time.advanceBy(999)
+    answer({ kind: 'gone', failure: { code: 'STORE_FAILED', cause: 'down' } })
+    dispatcher.close()
+    expect(await Promise.all([...calls, add('late')])).toEqual([
+      'OUTCOME_UNKNOWN',
+      'CLOSED',
+      'STORE_FAILED',
+      'CLOSED',
+      'CLOSED',
+    ])
+  })
+})
+
+describe('backpressure', () => {
+  test('after two slow batches, the queue sheds what would wait for over a third of the timeout', async () => {
+    const { add, addMany, reply, time, pendingCount, warn } = setUp()
+    const calls = addMany(20)
+    const counts = [100, 500, 100].map((delayMs) => {
+      time.advanceBy(delayMs)
+      reply(0)
+      return pendingCount()
+    })
+    expect([counts, await calls.at(-1)]).toEqual([[19, 18, 10], 'OVERLOADED'])
+    void add('fits')
+    expect([await add('too many'), pendingCount(), warn.mock.calls.length]).toEqual(['OVERLOADED', 11, 1])
+  })
+
+  test('the memory of pending commands is bounded, and each result frees its share', async () => {
+    const { add, addMany, reply } = setUp(2 * ('["x","add",0,0]'.length + 200))
+    for (let round = 0; round < 20; round++) {
+      const calls = [add(0, { timeoutMs: 10 }), ...addMany(2)]
+      reply(1)
+      reply(2)
+      expect(await Promise.all(calls)).toEqual([1, 2, 'OVERLOADED'])
+    }
+  })
+})
+
+describe('the end of a wait', () => {
+  test('each command times out at its own deadline, and the dispatcher is idle after the last', () => {
+    const { add, time, pendingCount, dispatcher, counter, queueBecameIdle, reply } = setUp()
+    const idleAtMs: number[] = []
+    const startMs = time.scheduler.now()
+    dispatcher.becameIdle$.subscribe(() => idleAtMs.push(time.scheduler.now() - startMs))
+    void [add('a'), add('b', { timeoutMs: 5000 }), add('c', { timeoutMs: 200 })]
+    time.advanceBy(100)
+    void add('d')
+    const counts = [99, 1, 2799, 1, 99, 1, 1899, 1].map((stepMs) => {
+      time.advanceBy(stepMs)
+      return pendingCount()
+    })
+    expect(counts).toEqual([4, 3, 3, 2, 2, 1, 1, 0])
+    expect(queueBecameIdle).not.toHaveBeenCalled()
+    reply('too late')
+    expect([idleAtMs, queueBecameIdle.mock.calls.length]).toEqual([[5000], 1])
+    counter.expect(['add'])
+    expect(counter.byName.get('add')).toMatchObject({
+      results: { OK: 0, OUTCOME_UNKNOWN: 1, UNAVAILABLE: 3 },
+      durationMs: 11_200,
+    })
+  })
+
+  test('an abort withdraws the commands that were not sent, and only these are safe to retry', async () => {
+    const { dispatcher, reply, sent } = setUp()
+    const controller = new AbortController()
+    const { signal } = controller
+    const call = () => dispatcher.dispatch('x', 'add', 0, { signal }).catch((error: unknown) => error)
+    const calls = [call(), call()]
+    expect(getEventListeners(signal, 'abort')).toHaveLength(1)
+    controller.abort()
+    reply(1)
+    expect(await Promise.all([...calls, call()])).toMatchObject([
+      { code: 'OUTCOME_UNKNOWN', isRetrySafe: false },
+      { code: 'ABORTED', isRetrySafe: true },
+      { code: 'ABORTED' },
+    ])
+    expect([sent(), getEventListeners(signal, 'abort')]).toEqual([['1:0'], []])
+  })
+
+  test('an idempotency key makes an unknown outcome safe to retry', async () => {
+    const { dispatcher } = setUp()
+    const call = dispatcher.dispatch('x', 'add', 0, { idempotencyKey: 'k'.repeat(255), timeoutMs: 300_000 })
+    dispatcher.close()
+    await expect(call).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN', isRetrySafe: true })
+  })
+})
+
+describe('validation', () => {
+  test('dispatch refuses invalid options', async () => {
+    const { add } = setUp()
+    const mistakes = [
+      { timeoutMs: 0 },
+      { timeoutMs: 300_001 },
+      { timeout: 1 },
+      { signal: new AbortController() },
+      { idempotencyKey: '' },
+      { idempotencyKey: 7 },
+      { idempotencyKey: 'é'.repeat(128) },
+      null,
+    ]
+    for (const options of mistakes) expect(await add(0, options as never)).toBe('INVALID_INPUT')
+  })
+
+  test('an invalid input lists its first 100 issues', async () => {
+    const issues = Array.from({ length: 100 }, (_, i) => ({ path: [i, 'n'] }))
+    await expect(setUp().dispatcher.dispatch('x', 'sum', Array(101).fill({}))).rejects.toMatchObject({
+      code: 'INVALID_INPUT',
+      id: 'x',
+      issues,
+    })
+  })
+})

@@ -1,0 +1,85 @@
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { defer, of, ReplaySubject, Subject } from 'rxjs'
+import type { Backend } from '../../../src/entities/backend.js'
+import { Reader } from '../../../src/entities/client/reader.js'
+import type { EntitiesContext } from '../../../src/entities/context.js'
+
+/** `streams` gets a subject each time that the reader opens a stream from the owner. */
+const setUp = (backend: Partial<Backend> = {}, settings: object = {}) => {
+  const time = new SimulatedCluster()
+  const streams: Subject<string | null>[] = []
+  const states$ = defer(() => {
+    streams.push(new Subject())
+    return streams.at(-1)!
+  })
+  const closed = new ReplaySubject<void>(1)
+  const placement = { incompatiblePeers: [], candidates: [] }
+  const context = { scheduler: time.scheduler, timeoutMs: 1000, placement, ...settings } as unknown as EntitiesContext
+  const reader = new Reader({ states$: () => states$, idLists: [], ...backend }, context, closed)
+  return { time, streams, closed, reader }
+}
+
+test('state$ emits each change once, frozen, and undefined while the entity does not exist', () => {
+  const { reader, streams, closed } = setUp()
+  const seen: unknown[] = []
+  reader.state$('x').subscribe({ next: (state) => seen.push(state), complete: () => seen.push('end') })
+  for (const json of [null, '[1]', '[1]', 'null', null]) streams[0]!.next(json)
+  closed.next()
+  expect(seen).toStrictEqual([undefined, [1], null, undefined, 'end'])
+  expect([Object.isFrozen(seen[1]), streams[0]!.observed]).toEqual([true, false])
+})
+
+test('a read never uses a stream that was opened before it, and waiting reads share the next stream', async () => {
+  const { reader, streams } = setUp()
+  const reads = [reader.read('x'), reader.read('x'), reader.read('x')]
+  expect(streams).toHaveLength(1)
+  streams[0]!.next('1')
+  streams[1]!.next('2')
+  expect(await Promise.all(reads)).toEqual([1, 2, 2])
+  expect(streams.map(({ observed }) => observed)).toEqual([false, false])
+})
+
+test.each([
+  [{}, {}, 'no owner has answered within 1000 ms'],
+  [{}, { role: 'worker' }, 'no process with the role "worker"'],
+  [{}, { placement: { incompatiblePeers: [{ message: 'another format' }] } }, 'another format'],
+  [{ outage: { code: 'STORE_FAILED', cause: 'the store is down' } }, {}, 'the store is down'],
+] as const)('a read that times out with %j and %j says: %s', async (backend, settings, message) => {
+  const { reader, time, streams } = setUp(backend, settings)
+  const read = reader.read('x')
+  time.advanceBy(999)
+  expect(streams[0]!.observed).toBe(true)
+  time.advanceBy(1)
+  await expect(read).rejects.toThrow(message)
+})
+
+test('a read fails with its migration, or when the entities close', async () => {
+  const { reader, streams, closed } = setUp({}, { migrate: () => NaN })
+  const reads = [reader.read('x'), reader.read('y')]
+  streams[0]!.next('1')
+  closed.next()
+  expect(await Promise.allSettled(reads)).toMatchObject([
+    { reason: { code: 'MIGRATION_FAILED' } },
+    { reason: { code: 'CLOSED' } },
+  ])
+})
+
+test('ids asks 16 lists at a time, and follows each to its last page', async () => {
+  const all = Array.from({ length: 2002 }, (_, i) => `${i}`)
+  const long = (afterId: string) =>
+    of(
+      afterId === ''
+        ? { ids: all.slice(0, -1), hasMore: true }
+        : { ids: all.slice(Number(afterId) + 1), hasMore: false },
+    )
+  const empty = jest.fn(() => of({ ids: [], hasMore: false }))
+  const { reader, time } = setUp({ idLists: [{ ids$: long }, ...Array.from({ length: 20 }, () => ({ ids$: empty }))] })
+  const ids: string[] = []
+  const collect = async (): Promise<void> => {
+    for await (const id of reader.ids()) ids.push(id)
+  }
+  const collecting = collect()
+  expect(empty).toHaveBeenCalledTimes(15)
+  await time.settle(collecting)
+  expect([ids, empty.mock.calls.length]).toEqual([all, 20])
+})

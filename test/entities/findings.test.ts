@@ -1,0 +1,53 @@
+import type { EntityReport, RecordSummary, ReplicaStatus } from '../../src/entities/inspection/entity-status.js'
+import { findingsOf } from '../../src/entities/inspection/findings.js'
+
+const contents: RecordSummary = { stateBytes: 1, state: null, timers: [], events: null }
+const replica: ReplicaStatus = { node: 'a', isServing: true, durableStorage: { kind: 'backup', name: 'b' }, contents }
+const healthy: EntityReport = {
+  type: 'game',
+  id: 'x',
+  shard: 0,
+  source: 'a',
+  owner: 'a',
+  replica,
+  queues: [],
+  unresponsive: [],
+  missing: [],
+}
+
+const problemsOf = (changes: Partial<EntityReport>) =>
+  findingsOf({ ...healthy, ...changes }).filter(({ isProblem }) => isProblem)
+
+test.each<[string, Partial<EntityReport>]>([
+  ['Owner: a, which does not answer', { unresponsive: ['a'] }],
+  ['Owner: c, which is taking it over from a', { owner: 'c' }],
+  [
+    'Owner: a, which does not serve it yet; it may be waiting for c',
+    { replica: { ...replica, isServing: false }, missing: ['c'] },
+  ],
+  ['Backup: b, which does not answer', { unresponsive: ['b'] }],
+  ['Backup: none', { replica: { ...replica, durableStorage: { kind: 'backup', name: null } } }],
+  ['No answer: c, d, e, f, g;', { unresponsive: ['c', 'd', 'e', 'f', 'g'] }],
+  ['No answer: c, d, e, f, g and 1 more;', { unresponsive: ['c', 'd', 'e', 'f', 'g', 'h'] }],
+])('a report has the problem "%s"', (expected, changes) => {
+  expect(problemsOf(changes).map(({ label, text }) => `${label}: ${text}`)[0]).toContain(expected)
+})
+
+test.each([
+  [999, []],
+  [1000, ['Store', 'Commands', 'Timers', 'Events']],
+])('a wait of %i ms is a problem for %j', (ageMs, labels) => {
+  const problems = problemsOf({
+    queues: [{ caller: 'a', count: 1, others: 0, oldest: { name: 'note', ageMs } }],
+    replica: {
+      ...replica,
+      durableStorage: { kind: 'store', loadMs: ageMs },
+      contents: {
+        ...contents,
+        timers: [{ name: 'finish', dueInMs: -ageMs }],
+        events: { count: 1, oldest: { kind: 'news', ageMs } },
+      },
+    },
+  })
+  expect(problems.map(({ label }) => label)).toEqual(labels)
+})

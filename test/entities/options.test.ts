@@ -1,0 +1,46 @@
+import { ConfigError } from 'grapevine-rx'
+import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
+import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
+import { z } from 'zod'
+import { settingsOf } from '../../src/entities/settings.js'
+
+const options = { store: replicatedMemory(), initial: 0, commands: { add: () => ({}) } }
+
+test('the store selects the backend and its defaults', () => {
+  const store = memoryStore()
+  const tuned = { quorumTimeoutMs: 1, waitForBackup: false }
+  expect(settingsOf(options)).toMatchObject({
+    store: undefined,
+    idleMs: Infinity,
+    timeoutMs: 30_000,
+    quorumTimeoutMs: 60_000,
+    waitForBackup: true,
+    showStates: false,
+  })
+  expect(settingsOf({ ...options, store })).toMatchObject({ store, idleMs: 300_000 })
+  expect(settingsOf({ ...options, store: replicatedMemory(tuned) })).toMatchObject(tuned)
+  expect(() => replicatedMemory({ quorumTimeoutMs: 0 })).toThrow(ConfigError)
+})
+
+test('entities that are created before the start delay readiness, unless they opt out or close', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a')
+  createEntities(gossip, 'needed', options)
+  createEntities(gossip, 'optional', { ...options, delaysReady: false })
+  const closing = createEntities(gossip, 'closed', options).close()
+  expect(gossip.statusDetails.waitsFor).toEqual(['the entities needed', 'the entities closed'])
+  await cluster.settle(closing)
+  cluster.run('a')
+  await cluster.settle(gossip.ready())
+  expect(gossip.status).toBe('ready')
+})
+
+test('the issues that only the schema of the owner finds reach the caller', async () => {
+  const cluster = new SimulatedCluster()
+  const add = z.object({ by: z.number() }).refine(jest.fn().mockReturnValueOnce(true), { path: ['by'], message: 'no' })
+  const counters = createEntities(cluster.start('a'), 'counter', { ...options, store: memoryStore(), schema: { add } })
+  await expect(cluster.settle(counters.dispatch('x', 'add', { by: 1 }))).rejects.toMatchObject({
+    code: 'INVALID_INPUT',
+    issues: [{ path: ['by'], message: 'no' }],
+  })
+})
