@@ -1,14 +1,6 @@
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { SimulatedCluster } from './simulated-cluster.js'
 
-/** How far behind a cluster's replicas are (van Renesse et al. 2008, section 5). */
-export interface Staleness {
-  /** Pairs of (observer, owner) in which the observer lacks something the owner wrote, or does not know the owner. */
-  readonly stale: number
-  /** The largest number of versions by which a replica is behind. */
-  readonly greatest: number
-}
-
 /** The live values of a map, as comparable text by key. */
 const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number): Map<string, string> => {
   const live = new Map<string, string>()
@@ -16,24 +8,6 @@ const liveEntries = (node: Pick<PeerState, 'entries'> | undefined, nowMs: number
     if (entry.kind === 'set' && entry.deadlineMs > nowMs) live.set(entry.key, JSON.stringify(entry.value))
   }
   return live
-}
-
-/** How far behind the running nodes' replicas of each other are. */
-export const staleness = <S extends object>(cluster: SimulatedCluster<S>): Staleness => {
-  const nodes = cluster.names.map((name) => cluster.node(name))
-  let stale = 0
-  let greatest = 0
-  for (const owner of nodes) {
-    for (const observer of nodes) {
-      if (observer === owner) continue
-      const replica = observer.peers.get(owner.own.name)
-      const isCurrent = replica?.generation === owner.own.generation
-      const behind = owner.own.maxVersion - (isCurrent ? replica.maxVersion : 0)
-      if (behind > 0 || !isCurrent) stale += 1
-      greatest = Math.max(greatest, behind)
-    }
-  }
-  return { stale, greatest }
 }
 
 /**

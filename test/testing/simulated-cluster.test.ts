@@ -6,7 +6,7 @@ import type { Json } from '../../src/core/lib/json.js'
 import type { Gossip } from '../../src/api/types.js'
 import { simulationEpochMs } from '../../src/testing/node-time.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
-import { differences, staleness } from '../../src/testing/views.js'
+import { differences } from '../../src/testing/views.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
@@ -281,19 +281,6 @@ describe('the views', () => {
     ])
     cluster.restart('d')
     expect(differences(cluster)).toContain('c: d:7000 in another generation')
-  })
-
-  it('count how far the replicas are behind', () => {
-    const { cluster, nodes } = settled()
-    expect(staleness(cluster)).toEqual({ stale: 0, greatest: 0 })
-    cluster.network.partition(['d'])
-    for (let i = 0; i < 7; i++) nodes[0].set('k', i)
-    nodes[1].set('k', 1)
-    expect(staleness(cluster)).toEqual({ stale: 6, greatest: 7 })
-    cluster.advanceBy(5000)
-    expect(staleness(cluster)).toEqual({ stale: 2, greatest: 7 })
-    cluster.start('e')
-    expect(staleness(cluster)).toEqual({ stale: 10, greatest: 7 })
   })
 })
 
