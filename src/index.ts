@@ -34,7 +34,15 @@ export type {
 export { ofKey } from './api/of-key.js'
 export type { Stats } from './core/stats.js'
 export type { Traffic } from './api/traffic.js'
-export type { Applicant, GossipOptions, Limits, SeedFunction, SeedList, Tuning } from './api/options/options.js'
+export type {
+  Applicant,
+  GossipOptions,
+  Limits,
+  SeedFunction,
+  SeedList,
+  SeedRegistry,
+  Tuning,
+} from './api/options/options.js'
 export type { InputsOf, Schema, ValuesOf } from './api/schema.js'
 export { defaults } from './api/options/config.js'
 export {

@@ -139,6 +139,10 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
     return changes$.pipe(map(({ peer = this.name, key }) => ({ peer, key })))
   }
 
+  protected get gossip(): Gossip {
+    return this as unknown as Gossip
+  }
+
   protected createChannels(node: GossipNode, bound: Address): NodeChannels {
     const { driver, trafficCounter, encryption } = this
     return new NodeChannels({ gossip: this, node, driver, bound, keyring: encryption.keyring, trafficCounter })

@@ -1,4 +1,14 @@
-import { count, defer, filter, firstValueFrom, interval, merge, takeUntil, throwIfEmpty } from 'rxjs'
+import {
+  count,
+  defer,
+  filter,
+  firstValueFrom,
+  interval,
+  merge,
+  type ObservableInput,
+  takeUntil,
+  throwIfEmpty,
+} from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import { GossipNode } from '../core/node.js'
 import type { Effect } from '../core/state/journal.js'
@@ -11,6 +21,7 @@ import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
+import { type AddressChoice, chooseAddress$, needsAddressChoice } from './address-choice.js'
 import type { NodeChannels } from './channels.js'
 import { DiagnosticPrinter } from './diagnostic-printer.js'
 import {
@@ -35,6 +46,7 @@ import { isAtLeast, StatusTracker } from './status.js'
 import { Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
 import { TypedValues } from './typed-values.js'
+import type { Gossip } from './types.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
@@ -126,6 +138,9 @@ export abstract class Lifecycle implements GossipLifecycle {
     return this.driver.isStopping ? undefined : this.#channels
   }
 
+  /** This node with all of its members, for a registry of seeds. */
+  protected abstract get gossip(): Gossip
+
   protected abstract createChannels(node: GossipNode, bound: Address): NodeChannels
 
   start(): Promise<void> {
@@ -177,10 +192,10 @@ export abstract class Lifecycle implements GossipLifecycle {
   }
 
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
-  run(bound: Address): void {
+  run(bound: Address, choice?: AddressChoice): void {
     const { config, environment, driver } = this
     const { random } = environment
-    const place = { advertised: advertisedAddress(config, bound), bound }
+    const place = { advertised: advertisedAddress(config, bound, choice?.host), bound }
     refuseLoopbackOnNetwork(config, place.advertised)
     refuseTooSmallMessages(config, place.advertised)
     const now = environment.clock()
@@ -203,7 +218,7 @@ export abstract class Lifecycle implements GossipLifecycle {
       this.parts.own.start(now)
     })
     if (this.driver.isStopping) return
-    this.#followAddresses(node, place)
+    this.#followAddresses(node, place, choice?.firstList)
     for (const found of diagnosticsAtStart(config, place, environment.transport)) driver.report(found)
   }
 
@@ -221,8 +236,11 @@ export abstract class Lifecycle implements GossipLifecycle {
     const bound = await listenOnFirstFree(config.ports, (port) =>
       this.#unlessStopped(() => environment.transport.listen(sessions, { host: config.host, port })),
     )
+    const choice = needsAddressChoice(config, bound)
+      ? await this.#unlessStopped(() => chooseAddress$(this.gossip, this.driver, bound))
+      : undefined
     if (this.driver.isStopping) throw stoppedWhileStarting()
-    this.run(bound)
+    this.run(bound, choice)
     const timeout$ = interval(nameCheckMs, environment.scheduler).pipe(filter(() => !this.node?.isNameContested))
     const settled$ = this.status$.pipe(filter((status) => isAtLeast(status, 'starting')))
     await firstValueFrom(merge(settled$, timeout$), { defaultValue: undefined })
@@ -230,14 +248,15 @@ export abstract class Lifecycle implements GossipLifecycle {
   }
 
   /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates without a limit. */
-  #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
+  #unlessStopped<T>(step: () => ObservableInput<T>): Promise<T> {
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
     return firstValueFrom(defer(step).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
   }
 
-  #followAddresses(node: GossipNode, place: Place): void {
-    const { config, driver } = this
-    followSeeds(driver, place, this.#tracker.joined$)
+  #followAddresses(node: GossipNode, place: Place, firstList: unknown): void {
+    const { config, driver, gossip } = this
+    const stop = (cause: unknown): void => void this.#stopBecause(cause)
+    followSeeds({ gossip, driver, place, firstList, stop, joined$: this.#tracker.joined$ })
     if (!isDiscovered(config, place.bound)) return
     const moves$ = addressMoves$(() => node.address, place.bound, this.streams.effects$('unanswered'), driver)
     driver.follow(moves$, (address) => {

@@ -1,5 +1,5 @@
 // The addresses of a node: which one it advertises, which seeds are its own, and whether its options suit them.
-import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { isIP, isIPv4 } from 'node:net'
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
 import { auditTime, interval, merge, mergeMap, type Observable } from 'rxjs'
 import { type Address, formatAddress, isSameAddress, type SeedAddress } from '../core/lib/address.js'
@@ -23,8 +23,8 @@ export interface Place {
 }
 
 /** Where other nodes reach a node that is bound to `bound`. Frozen, because applications get it. */
-export const advertisedAddress = ({ advertise }: Config, bound: Address): Address =>
-  Object.freeze({ host: advertise?.host ?? reachedHost(bound), port: advertise?.port ?? bound.port })
+export const advertisedAddress = ({ advertise }: Config, bound: Address, chosenHost?: string): Address =>
+  Object.freeze({ host: advertise?.host ?? chosenHost ?? reachedHost(bound), port: advertise?.port ?? bound.port })
 
 export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
   name: config.name ?? formatAddress(place.advertised),
@@ -37,9 +37,9 @@ export const identityOf = (config: Config, place: Place, random: Random, now: In
 export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
   advertise === undefined && isWildcard(bound.host)
 
-/** The machine's new address, if it has lost the one in `current` and has exactly one other. */
+/** The machine's new address, if it has lost the one in `current` and has exactly one other of that IP version. */
 export const movedHost = (current: Address, bound: Address): string | undefined => {
-  const external = externalHosts(bound)
+  const external = externalHosts(bound).filter((host) => isIP(host) === isIP(current.host))
   return external.length === 1 && external[0] !== current.host ? external[0] : undefined
 }
 
@@ -119,18 +119,19 @@ const reachedHost = (bound: Address): string => {
   const external = externalHosts(bound)
   const [only] = external
   if (external.length === 1 && only !== undefined) return only
-  const found = external.length === 0 ? 'none' : external.join(', ')
-  throw new ConfigError(
-    `bound to every interface (${bound.host}), and this machine's external addresses are: ${found}; ` +
-      'choose one with the option "advertise"',
-  )
+  throw noAddressError(bound, external)
 }
 
-/** The machine's external IPv4 addresses. If it has none and the node listens on IPv6, too: its global IPv6 addresses. */
-const externalHosts = (bound: Address): string[] => {
-  const external = interfaces().flatMap(({ internal, address }) => (internal ? [] : [address]))
-  const ofIPv4 = external.filter(isIPv4)
-  return ofIPv4.length > 0 || !bound.host.includes(':') ? ofIPv4 : external.filter(isGlobalIPv6)
+export const noAddressError = (bound: Address, candidates: readonly string[], otherAdvice = ''): ConfigError =>
+  new ConfigError(
+    `bound to every interface (${bound.host}), and this machine's external addresses are: ${candidates.join(', ') || 'none'}; ` +
+      `choose one with the option "advertise"${otherAdvice}`,
+  )
+
+/** The addresses at which other machines may reach a node that is bound to a wildcard. The IPv6 wildcard includes IPv4. */
+export const externalHosts = (bound: Address): readonly string[] => {
+  const external = interfaces().flatMap(({ internal, address }) => (internal || isLinkLocal(address) ? [] : [address]))
+  return [...new Set(bound.host.includes(':') ? external : external.filter(isIPv4))]
 }
 
 /** Throws a `BindError` if the system call fails, as it does while the process has no file descriptor left. */
@@ -143,8 +144,8 @@ const interfaces = (): readonly NetworkInterfaceInfo[] => {
   }
 }
 
-/** Link-local addresses (fe80::/10) mean nothing without the name of an interface. */
-const isGlobalIPv6 = (address: string): boolean => isIPv6(address) && !/^fe[89ab]/i.test(address)
+/** No router forwards 169.254.0.0/16 or fe80::/10. Platforms use such addresses for their own services. */
+const isLinkLocal = (address: string): boolean => /^(169\.254\.|fe[89ab])/i.test(address)
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings }: Config, address: Address): void => {

@@ -8,6 +8,7 @@ import {
   defer,
   distinctUntilChanged,
   EMPTY,
+  identity,
   isObservable,
   map,
   merge,
@@ -32,23 +33,38 @@ import { reasonOf } from '../lib/show.js'
 import { type Driver } from './driver.js'
 import { withSafeTeardown$ } from '../lib/safe-teardown.js'
 import { describeSeeds, type Place, refuseLoopbackOnNetwork } from './local-address.js'
-import { parseSeeds, type SeedSource, type SrvName } from './options/addresses.js'
+import { isSeedRegistry, parseSeeds, type SeedSource, type SrvName } from './options/addresses.js'
+import type { SeedRegistry } from './options/options.js'
+import type { Gossip } from './types.js'
 
 /** How often a joining node asks for seeds and for their addresses. Service discovery shows a new instance late. */
-const joiningIntervalMs = 1000
+export const joiningIntervalMs = 1000
 
 /** A member needs seeds only to find nodes that its peers do not know, so it asks rarely. */
 const joinedIntervalMs = 30_000
 
 const answerTimeoutMs = 10_000
 
+export interface SeedContext {
+  readonly gossip: Gossip
+  readonly driver: Driver
+  readonly place: Place
+  /** Emits when the node has joined, also to later subscribers. */
+  readonly joined$: Observable<unknown>
+  /** The list by which the node has chosen its address. A hot Observable would not emit it again. */
+  readonly firstList: unknown
+  /** Stops the node after the error of a registry. */
+  readonly stop: (cause: unknown) => void
+}
+
 /**
- * Gives a running node each new list of seeds. `joined$` emits when it has joined, also to later subscribers.
+ * Gives a running node each new list of seeds.
  *
  * Until it has joined, the node gets every address of every name: it must not bootstrap a cluster while one of them is untried. Afterwards it
  * gets the names, and each attempt takes one of their addresses at random.
  */
-export function followSeeds(driver: Driver, place: Place, joined$: Observable<unknown>): void {
+export function followSeeds(context: SeedContext): void {
+  const { driver, place, joined$ } = context
   const { config, environment } = driver
   // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait before a bootstrap.
   const resolved = new Map<string, readonly string[] | undefined>()
@@ -65,7 +81,7 @@ export function followSeeds(driver: Driver, place: Place, joined$: Observable<un
       catchError(() => of(undefined)),
       repeat({ delay: () => timer(joiningIntervalMs, environment.scheduler) }),
     )
-  const lists$ = (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, driver, place)).pipe(
+  const lists$ = (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, context)).pipe(
     distinctUntilChanged(isDeepStrictEqual, (seeds) => new Set(seeds.map(formatAddress))),
     switchMap((seeds) => {
       const addresses = seeds.length === 0 || config.settings.isObserver ? [] : [place.advertised, ...seeds]
@@ -89,26 +105,22 @@ export function followSeeds(driver: Driver, place: Place, joined$: Observable<un
  * An empty list does not replace an earlier one, because a registry that has restarted knows nobody for a while. As the first list
  * it counts, so that `bootstrap` lets a node bootstrap a cluster that is registered only when it is ready.
  */
-function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place): Observable<readonly SeedAddress[]> {
-  const { scheduler } = driver.environment
+function listsOf(seedSource: SeedSource, context: SeedContext): Observable<readonly SeedAddress[]> {
+  const { driver, place } = context
   const subject = nameOf(seedSource)
   let hasList = false
   const report = (problem: string): void => {
     const consequence = hasList ? 'the node keeps its last seeds' : 'the node waits for seeds'
     driver.report({ kind: 'seeds', message: `${subject} ${problem}; ${consequence}` })
   }
-  const later = { delay: () => timer(driver.node?.hasJoined ? joinedIntervalMs : joiningIntervalMs, scheduler) }
-  const reportTeardown = (cause: unknown): void =>
-    driver.report({ kind: 'seeds', message: `the teardown of ${subject} threw: ${reasonOf(cause)}` })
-  const answers$ = isObservable(seedSource)
-    ? withSafeTeardown$(seedSource, reportTeardown).pipe(throwIfEmpty(() => new Error('it completed without a list')))
-    : answerOf(seedSource, scheduler).pipe(repeat(later))
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {
       const parsed = parseSeeds(answer)
       if (isLeft(parsed)) throw new Error(parsed.left)
-      const seeds = parsed.right
-      refuseLoopbackOnNetwork({ ...driver.config, seeds }, advertised)
+      const seeds = isSeedRegistry(seedSource)
+        ? parsed.right.map((seed) => ({ ...seed, isArbitrated: true }))
+        : parsed.right
+      refuseLoopbackOnNetwork({ ...driver.config, seeds }, place.advertised)
       if (seeds.length === 0) report('lists no address')
       return seeds.length === 0 && hasList ? undefined : seeds
     } catch (cause) {
@@ -116,9 +128,7 @@ function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place):
       return undefined
     }
   }
-  return answers$.pipe(
-    tap({ error: (cause: unknown) => report(`failed: ${reasonOf(cause)}`) }),
-    retry(later),
+  return answersOf(seedSource, context, report).pipe(
     handle((answer, emit) => {
       const seeds = usable(answer)
       if (seeds === undefined) return
@@ -128,13 +138,49 @@ function listsOf(seedSource: SeedSource, driver: Driver, { advertised }: Place):
   )
 }
 
+/** The unchecked lists of a source. */
+function answersOf(
+  seedSource: SeedSource,
+  context: SeedContext,
+  report: (problem: string) => void,
+): Observable<unknown> {
+  const { gossip, driver, firstList, stop } = context
+  if (isSeedRegistry(seedSource))
+    return seedSource.register$(gossip).pipe(
+      tap({ error: stop }),
+      catchError(() => EMPTY),
+    )
+  const { scheduler } = driver.environment
+  const later = { delay: () => timer(driver.node?.hasJoined ? joinedIntervalMs : joiningIntervalMs, scheduler) }
+  const answers$ = askSource$(seedSource, driver).pipe(
+    isObservable(seedSource) ? identity : repeat(later),
+    tap({ error: (cause: unknown) => report(`failed: ${reasonOf(cause)}`) }),
+    retry(later),
+  )
+  return firstList === undefined ? answers$ : answers$.pipe(startWith(firstList))
+}
+
+/** Subscribes to an Observable, or asks any other source once. */
+export function askSource$(seedSource: Exclude<SeedSource, SeedRegistry>, driver: Driver): Observable<unknown> {
+  if (!isObservable(seedSource)) return answerOf(seedSource, driver.environment.scheduler)
+  const reportTeardown = (cause: unknown): void =>
+    driver.report({ kind: 'seeds', message: `the teardown of ${nameOf(seedSource)} threw: ${reasonOf(cause)}` })
+  return withSafeTeardown$(seedSource, reportTeardown).pipe(
+    throwIfEmpty(() => new Error('it completed without a list')),
+  )
+}
+
 const nameOf = (seedSource: SeedSource): string => {
+  if (isSeedRegistry(seedSource)) return 'the store of "seeds"'
   if (isObservable(seedSource)) return 'the stream of "seeds"'
   return typeof seedSource === 'function' ? 'the function "seeds"' : `the SRV lookup of ${seedSource.name}`
 }
 
 /** Asks the source once. The signal aborts when the node no longer waits for the answer. */
-function answerOf(asked: Exclude<SeedSource, Observable<unknown>>, scheduler: SchedulerLike): Observable<unknown> {
+function answerOf(
+  asked: Exclude<SeedSource, Observable<unknown> | SeedRegistry>,
+  scheduler: SchedulerLike,
+): Observable<unknown> {
   const ask = typeof asked === 'function' ? asked : (signal: AbortSignal) => lookUpSrv(asked, signal)
   const noAnswer$ = throwError(() => new Error(`no answer within ${answerTimeoutMs / 1000} s`))
   const answer$ = new Observable((subscriber) => {

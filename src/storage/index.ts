@@ -7,6 +7,7 @@
 export type { PostgresPool } from './postgres-driver.js'
 export { postgresStore, type PostgresStoreOptions } from './postgres.js'
 export { type SqliteDatabase, sqliteStore } from './sqlite.js'
+export { storeSeeds } from './store-seeds.js'
 export {
   type DueRow,
   NotSavedError,

@@ -5,6 +5,8 @@ import type { GossipOptions } from '../../src/api/options/options.js'
 import type { Address } from '../../src/core/lib/address.js'
 import { BindError, ConfigError } from '../../src/lib/errors.js'
 import { advertisedAddress, describeSeeds, movedHost } from '../../src/api/local-address.js'
+import { storeSeeds } from '../../src/storage/index.js'
+import { memoryStore, SimulatedCluster } from '../../src/testing/index.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 jest.mock('node:os')
@@ -54,7 +56,7 @@ test('a node on all interfaces of a machine without IPv4 advertises the only glo
   expect(advertised({ host: '::', port: 9000 })).toEqual({ host: 'fd00::17', port: 9000 })
   expect(() => advertised({ host: '0.0.0.0', port: 9000 })).toThrow('external addresses are: none')
   machineHas('10.0.0.7', 'fd00::17')
-  expect(advertised({ host: '::', port: 9000 })).toEqual({ host: '10.0.0.7', port: 9000 })
+  expect(advertised({ host: '0.0.0.0', port: 9000 })).toEqual({ host: '10.0.0.7', port: 9000 })
 })
 
 test('a machine has moved if it has lost its address and has exactly one other', () => {
@@ -138,4 +140,59 @@ test.each([
   const place = { advertised: bound, bound: { host: '::', port: 9000 } }
   const seeds = describeSeeds([{ host: 'nodes', port: 9000 }], place, new Map([['nodes', hosts]]))
   expect(seeds.map(({ isOneOfSeveral }) => isOneOfSeveral)).toEqual(hosts.map(() => isSeveral))
+})
+
+// Loopback addresses stand for those of the platforms, so the routes are real and no packet leaves.
+describe('a node with several addresses', () => {
+  const swarm = ['127.18.0.3', '127.0.2.1', '127.0.1.1']
+  const hostOf = async (options: Partial<GossipOptions>): Promise<string> => {
+    const cluster = new VirtualCluster()
+    const node = cluster.make('a', { host: '::', ...options })
+    try {
+      await cluster.until(node.start())
+      return node.address.host
+    } finally {
+      await cluster.stop()
+    }
+  }
+
+  test.each([
+    ['ignores a link-local one, as on Fargate', ['169.254.172.2', '127.0.1.1'], [], '127.0.1.1'],
+    ['takes the one that its seeds name, as on Swarm', swarm, ['127.0.1.1:9000'], '127.0.1.1'],
+    ['takes IPv6 if its seeds name that, as on Fly', ['127.19.0.2', '127.19.0.3', '::1'], ['[::1]:9000'], '::1'],
+    ['takes IPv4 if its seeds name both versions', ['::1', '127.0.1.1'], ['[::1]:9000', '127.0.1.1:9000'], '127.0.1.1'],
+    ['takes the IP version of its seeds, as on Railway', ['127.250.10.1', 'fd12::7'], ['[::1]:9000'], 'fd12::7'],
+  ])('%s', async (_, addresses, seeds, expected) => {
+    machineHas(...addresses)
+    expect(await hostOf({ seeds })).toBe(expected)
+  })
+
+  test('takes the one that routes to the members in its store', async () => {
+    const eth0 = [...swarm, '127.0.0.1'].map((address) => ({ address, internal: false }))
+    jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: eth0 as os.NetworkInterfaceInfo[] })
+    const options = { cluster: 'shop', seeds: storeSeeds(memoryStore()) }
+    const members = new SimulatedCluster({ options })
+    await members.settle(members.start('127.0.0.9').joined())
+    expect(await hostOf(options)).toBe('127.0.0.1')
+  })
+
+  test('waits until the source of its seeds has an address', async () => {
+    machineHas(...swarm)
+    const seeds = jest
+      .fn()
+      .mockRejectedValueOnce(new Error('down'))
+      .mockReturnValueOnce([])
+      .mockReturnValue('127.0.2.1:9000')
+    expect(await hostOf({ seeds })).toBe('127.0.2.1')
+  })
+
+  test('lists all candidates if it is the first node on a store', async () => {
+    machineHas('10.250.10.1', 'fd12::7')
+    await expect(hostOf({ seeds: storeSeeds(memoryStore()) })).rejects.toThrow('are: 10.250.10.1, fd12::7; choose one')
+  })
+
+  test('does not move from its IPv6 address to its only IPv4 address', () => {
+    machineHas('10.250.10.1', 'fd12::7')
+    expect(movedHost({ host: 'fd12::7', port: 9000 }, { host: '::', port: 9000 })).toBeUndefined()
+  })
 })

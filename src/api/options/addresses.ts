@@ -3,10 +3,11 @@ import * as E from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import { isObservable, type Observable } from 'rxjs'
 import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } from '../../core/lib/address.js'
+import { hasMethod } from '../../lib/arguments.js'
 import { isWildcard } from '../../lib/hosts.js'
 import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
-import type { AllOptions } from './options.js'
+import type { AllOptions, SeedRegistry } from './options.js'
 
 export interface Addresses {
   /** The address to listen on, without a port. */
@@ -19,7 +20,9 @@ export interface Addresses {
 }
 
 /** Gives lists of seeds while the node runs. The lists are not checked yet. */
-export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
+export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName | SeedRegistry
+
+export const isSeedRegistry = (seeds: unknown): seeds is SeedRegistry => hasMethod(seeds, 'register$')
 
 /** A DNS name with SRV records (RFC 2782). */
 export interface SrvName {
@@ -79,7 +82,9 @@ const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T)
 
 /** `undefined` for fixed seeds. */
 const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefined> => {
-  if (isObservable(seeds) || typeof seeds === 'function') return E.right(seeds)
+  if (isObservable(seeds) || typeof seeds === 'function' || isSeedRegistry(seeds)) return E.right(seeds)
+  if (hasMethod(seeds, 'save'))
+    return E.left('option "seeds" takes a store as storeSeeds(store), from grapevine-rx/storage')
   const [only, ...others] = textsOf(seeds) ?? []
   if (!isSrv(only) || others.length > 0) return E.right(undefined)
   const srv = parseSrv(only)

@@ -93,7 +93,7 @@ const join = ({ joining, seeds, settings }: JoinState): void => {
   joining.hasJoined = true
   joining.awaited.clear()
   const isSoleSeed = seeds.others.length === 0 && seeds.ownSinceMs < Infinity
-  joining.awaitsMembers &&= isSoleSeed && settings.aloneAfterMs === undefined
+  joining.awaitsMembers &&= isSoleSeed && !seeds.isElected && settings.aloneAfterMs === undefined
 }
 
 /**
@@ -175,7 +175,7 @@ const awaitHeardVersions = ({ joining, peers }: State<'joining' | 'peers'>): voi
  *
  * 1. The node is one of its seeds, or its fixed list is empty. Any other node leaves the bootstrap to its seeds.
  * 2. It has tried each other address, and none may hold a cluster: see `mayHoldCluster`.
- * 3. It has waited for `settleMs`, unless its seeds are fixed addresses of this machine.
+ * 3. It has waited for `settleMs`, unless its seeds are fixed addresses of this machine, or a store has elected it.
  *
  * Of two nodes that start together, the later one always reaches the earlier one in step 2. So both bootstrap the same cluster.
  * `aloneAfterMs` replaces steps 1 and 3, and the waits in step 2.
@@ -187,7 +187,7 @@ const bootstrapMs = (state: JoinState, startMs: number): number => {
   if (!seeds.list || mayBeInCluster || seeds.others.some((seed) => mayHoldCluster(state, seed))) return Infinity
   if (settings.aloneAfterMs !== undefined) return startMs + settings.aloneAfterMs
   const mayGrow = seeds.isDiscovered || seeds.list.some(({ name }) => name !== undefined)
-  if (seeds.others.length === 0 && !mayGrow) return -Infinity
+  if (seeds.isElected || (seeds.others.length === 0 && !mayGrow)) return -Infinity
   const isOneMachine = !mayGrow && seeds.others.every(({ entry }) => entry.isLocal)
   return seeds.ownSinceMs + (isOneMachine ? 0 : settleMs)
 }
@@ -242,6 +242,9 @@ const reasonToWait = (state: JoinState): string => {
     return `DNS has no address for ${formatAddress(unresolved)}; correct "seeds", or let the name list nodes that are not ready`
   }
   const searching = `it has reached no member${seeds.others.length > 0 ? ` at ${listOf(seeds.others)}` : ''}`
+  if (seeds.list.some(({ isArbitrated }) => isArbitrated)) {
+    return `${searching}, although the store lists running members; let firewalls pass this port, and check "advertise" of those members`
+  }
   if (!mayBootstrap(state)) {
     return (
       `${searching}, and it bootstraps no cluster because it is not one of its own seeds; start a seed, correct "seeds", or set ` +

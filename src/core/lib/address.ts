@@ -12,6 +12,8 @@ export interface SeedAddress extends Address {
   readonly isInRange?: boolean
   /** Whether it is an address of the node itself. */
   readonly isOwn?: boolean
+  /** Whether its source lets only one node bootstrap, so that this node need not wait for others to appear. */
+  readonly isArbitrated?: boolean
   /** Whether it is on the machine of the node, where a closed port proves that no node runs. */
   readonly isLocal?: boolean
   /** The DNS name that led to the address. */

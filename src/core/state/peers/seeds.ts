@@ -110,6 +110,11 @@ export class Seeds {
     })
   }
 
+  /** Whether the source of the seeds has elected this node to bootstrap the cluster. */
+  get isElected(): boolean {
+    return this.others.length === 0 && this.list?.[0]?.isArbitrated === true
+  }
+
   at(address: string): Seed | undefined {
     return this.others.find((seed) => formatAddress(seed.address) === address)
   }

@@ -1,0 +1,196 @@
+import { ConfigError, createGossip } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
+import { storeSeeds } from 'grapevine-rx/storage'
+import { memoryStore } from 'grapevine-rx/testing'
+import { seedsFormat, seedsType } from '../../src/storage/seed-row.js'
+import { goldenExamples } from '../formats/golden.js'
+import { hostsOf, SeededCluster } from './seeded-cluster.js'
+import type { Fate } from './simulated-database.js'
+
+test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
+  'concurrent starts form one cluster if the fate of the first save is %s',
+  async (fate) => {
+    const shop = new SeededCluster()
+    const fates = [fate]
+    shop.database.fateOf = ({ method, type }) => (method === 'save' && type === seedsType ? fates.pop() : undefined)
+    await shop.startAll(['a', 'b', 'c'], 4000)
+    await shop.expectOneCluster()
+    expect(shop.founders).toHaveLength(1)
+  },
+)
+
+test('a node bootstraps at once on an empty store, after a crash at its own address, and after all have left', async () => {
+  const shop = new SeededCluster()
+  await shop.cluster.settle(shop.start('a').namespace('test').membersKnown$, 100)
+  shop.cluster.crash('a')
+  await shop.startAll(['a'], 100)
+  await shop.form(['b', 'c'])
+  await shop.leaveAll(['a', 'b', 'c'])
+  await shop.startAll(['d'], 100)
+  expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
+})
+
+test('the last listed member lists a live peer when it leaves', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  await shop.startAll(['b'])
+  await shop.cluster.advanceByAsync(100)
+  expect(shop.listedHosts).toEqual(['a'])
+  await shop.leaveAll(['a'])
+  expect(shop.listedHosts).toEqual(['b'])
+})
+
+describe('a node behind a blocked port does not bootstrap', () => {
+  const setUp = async () => {
+    const shop = await new SeededCluster().form(['a'])
+    shop.start('blocked')
+    shop.cluster.network.partition(['blocked'])
+    await shop.cluster.advanceByAsync(100)
+    return shop
+  }
+
+  test('while a member renews its entry, and says why', async () => {
+    const shop = await setUp()
+    await shop.cluster.advanceByAsync(46_000)
+    expect([shop.founders, shop.messagesOf('not-joined')]).toEqual([['a'], [expect.stringContaining('firewalls')]])
+  })
+
+  test.each(['is down', 'takes no writes', 'is down while the node is paused'])(
+    'if the database %s, and the member reconnects last',
+    async (fault) => {
+      const { cluster, database, founders } = await setUp()
+      database.fateOf = ({ method }) => (fault === 'takes no writes' && method === 'load' ? undefined : 'refused')
+      if (fault.endsWith('paused')) cluster.pause('blocked')
+      await cluster.advanceByAsync(14_000)
+      database.fateOf = ({ host }) => (host === 'a' ? 'refused' : undefined)
+      if (fault.endsWith('paused')) cluster.resume('blocked')
+      await cluster.advanceByAsync(4000)
+      database.fateOf = () => undefined
+      await cluster.advanceByAsync(16_000)
+      expect(founders).toEqual(['a'])
+    },
+  )
+})
+
+test('after the loss of all machines, a new process serves its entities within 20 s', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.cluster.switchOff('machine-old')
+  const orders = createEntities(shop.start('new'), 'order', {
+    store: shop.database.storeFor('new', () => shop.cluster.time('new')),
+    initial: 0,
+    commands: { place: () => ({ state: 1, reply: 'placed' }) },
+  })
+  expect(
+    await shop.cluster.settle(
+      orders.ready().then(() => orders.dispatch('1', 'place')),
+      20_000,
+    ),
+  ).toBe('placed')
+})
+
+test('an observer finds the cluster, and never lists itself', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  const observer = shop.start('tool', { observer: true })
+  await shop.cluster.advanceByAsync(3000)
+  expect([[...observer.peers.keys()], shop.listedHosts]).toEqual([['a:7000'], ['a']])
+})
+
+test('two machines that advertise the same address report it', async () => {
+  const shop = new SeededCluster()
+  for (const host of ['a', 'b']) shop.start(host, { advertise: '127.0.0.1' })
+  await shop.cluster.advanceByAsync(6000)
+  expect(shop.messagesOf('address-unreachable')).toContainEqual(expect.stringContaining('also lists 127.0.0.1:7000'))
+})
+
+test('a node of another cluster stops before it uses the store', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  const staging = shop.start('b', { cluster: 'staging' })
+  await shop.cluster.advanceByAsync(100)
+  expect(staging.statusDetails).toMatchObject({ status: 'stopped', reason: expect.any(ConfigError) as Error })
+  expect(shop.database.rowOf(seedsType, 'staging')).toBeUndefined()
+})
+
+test('a node reads the golden row, and writes entries of the same form', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  const golden = goldenExamples(seedsFormat)['a member and a successor'] as { entries: object[] }
+  shop.database.edit(seedsType, 'simulation', { state: JSON.stringify(golden) })
+  await shop.form(['c'])
+  const added = { address: 'c:7000', renewal: expect.any(Number) as number, processId: expect.any(Number) as number }
+  const { entries, ...header } = JSON.parse(shop.database.rowOf(seedsType, 'simulation')!.state!) as typeof golden
+  expect(header).toEqual({ format: 1 })
+  expect(entries).toEqual(expect.arrayContaining([golden.entries[1], added]))
+})
+
+test.each(['{"format":2}', '{broken'])('the row %s is reported, and does not count as empty', async (state) => {
+  const shop = new SeededCluster()
+  shop.database.edit(seedsType, 'simulation', { state })
+  shop.start('a')
+  await shop.cluster.advanceByAsync(20_000)
+  expect([shop.founders, shop.messagesOf('unknown-format').length]).toEqual([[], 1])
+})
+
+test('a pool in place of a store, and a store in place of seeds, are refused with advice', () => {
+  expect(() => storeSeeds({ query: jest.fn() } as never)).toThrow('postgresStore(pool)')
+  expect(() => createGossip({ cluster: 'shop', seeds: memoryStore() as never })).toThrow('storeSeeds(store)')
+})
+
+describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) => {
+  const setUp = () => new SeededCluster(seed).form(hostsOf('a', 8))
+
+  test.each(['leave', 'crash', 'restart', 'lose their machines', 'leave during an outage'])(
+    'stay one cluster if all listed members %s while new nodes start',
+    async (fault) => {
+      const shop = await setUp()
+      const listed = shop.listedHosts
+      expect(listed).toHaveLength(5)
+      if (fault.endsWith('outage')) shop.database.fateOf = () => 'hangs'
+      if (fault.startsWith('leave')) await shop.leaveAll(listed)
+      else if (fault.endsWith('machines')) for (const host of listed) shop.cluster.switchOff(`machine-${host}`)
+      else for (const host of listed) shop.cluster.crash(host)
+      shop.database.fateOf = () => undefined
+      await shop.startAll(fault === 'restart' ? listed : hostsOf('b', 3), 14_000)
+      await shop.expectOneCluster(30_000)
+      expect(shop.founders).toHaveLength(1)
+    },
+  )
+
+  test.each(['a', 'b'])(
+    'are replaced within 20 s after the loss of all machines, at the addresses %s',
+    async (prefix) => {
+      const shop = await setUp()
+      for (const host of shop.cluster.names) shop.cluster.switchOff(`machine-${host}`)
+      for (const host of hostsOf('a', 4)) shop.cluster.switchOn(`machine-${host}`)
+      await shop.startAll(hostsOf(prefix, 4), 20_000)
+      await shop.expectOneCluster()
+      expect(shop.founders).toHaveLength(2)
+    },
+  )
+
+  test('merge with a cluster that has formed while they were cut off, and list five members again', async () => {
+    const shop = await setUp()
+    shop.cluster.network.partition(shop.cluster.names)
+    shop.database.fateOf = ({ host }) => (host.startsWith('a') ? 'refused' : undefined)
+    await shop.startAll(hostsOf('b', 6), 20_000)
+    await shop.cluster.advanceByAsync(10_000)
+    shop.cluster.network.heal()
+    await shop.cluster.advanceByAsync(10_000)
+    expect(shop.cluster.gossip('b0').peers.size).toBe(5)
+    shop.database.fateOf = () => undefined
+    await shop.expectOneCluster(30_000)
+    await shop.cluster.advanceByAsync(6000)
+    expect(shop.listedHosts).toHaveLength(5)
+  })
+
+  test('keep their membership during an outage of the database, while a new node waits', async () => {
+    const shop = await setUp()
+    const events = jest.fn()
+    for (const host of shop.cluster.names) shop.cluster.gossip(host).membership$.subscribe(events)
+    shop.database.fateOf = () => 'hangs'
+    const late = shop.start('late')
+    await shop.cluster.advanceByAsync(60_000)
+    expect([events.mock.calls, late.status]).toEqual([[], 'joining'])
+    expect(shop.messagesOf('store-failed')).not.toEqual([])
+    shop.database.fateOf = () => undefined
+    await shop.expectOneCluster()
+    expect(shop.founders).toHaveLength(1)
+  })
+})
