@@ -37,6 +37,8 @@ const parallelExchanges = 4
  * Schedules anti-entropy. This replica is current once it has compared its entries with every live replica. It must repeat that after
  * a pause of this process, and with each replica that recovers from a failure. While it is current, it compares with one partner per
  * second, which repairs the writes that their writers could not deliver.
+ *
+ * A replica with a store is not current before it also has the stored entries.
  */
 export class CatchUp {
   /** Emits the value of `isCurrent`, and then each change. */
@@ -46,16 +48,16 @@ export class CatchUp {
   /** The last moment at which this process is known to have run. */
   #awakeAt: ReturnType<Namespace['clock']>
 
-  /** @param loaded$ Completes when the table has the entries of the file. */
+  /** @param loaded$ Completes when durable storage no longer delays the first comparison. */
   constructor(
     private readonly context: MapContext,
     private readonly replicaSet: MapReplicaSet,
     private readonly rpc: MapRpc,
     loaded$: Observable<unknown>,
   ) {
-    const { space, closed$ } = context
+    const { space, storeSync, closed$ } = context
     this.#awakeAt = space.clock()
-    this.isCurrent$ = this.#hasCaughtUp.pipe(
+    this.isCurrent$ = merge(this.#hasCaughtUp, storeSync?.loaded$ ?? EMPTY).pipe(
       map(() => this.isCurrent()),
       distinctUntilChanged(),
       takeUntil(closed$),
@@ -72,7 +74,7 @@ export class CatchUp {
   /** Checks for a pause first, because after a pause a timer of the application may run before the next tick. */
   isCurrent(): boolean {
     this.#detectPause()
-    return this.#hasCaughtUp.value
+    return this.#hasCaughtUp.value && this.context.storeSync?.isLoaded !== false
   }
 
   /** A suspension of the machine shows only in the wall clock. */

@@ -1,9 +1,11 @@
-import { filter, take } from 'rxjs'
 import { expiresInMs } from '../api/expiry.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
 import { aFlag, aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
 import { delayReadyIfStarting } from '../lib/readiness.js'
+import { StoreClient } from '../storage/store-client.js'
+import { aStore } from '../storage/store.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
 import { MapReplica } from './replica.js'
 import { replicated$ } from './replicated.js'
@@ -53,15 +55,18 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   checkNode('createSharedMap', gossip)
   checkValue('the name of a shared map', name, aName)
   checkOptions('createSharedMap', options, optionRules)
-  const replica = new MapReplica(gossip, name, options)
+  const { store, file } = options
+  if (store !== undefined && file !== undefined)
+    throw new ConfigError('the options "file" and "store" of createSharedMap exclude each other: remove "file"')
+  const storeClient = store && new StoreClient(gossip, store, { subject: `the shared map "${name}"` })
+  const replica = new MapReplica(gossip, name, { ...options, storeClient, syncsWithStore: true })
   const codecs = new Codecs(name, options.schema)
   const values = new Values(replica, codecs)
-  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))
-  if (options.delaysReady !== false) delayReadyIfStarting(gossip, `the shared map ${name}`, ready$)
+  if (options.delaysReady !== false) delayReadyIfStarting(gossip, `the shared map ${name}`, replica.ready$)
 
   return {
     ready: async () => {
-      await replica.firstOf(ready$)
+      await replica.firstOf(replica.ready$)
     },
     get isReady() {
       return values.isReady
@@ -95,6 +100,7 @@ const optionRules = {
     'a validator, like z.number(), or an object with a validator for each key',
     (schema) => isCodec(schema) || isSchemaByKey(schema),
   ),
+  store: aStore,
   file: aText,
   maxMapBytes: numberIn(1),
   delaysReady: aFlag,

@@ -53,8 +53,8 @@ export const { maxDepth } = defaults.limits
 /**
  * An entry in a message or in durable storage. It is a tuple, because field names would be a third of a small entry.
  *
- * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and `fileTimeMs`
- * for a file.
+ * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and
+ * `storageEpochMs` for durable storage.
  */
 type EncodedEntry = readonly [
   key: string,
@@ -65,8 +65,8 @@ type EncodedEntry = readonly [
   visibleForMs?: number,
 ]
 
-/** A file stays on its machine, and its values must also expire while no process runs. So its durations count from 1970. */
-export const fileTimeMs = 0
+/** Values must also expire while no process runs, so the durations in durable storage count from 1970. */
+export const storageEpochMs = 0
 
 const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json as number) >= 0
 
@@ -103,7 +103,7 @@ export const stringifyEntries = (entries: readonly MapEntry[], fromMs: number): 
 export const entriesOf = (json: unknown, fromMs: number): MapEntry[] | undefined =>
   Array.isArray(json) && json.every(isEncodedEntry) ? json.map((encoded) => decodeEntry(encoded, fromMs)) : undefined
 
-/** A list of entries inside a message. */
+/** A list of entries inside a message or a row. */
 export const entriesCodecOf = (wallMs: () => number) =>
   new t.Type<readonly MapEntry[], readonly EncodedEntry[]>(
     'a list of entries',
@@ -120,7 +120,7 @@ export const entriesCodecOf = (wallMs: () => number) =>
 
 /** The size of an entry as JSON, or 0 if there is none. */
 export const bytesOf = (entry: MapEntry | undefined): number =>
-  entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(encodeEntry(entry, fileTimeMs)))
+  entry === undefined ? 0 : Buffer.byteLength(JSON.stringify(encodeEntry(entry, storageEpochMs)))
 
 /** A slice is a batch of entries for one message, or for one turn of the event loop. Its last entry may exceed this size. */
 export const sliceBytes = 128 * 1024

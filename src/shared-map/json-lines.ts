@@ -34,15 +34,16 @@ const completeLinesOf = (data: Buffer): Line[] => {
   const lines: Line[] = []
   let start = 0
   for (let end = data.indexOf('\n'); end >= 0; end = data.indexOf('\n', start)) {
-    lines.push({ json: parse(data.toString('utf8', start, end)), bytes: end + 1 - start })
+    lines.push({ json: parseJson(data.toString('utf8', start, end)), bytes: end + 1 - start })
     start = end + 1
   }
   return lines
 }
 
-const parse = (line: string): unknown => {
+/** Returns `undefined` for a string that is not JSON. */
+export const parseJson = (json: string): unknown => {
   try {
-    return JSON.parse(line)
+    return JSON.parse(json)
   } catch {
     return undefined
   }

@@ -1,28 +1,32 @@
-import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
+import type { Stats } from 'node:fs'
+import { chmod, copyFile, mkdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
+import { auditTime, defer, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
 import { ConfigError } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { messageOf } from '../lib/show.js'
 import type { MapContext } from './context.js'
-import { entriesOf, type MapEntry, fileTimeMs, sliceBytes, takeSlice, stringifyEntries } from './entries.js'
+import { type DurableStorage, saveDelayMs } from './durable-storage.js'
+import { entriesOf, type MapEntry, storageEpochMs, sliceBytes, takeSlice, stringifyEntries } from './entries.js'
 import { fileFormat } from './format.js'
 import { type Line, readLines } from './json-lines.js'
 
-/** Changes are collected for this time. A failed save is repeated as often. */
-const saveDelayMs = 500
-/** Appends, and returns when the disk has the data. Node's permission model would refuse `fsync`. */
-const durably = { flag: 'as', mode: 0o600 }
+/**
+ * Appends, and returns when the disk has the data. It uses `O_SYNC`, because Node's permission model refuses `fsync`. On Windows, Node
+ * has no `O_SYNC`, so it calls `fsync` there if that is permitted.
+ */
+const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' && !('permission' in process) }
 
 const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
 
 /**
- * Keeps a table in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
- * has grown to twice the size of the map, or if a crash has left a part of a line.
+ * Keeps a table in an append-only log of JSON lines: a header, and then slices of entries. A save appends the changes. It compacts the
+ * log by replacing the file if that has grown to twice the size of the map, or if a crash has left a partial line.
  */
-export class MapFile {
+export class MapFile implements DurableStorage {
+  readonly problem = 'the file is not saved'
   /** Emits when there is something to save. */
   readonly #changes = new Subject<void>()
   /** The changes that no save has taken yet, by key. */
@@ -31,16 +35,18 @@ export class MapFile {
   #isLoaded: boolean
   /** The size of the complete lines that this node has read or written. */
   #bytes = 0
+  /** The size of the file after a failed compaction, or 0. The next attempt waits until the file has doubled. */
+  #uncompactedBytes = 0
   /** Where to keep the damaged file before it is replaced. */
   #damagedPath: string | undefined
-  /** Of the latest save. After a failure, the next one replaces the file. */
+  /** The state of the latest save. After a failure, the next save writes the whole table. */
   #state: 'saved' | 'saving' | 'failed' = 'saved'
   /** Saves run one after the other. */
   #lastSave = Promise.resolve()
 
   /** Throws a `ConfigError` if the path cannot serve this map. */
   constructor(
-    readonly path: string,
+    private readonly path: string,
     private readonly context: MapContext,
   ) {
     const { name, space, table, closed$ } = context
@@ -50,7 +56,7 @@ export class MapFile {
       this.#unsaved.set(entry.key, entry)
       this.#changes.next()
     })
-    const save = (): void => void this.trySave()
+    const save = (): void => void this.#trySave()
     const saves$ = this.#changes.pipe(auditTime(saveDelayMs, space.scheduler), takeUntil(closed$))
     saves$.subscribe({ next: save, complete: save })
   }
@@ -68,16 +74,24 @@ export class MapFile {
     )
   }
 
+  saveOwnWrites$(): Observable<unknown> {
+    return defer(() => this.#save())
+  }
+
+  saveAll$(): Observable<unknown> {
+    return defer(() => this.#trySave())
+  }
+
   /** Resolves when the file holds all changes so far. */
-  save(): Promise<void> {
+  #save(): Promise<void> {
     const write = (): Promise<void> => this.#write()
     this.#lastSave = this.#lastSave.then(write, write)
     return this.#lastSave
   }
 
   /** Never rejects. A failure is on `diagnostics$` anyway. */
-  trySave(): Promise<void> {
-    return this.save().catch(() => undefined)
+  #trySave(): Promise<void> {
+    return this.#save().catch(() => undefined)
   }
 
   /** Restores the next slice. The first invalid line ends the loading. */
@@ -101,7 +115,7 @@ export class MapFile {
       if (!headerCodec.is(json)) throw invalid()
       table.purgedUntilMs = json.purgedUntilMs
     } else {
-      const entries = entriesOf(json, fileTimeMs)
+      const entries = entriesOf(json, storageEpochMs)
       if (entries === undefined) throw invalid()
       for (const entry of entries) table.put(entry, { isFromFile: true })
     }
@@ -126,7 +140,7 @@ export class MapFile {
       const file = await stat(this.path).catch(() => undefined)
       const appends = !followsFailure && file !== undefined && this.#canAppendTo(file.size)
       if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
-      else await this.#replace(file?.mode ?? durably.mode)
+      else await this.#writeAll(file)
       this.#bytes = (await stat(this.path)).size
       this.#state = 'saved'
     } catch (cause) {
@@ -150,26 +164,48 @@ export class MapFile {
 
   /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
   #canAppendTo(fileBytes: number): boolean {
-    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < 2 * this.context.table.bytes + sliceBytes
+    const maxBytes = 2 * Math.max(this.context.table.bytes, this.#uncompactedBytes) + sliceBytes
+    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
+  }
+
+  /** Compacts the file, or else appends the whole table. Windows cannot replace a file that is open, and Linux one that is a mount. */
+  async #writeAll(file: Stats | undefined): Promise<void> {
+    if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
+    this.#damagedPath = undefined
+    try {
+      await this.#replace(file?.mode ?? durably.mode)
+      this.#uncompactedBytes = 0
+    } catch (cause) {
+      if (file === undefined || file.size < this.#bytes) throw cause
+      await truncate(this.path, this.#bytes) // removes a partial line
+      await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
+      this.#uncompactedBytes = file.size
+      const { name, space } = this.context
+      const message = `this node saves the shared map "${name}", but cannot compact ${this.path}, so the file keeps growing: ${messageOf(cause)}`
+      space.report({ kind: 'map-file', message })
+    }
   }
 
   /** Writes the whole table into a new file, and renames that. So a crash leaves either the old file or the new one. */
   async #replace(mode: number): Promise<void> {
-    const { name, table } = this.context
     const temporary = `${this.path}.tmp`
     await mkdir(dirname(this.path), { recursive: true })
     await rm(temporary, { force: true })
-    const header: t.TypeOf<typeof headerCodec> = {
-      format: fileFormat.version,
-      map: name,
-      purgedUntilMs: table.purgedUntilMs,
+    try {
+      await this.#appendTable(temporary, { withHeader: true })
+      // A volume with fixed modes, such as an SMB share, refuses this.
+      await chmod(temporary, mode).catch(() => undefined)
+      await rename(temporary, this.path)
+    } finally {
+      await rm(temporary, { force: true })
     }
-    await writeFile(temporary, `${JSON.stringify(header)}\n`, durably)
-    await writeFile(temporary, linesOf(table.entries()), durably)
-    await chmod(temporary, mode)
-    if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
-    this.#damagedPath = undefined
-    await rename(temporary, this.path)
+  }
+
+  async #appendTable(path: string, { withHeader }: { readonly withHeader: boolean }): Promise<void> {
+    const { name, table } = this.context
+    const header = headerCodec.encode({ format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs })
+    if (withHeader) await writeFile(path, `${JSON.stringify(header)}\n`, durably)
+    await writeFile(path, linesOf(table.entries()), durably)
   }
 }
 
@@ -190,5 +226,5 @@ const inspect = (path: string, name: string): 'present' | 'missing' => {
 
 function* linesOf(entries: Iterator<MapEntry, unknown>): Generator<string> {
   for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
-    yield `${stringifyEntries(slice, fileTimeMs)}\n`
+    yield `${stringifyEntries(slice, storageEpochMs)}\n`
 }

@@ -1,5 +1,6 @@
 import {
   auditTime,
+  concat,
   EMPTY,
   exhaustMap,
   expand,
@@ -47,9 +48,8 @@ export class OwnWrites {
     // The writes of one turn travel together.
     const due$ = this.#added.pipe(auditTime(0, context.space.scheduler), share(), startWith('now'))
     const sendAll$ = (replica: RemoteReplica) => this.#sendNext$(replica).pipe(expand(() => this.#sendNext$(replica)))
-    const acks$ = replicaSet
-      .each$((replica) => due$.pipe(exhaustMap(() => sendAll$(replica))))
-      .pipe(takeUntil(context.closed$), share())
+    const sends$ = replicaSet.each$((replica) => due$.pipe(exhaustMap(() => sendAll$(replica))))
+    const acks$ = concat(context.storeGuard.checked$, sends$).pipe(takeUntil(context.closed$), share())
     acks$.subscribe()
     this.progress$ = merge(acks$, replicaSet.changed$)
   }

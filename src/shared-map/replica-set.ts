@@ -63,7 +63,7 @@ export class MapReplicaSet {
   readonly #joiners = new Map<PeerName, Joiner>()
 
   constructor(private readonly context: MapContext) {
-    const { gossip, space, closed$ } = context
+    const { gossip, space, storeGuard, closed$ } = context
     this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
     const events$ = merge(space.membership$, space.updates$).pipe(takeUntil(closed$))
@@ -71,6 +71,12 @@ export class MapReplicaSet {
       if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#joiners.delete(peer)
       this.#update(peer)
     })
+    // The node may have registered before it knew the id of its store.
+    const reregistrations$ = storeGuard.storeId$.pipe(
+      filter(() => space.get(replicaKey) !== undefined),
+      switchMap(() => this.register$()),
+    )
+    reregistrations$.pipe(takeUntil(closed$)).subscribe()
   }
 
   /** The joiners that have contacted this node. Responses name them, so the later of two joiners learns of the earlier one. */
@@ -92,8 +98,8 @@ export class MapReplicaSet {
    * a process in a crash loop that never connects would make all others wait.
    */
   register$(): Observable<unknown> {
-    const { space, id } = this.context
-    return written$(space, () => space.set(replicaKey, mapRegistrationOf(id)))
+    const { space, id, storeGuard } = this.context
+    return written$(space, () => space.set(replicaKey, mapRegistrationOf(id, storeGuard.storeId)))
   }
 
   /** Tells the peers that this node no longer has the map. */
@@ -178,12 +184,18 @@ export class MapReplicaSet {
     )
   }
 
-  /** The id in the registration of a live peer, or `undefined` if the peer has no replica. */
-  #registeredId(name: PeerName): number | undefined {
+  /** `undefined` unless the peer is alive and has a replica. */
+  #registrationOf(name: PeerName): unknown {
     const { gossip, space } = this.context
-    const registration = gossip.peers.get(name)?.status === 'alive' ? space.value(name, replicaKey) : undefined
+    return gossip.peers.get(name)?.status === 'alive' ? space.value(name, replicaKey) : undefined
+  }
+
+  /** The id in the registration of a live peer. `undefined` if the peer has no replica, or uses another store. */
+  #registeredId(name: PeerName): number | undefined {
+    const registration = this.#registrationOf(name)
     if (registration === undefined) return undefined
-    return isMapRegistration(registration) ? registration.id : incompatibleId
+    if (!isMapRegistration(registration)) return incompatibleId
+    return this.context.storeGuard.matches(registration.storeId) ? registration.id : undefined
   }
 
   #reportIncompatible(peer: PeerName): void {
@@ -196,6 +208,8 @@ export class MapReplicaSet {
 
   /** Updates `live` for one peer. A joiner takes precedence, because gossip may still show an earlier process of that name. */
   #update(name: PeerName): void {
+    const registration = this.#registrationOf(name)
+    if (isMapRegistration(registration)) this.context.storeGuard.observe(name, registration.storeId)
     const id = this.#joiners.get(name)?.id ?? this.#registeredId(name)
     if (id === this.live.get(name)?.id) return
     if (id === undefined) this.live.delete(name)

@@ -4,6 +4,7 @@ import {
   EMPTY,
   filter,
   firstValueFrom,
+  interval,
   map,
   merge,
   type Observable,
@@ -12,14 +13,17 @@ import {
   take,
   takeUntil,
   takeWhile,
+  throwError,
   throwIfEmpty,
   timer,
   toArray,
 } from 'rxjs'
-import { type Gossip, type Json, LifecycleError, type Namespace, ValueError } from '../index.js'
+import { type ConfigError, type Gossip, type Json, LifecycleError, type Namespace, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
+import type { StoreClient } from '../storage/store-client.js'
 import { CatchUp } from './catch-up.js'
 import { type MapContext, spaceOf } from './context.js'
+import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
 import { bytesOf, type MapEntry, entryOf } from './entries.js'
 import { MapRpc } from './rpc.js'
 import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
@@ -27,6 +31,8 @@ import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
 import { serveReaders$ } from './readers.js'
 import { type EntryOrder, EntryTable, type EntryChange } from './entry-table.js'
+import { StoreGuard } from './store-guard.js'
+import { StoreSync } from './store-sync.js'
 import type { SharedMapOptions } from './types.js'
 
 /** A value of 1 MiB, and room for its key. */
@@ -38,23 +44,34 @@ const closeTimeoutMs = 5000
 interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes'> {
   /** Which of two entries of a key wins. By default it is the last write. */
   readonly order?: EntryOrder
+  /** The replica exchanges entries only with peers that use the same store, or none. See `StoreGuard`. */
+  readonly storeClient?: StoreClient | undefined
+  /** Whether the replica also keeps its entries in that store. Jobs write rows of their own instead. */
+  readonly syncsWithStore?: boolean
 }
 
 /**
  * This node's replica of a shared map. Replication is leaderless: every replica has all entries and accepts writes.
  *
  * `EntryTable` holds the entries, `MapReplicaSet` tracks the other replicas, and `MapRpc` talks to them. `OwnWrites` pushes the writes
- * of this node, and `CatchUp` pulls what this node has missed. `Values` and the records of jobs build on this class.
+ * of this node, `CatchUp` pulls what this node has missed, and `DurableStorage` saves the entries. `Values` and the records of jobs
+ * build on this class.
  */
 export class MapReplica implements MapContext {
   readonly space: Namespace
   readonly id: number
   readonly table: EntryTable
-  readonly file: MapFile | undefined
+  readonly storeGuard: StoreGuard
+  readonly storeSync: StoreSync | undefined
+  readonly storage: DurableStorage | undefined
   readonly replicaSet: MapReplicaSet
   readonly ownWrites: OwnWrites
   /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
+  /** Emits once, when the replica is current. If it closes before, the stream errors with `refusal`, or completes without one. */
+  readonly ready$: Observable<unknown>
+  /** Set if the replica has closed because its store belongs to another cluster, or differs from that of its peers. */
+  refusal: ConfigError | undefined
   /** Emits each entry that the table accepts, from any writer. */
   readonly changes$: Observable<EntryChange>
   readonly #closed = new ReplaySubject<void>(1)
@@ -77,17 +94,24 @@ export class MapReplica implements MapContext {
     this.changes$ = this.table.changes$.pipe(takeUntil(this.closed$))
     const readers$ = serveReaders$(this)
     this.id = Math.floor(this.space.random() * 2 ** 30)
-    this.file = options.file === undefined ? undefined : new MapFile(options.file, this)
+    const { file, storeClient, syncsWithStore = false } = options
+    this.storeGuard = new StoreGuard(this, storeClient)
+    this.storeSync = storeClient !== undefined && syncsWithStore ? new StoreSync(this, storeClient) : undefined
+    this.storage = file === undefined ? this.storeSync : new MapFile(file, this)
     this.replicaSet = new MapReplicaSet(this)
     this.#rpc = new MapRpc(this, this.replicaSet)
     this.ownWrites = new OwnWrites(this, this.replicaSet, this.#rpc)
-    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, this.file?.load$() ?? EMPTY)
+    this.#catchUp = new CatchUp(this, this.replicaSet, this.#rpc, this.storage?.load$() ?? this.storeGuard.checked$)
     this.isCurrent$ = this.#catchUp.isCurrent$
+    const refusal$ = defer(() => (this.refusal === undefined ? EMPTY : throwError(() => this.refusal)))
+    this.ready$ = concat(this.isCurrent$.pipe(filter(Boolean)), refusal$).pipe(take(1))
 
     const untilCurrent$ = this.isCurrent$.pipe(takeWhile((isCurrent) => !isCurrent))
     const maintenance$ = merge(this.table.garbageCollection$(this.space), readers$)
     concat(untilCurrent$, maintenance$).pipe(takeUntil(this.closed$)).subscribe()
     this.#endWithNode()
+    this.#endAtRefusal()
+    this.storeGuard.start()
   }
 
   /** Whether this node has caught up with all live replicas since its start and its last pause. See `CatchUp`. */
@@ -131,7 +155,7 @@ export class MapReplica implements MapContext {
   /** The first value of a stream. Rejects if the map closes before. */
   firstOf<T>(source$: Observable<T>): Promise<T> {
     const closed = () =>
-      this.gossip.statusDetails.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
+      this.refusal ?? this.gossip.statusDetails.reason ?? new LifecycleError(`the shared map "${this.name}" has closed`)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
     return firstValueFrom(source$.pipe(takeUntil(this.closed$), throwIfEmpty(closed)))
   }
@@ -197,26 +221,48 @@ export class MapReplica implements MapContext {
     })
   }
 
-  /** Completes when the replicas and the file have all that this node has. */
+  /** A refused replica hands nothing over, because its entries belong to another store. */
+  #endAtRefusal(): void {
+    const { storeGuard } = this
+    this.isCurrent$.pipe(filter(Boolean), take(1)).subscribe(() => {
+      storeGuard.isJoining = false
+    })
+    storeGuard.refused$.pipe(takeUntil(this.closed$)).subscribe((refusal) => {
+      this.refusal = refusal
+      this.replicaSet.deregister()
+      this.#end({ isGraceful: false })
+      void this.#rpc.close()
+    })
+  }
+
+  /** Completes when the other replicas and durable storage have all entries of this node. */
   #handOver$(): Observable<unknown> {
     return defer(() => {
-      const { ownWrites, file } = this
+      const { ownWrites, storage, space } = this
       const lastWrite = ownWrites.addWholeTable()
       const acked$ = ownWrites.progress$.pipe(
         map(() => ownWrites.lacking(lastWrite)),
         takeWhile((lacking) => lacking.length > 0),
       )
-      const saved$ = file?.isSaved === false ? file.trySave() : EMPTY
+      const giveUp$ = interval(handoverSaveMs, space.scheduler).pipe(filter(() => this.#hasSuccessor))
+      const saved$ = storage?.isSaved === false ? storage.saveAll$().pipe(takeUntil(giveUp$)) : EMPTY
       return merge(acked$, saved$)
     })
+  }
+
+  /** Whether another replica will keep running. */
+  get #hasSuccessor(): boolean {
+    const { peers } = this.gossip
+    return [...this.replicaSet.live.keys()].some((name) => peers.get(name)?.isDraining !== true)
   }
 
   /** Only a graceful shutdown promises a handover, so a plain `stop` does not report the writes that may be lost. */
   #end({ isGraceful }: { readonly isGraceful: boolean }): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    if (isGraceful && this.ownWrites.isUnacked && this.file?.isSaved !== true) {
-      const message = `this node ends with writes to the shared map "${this.name}" that no peer has acknowledged and no file holds, so they may be lost`
+    const hasLastCopy = this.ownWrites.isUnacked || (this.storeSync !== undefined && this.replicaSet.live.size === 0)
+    if (isGraceful && hasLastCopy && this.storage?.isSaved !== true) {
+      const message = `this node ends with writes to the shared map "${this.name}" that no peer, file or store is known to hold, so they may be lost`
       this.space.report({ kind: 'not-handed-over', message })
     }
     this.#closed.next()

@@ -1,4 +1,4 @@
-import { catchError, combineLatest, defer, filter, map, merge, type Observable, timeout } from 'rxjs'
+import { catchError, combineLatest, filter, map, merge, type Observable, of, timeout } from 'rxjs'
 import type { PeerName } from '../index.js'
 import { GossipError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
@@ -28,7 +28,7 @@ export const replicated$ = (
       `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
     )
   }
-  const { name, space, ownWrites, file } = replica
+  const { name, space, ownWrites, storage } = replica
   const lastWrite = ownWrites.count
   const fail = (reason: string, cause?: unknown): never => {
     throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
@@ -40,8 +40,8 @@ export const replicated$ = (
     map(() => acksOf(replica, lastWrite)),
     filter(isEnough),
   )
-  const saved$ = defer(async () => file?.save()).pipe(
-    catchError((cause: unknown) => fail(`cannot save ${file?.path}: ${messageOf(cause)}`, cause)),
+  const saved$ = (storage?.saveOwnWrites$() ?? of(undefined)).pipe(
+    catchError((cause: unknown) => fail(`cannot save them: ${messageOf(cause)}`, cause)),
   )
   const timedOut = (): never => fail(explainTimeout(replica, acksOf(replica, lastWrite), { peers, timeoutMs }))
   return combineLatest({ acks: acks$, saved: saved$ }).pipe(
@@ -61,6 +61,6 @@ const explainTimeout = (replica: MapReplica, { pending, acked }: Acks, options: 
   const reasons = [`${acked} of ${wanted} peers hold them after ${options.timeoutMs} ms`]
   if (pending.length > 0) reasons.push(`no acknowledgement from ${pending.slice(0, 3).join(', ')}`)
   if (!replica.isCurrent()) reasons.push('the map is not ready')
-  if (replica.file?.isSaved === false) reasons.push('the file is not saved')
+  if (replica.storage?.isSaved === false) reasons.push(replica.storage.problem)
   return reasons.join('; ')
 }

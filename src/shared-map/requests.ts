@@ -8,18 +8,20 @@ const hashes = t.refinement(
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
 )
 
-/** A response names the replica that gives it, and the time on its wall clock. */
-const responder = t.type({ id: t.number, wallMs: t.number })
+/** A response names the replica that gives it, its store, and the time on its wall clock. */
+const responder = t.intersection([t.type({ id: t.number, wallMs: t.number }), t.partial({ storeId: t.string })])
 const response = <P extends t.Props>(props: P) => t.intersection([responder, t.partial(props)])
 
 /** The RPCs between the replicas of a map. All of them are idempotent. */
 const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
   compare: {
     /** A node that catches up sends its `id`, which adds it to the replica set of the responder. */
-    request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number })]),
+    request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number, storeId: t.string })]),
     response: response({
       /** Left out if the roots are equal. */
       hashes,
+      /** Set if the responder has the entries of its store. During an outage, the caller can become ready from them. */
+      hasStoredEntries: t.boolean,
       /** Only for a request with an `id`: the replicas that the caller may not know from gossip yet. */
       replicas: t.array(t.type({ name: t.string, id: t.number })),
       /** Only for a request with an `id`, and only from a replica with a full copy. */

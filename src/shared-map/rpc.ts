@@ -14,13 +14,16 @@ import {
   map,
   mergeMap,
   type Observable,
+  takeUntil,
   tap,
+  timer,
 } from 'rxjs'
 import type { PeerName } from '../index.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TypedMessages } from '../messages/index.js'
 import type { MapContext } from './context.js'
+import { handoverSaveMs } from './durable-storage.js'
 import { type MapEntry, takeSlice, valueAt } from './entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
 import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
@@ -43,6 +46,7 @@ const maxAheadMs = 60_000
 export interface Comparison {
   /** Whether the remote replica has a full copy. It reports that only if the comparison registers this node. */
   readonly hasFullCopy: boolean
+  readonly hasStore: boolean
 }
 
 /**
@@ -85,20 +89,26 @@ export class MapRpc {
       this.#merge(entries, peer)
       return ownId
     })
-    this.#messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => ownId)))
+    this.#messages.answer('fetch', (id, { peer }) =>
+      this.#fetchFrom$({ name: peer, id }).pipe(ignoreElements(), endWith(ownId)),
+    )
   }
 
-  /** Call this when the file is loaded and the node knows the members. Until then, joiners retry their comparisons. */
+  /** Call this after the initial load, when the node knows the members. Until then, joiners retry their comparisons. */
   answerComparisons(): void {
-    const { table } = this.context
-    this.#messages.answer('compare', ({ root, id }, { peer }) => {
-      const hashes = root === table.root ? {} : { hashes: Buffer.from(table.hashes) }
-      if (id === undefined) return this.#response(hashes)
+    const { table, storeGuard, storeSync } = this.context
+    this.#messages.answer('compare', ({ root, id, storeId }, { peer }) => {
+      if (!storeGuard.matches(storeId)) return this.#response({})
+      const summary = {
+        ...(root !== table.root && { hashes: Buffer.from(table.hashes) }),
+        ...(storeSync?.isLoaded === true && { hasStoredEntries: true }),
+      }
+      if (id === undefined) return this.#response(summary)
       const known = this.hasFullCopy
         ? { replicas: this.replicaSet.joiners, purgedUntilMs: table.purgedUntilMs }
         : { replicas: this.replicaSet.directlyKnown }
       this.#addJoiner({ name: peer, id }, 'direct')
-      return this.#response({ ...hashes, ...known })
+      return this.#response({ ...summary, ...known })
     })
   }
 
@@ -132,8 +142,8 @@ export class MapRpc {
    * With `registers`, the remote replica adds this node to its replica set, and this node publishes its registration.
    */
   compare$(replica: RemoteReplica, { registers = false } = {}): Observable<Comparison> {
-    const { table, id } = this.context
-    const request = registers ? { root: table.root, id } : { root: table.root }
+    const { table, storeSync } = this.context
+    const request = registers ? { root: table.root, ...this.#identity } : { root: table.root }
     // This reads the current value, because an earlier subscriber may have begun the next large pull.
     const noLargePull$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
     return this.#messages.request(replica.name, 'compare', request).pipe(
@@ -144,10 +154,23 @@ export class MapRpc {
       mergeMap((response) => {
         const registered$ = registers ? this.replicaSet.register$() : EMPTY
         const pulled$ = defer(() => this.#pullMissing$(replica, response))
-        const comparison: Comparison = { hasFullCopy: response.purgedUntilMs !== undefined }
-        return concat(registered$, noLargePull$, pulled$).pipe(ignoreElements(), endWith(comparison))
+        const comparison: Comparison = {
+          hasFullCopy: response.purgedUntilMs !== undefined,
+          hasStore: response.storeId !== undefined,
+        }
+        const complete = (): void => {
+          if (response.hasStoredEntries === true) storeSync?.markLoaded()
+        }
+        return concat(registered$, noLargePull$, pulled$).pipe(ignoreElements(), tap({ complete }), endWith(comparison))
       }),
     )
+  }
+
+  /** A replica without a store cannot save what it hands over, as in the deploy that adds the store. So this node does it. */
+  #fetchFrom$(replica: RemoteReplica): Observable<unknown> {
+    const { storeSync, space } = this.context
+    const saved$ = storeSync?.saveAll$().pipe(takeUntil(timer(handoverSaveMs, space.scheduler))) ?? EMPTY
+    return this.compare$(replica).pipe(mergeMap(({ hasStore }) => (hasStore ? EMPTY : saved$)))
   }
 
   #addJoiner(joiner: RemoteReplica, source: JoinerSource): void {
@@ -197,13 +220,21 @@ export class MapRpc {
     return pulls$.pipe(finalize(() => this.#hasLargePull.next(false)))
   }
 
+  get #identity(): Omit<Responder, 'wallMs'> {
+    const { id, storeGuard } = this.context
+    return storeGuard.storeId === undefined ? { id } : { id, storeId: storeGuard.storeId }
+  }
+
   #response<R>(content: R): R & Responder {
-    return { id: this.context.id, wallMs: Math.floor(this.context.space.clock().wallMs), ...content }
+    return { ...this.#identity, wallMs: Math.floor(this.context.space.clock().wallMs), ...content }
   }
 
   /** Records the clock of the responder, and merges its entries. */
-  #take(replica: RemoteReplica, { id, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
+  #take(replica: RemoteReplica, { id, storeId, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
+    const { storeGuard } = this.context
     checkId(replica, id)
+    storeGuard.observe(replica.name, storeId)
+    if (!storeGuard.matches(storeId)) throw new Error(`${replica.name} uses another store`)
     replica.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
     this.#merge(entries, replica.name)
   }

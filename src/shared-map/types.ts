@@ -1,6 +1,7 @@
 import type { Observable } from 'rxjs'
 import type { Writable } from '../api/types.js'
 import type { AnyValues, Expiry, Schema } from '../index.js'
+import type { Store } from '../storage/store.js'
 
 /** The options of `createSharedMap`. */
 export interface SharedMapOptions {
@@ -11,6 +12,16 @@ export interface SharedMapOptions {
    * @defaultValue Any JSON under any key.
    */
   readonly schema?: Schema | Schema[string] | undefined
+  /**
+   * A database in which the map survives the end of all processes, such as `postgresStore(pool)` of `grapevine-rx/storage`. Give all
+   * nodes the same one. It cannot be combined with `file`.
+   *
+   * Reads and `set` never wait for it, so they go on during an outage. The node begins to save a write within half a second, and
+   * `replicated` resolves only after the commit. Each node also compares its entries with the store every 5 s.
+   *
+   * @defaultValue The map is only in memory.
+   */
+  readonly store?: Store | undefined
   /**
    * The path of a file in which this node keeps the map, so that it survives a stop of the whole cluster. Each process and each map
    * needs a file of its own. A new file is readable only by its owner.
@@ -73,8 +84,13 @@ type Absent<W, K> = unknown extends W[K & keyof W] ? undefined : undefined exten
 export interface SharedMap<V extends object = AnyValues, W extends object = V> extends AsyncDisposable {
   /**
    * Resolves when every live peer with this map has answered, so that this node has each write that `replicated` has confirmed. Before
-   * that, reads may miss values. After a pause, or when a failed peer has recovered, it waits again. Rejects if the map
-   * closes before.
+   * that, reads may miss values. After a pause, or when a failed peer has recovered, it waits again.
+   *
+   * With a `store`, it also waits for the stored entries. If the store has not delivered them after 5 s, a peer that has them is
+   * enough.
+   *
+   * Rejects with a `ConfigError` if the store belongs to another cluster or the peers use another store, and with a `LifecycleError`
+   * if the map closes before.
    */
   ready(): Promise<void>
   /** Whether the map has been ready: see `ready`. It stays true. */
@@ -101,7 +117,7 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
    */
   delete(key: keyof V & string): void
   /**
-   * Resolves when peers hold the writes that this node has made so far, and the `file` of this node holds them, too. The result is
+   * Resolves when peers hold the writes that this node has made so far, and its `store` or `file` has committed them. The result is
    * the number of these peers.
    *
    * Rejects with a `ReplicationError` after the timeout, or if the file cannot be written, and with a `LifecycleError` if the map
@@ -128,6 +144,9 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>
 
-  /** Hands the entries over to the peers and the file, for at most 5 s, and ends this replica. `leave` does that, too. Idempotent. */
+  /**
+   * Hands the entries over to the peers and the store or file, for at most 5 s, and closes this replica. `leave` does that, too.
+   * Idempotent.
+   */
   close(): Promise<void>
 }

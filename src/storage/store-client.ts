@@ -57,7 +57,7 @@ export class StoreClient {
   constructor(
     gossip: Gossip,
     store: Store,
-    private readonly user: StoreUser,
+    readonly user: StoreUser,
   ) {
     this.#node = gossip.namespace('storage')
     this.timeoutMs = user.timeoutMs ?? defaultTimeoutMs

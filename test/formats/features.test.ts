@@ -89,7 +89,7 @@ describe('the format of the file of a map', () => {
     rmSync(file)
     const entry = replica.table.get('beta')!
     replica.table.put({ ...entry, stamp: entry.stamp + 1 })
-    await replica.file?.save()
+    await replica.firstOf(replica.storage!.saveAll$())
     expect(readFileSync(file, 'utf8')).toBe(text.replace(String(entry.stamp), String(entry.stamp + 1)))
   })
 

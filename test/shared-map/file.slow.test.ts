@@ -3,6 +3,7 @@ import {
   chmodSync,
   mkdirSync,
   mkdtempSync,
+  promises,
   readdirSync,
   readFileSync,
   rmSync,
@@ -32,6 +33,7 @@ beforeEach(() => {
 })
 
 afterEach(async () => {
+  jest.restoreAllMocks()
   for (const name of cluster.names) await retire(name)
   rmSync(folder, { recursive: true })
 })
@@ -135,6 +137,27 @@ describe('a shared map with a file', () => {
       expect(cluster.reported('map-file')).toMatchObject([
         { severity: 'error', message: expect.stringContaining(kept) as string },
       ])
+    },
+  )
+
+  it.each(['rename', 'chmod'] as const)(
+    'goes on saving where %s is not permitted, also after a partial line',
+    async (call) => {
+      cluster.join('a', fileOf('a')).set('first', 1)
+      await retire('a')
+      appendFileSync(fileOf('a').file, '[["torn",')
+      const refused = jest.spyOn(promises, call).mockRejectedValue(new Error('EPERM'))
+      const a = cluster.join('a', fileOf('a'))
+      for (let n = 1; n <= 20; n++) {
+        a.set('last', { n, padding: 'x'.repeat(40_000) })
+        await saved('a')
+      }
+      await retire('a')
+      expect(refused).toHaveBeenCalled()
+      expect(refused.mock.calls.length).toBeLessThan(10)
+      expect(contentOf(cluster.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
+      expect(readdirSync(folder)).toEqual(['a.json'])
+      expect(cluster.reported('map-file').length > 0).toBe(call === 'rename')
     },
   )
 
