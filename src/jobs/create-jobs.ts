@@ -17,8 +17,11 @@ import { delayReadyIfStarting } from '../lib/readiness.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { MapReplica } from '../shared-map/replica.js'
+import { StoreClient } from '../storage/store-client.js'
+import { aStore } from '../storage/store.js'
 import { ClusterClock } from './cluster-clock.js'
-import { Job } from './job.js'
+import { DatabaseBackend } from './database-backend.js'
+import { Job, storable } from './job.js'
 import { byProgress, hasEnded, jobsFormat, recordsName } from './record.js'
 import { Records } from './records.js'
 import { JobRegistry } from './registry.js'
@@ -43,32 +46,33 @@ export class JobError extends GossipError {
  */
 export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
-  checkOptions('createJobs', options, { file: aText, delaysReady: aFlag })
-  const replica = new MapReplica(gossip, recordsName, { file: options.file, order: byProgress })
+  checkOptions('createJobs', options, { file: aText, store: aStore, delaysReady: aFlag })
+  const { file, store, delaysReady = true } = options
+  if (file !== undefined && store !== undefined)
+    throw new ConfigError(
+      'createJobs takes either "file" or "store", not both; remove "file", because the store keeps the records',
+    )
+  const storeClient = store && new StoreClient(gossip, store, { subject: 'the jobs' })
+  const replica = new MapReplica(gossip, recordsName, { file, order: byProgress })
   const { space } = replica
   const clock = new ClusterClock(replica)
   const records = new Records(replica, clock)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
-  const context = {
-    gossip,
-    space,
-    replica,
-    records,
-    backend: replicatedBackend,
-    clock,
-    emit,
-    nextTurn$: nextTurn$(jobsPerTurn, space.scheduler),
-  }
+  let closed: Promise<void> | undefined
+  const parts = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
+  const backend = storeClient ? new DatabaseBackend(storeClient, parts, () => closed !== undefined) : replicatedBackend
+  const context = { ...parts, backend }
   const registry = new JobRegistry(records)
   const { idle$ } = registry
   /** Calls of `once` with the same name share their result. */
   const pendingOnce = new Map<string, Promise<void>>()
-  let closed: Promise<void> | undefined
 
   const register = (name: string, work: JobWork, options: OnceOptions, schedule?: Schedule): Job => {
     if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes)
       throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
+    if (storable(name) !== name)
+      throw new ConfigError(`the name of the job ${show(name)} contains NUL or a lone surrogate`)
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, schedule)
@@ -82,7 +86,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     return closed
   }
   const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))
-  if (options.delaysReady !== false) delayReadyIfStarting(gossip, 'jobs', ready$)
+  if (delaysReady) delayReadyIfStarting(gossip, 'jobs', ready$)
   gossip.delayLeave('jobs', idle$)
   gossip.status$.subscribe({ complete: () => void close() })
   concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })

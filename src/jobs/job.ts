@@ -123,7 +123,7 @@ export class Job extends Subscription {
   }
 }
 
-/** Shortens an error message, and replaces the characters that a store refuses: NUL and lone surrogates. */
-const storable = (message: string): string => message.slice(0, 500).replace(/[\0\p{Surrogate}]/gu, '\uFFFD')
+/** Cuts a string to 500 characters, and replaces the characters that a store refuses: NUL and lone surrogates. */
+export const storable = (text: string): string => text.slice(0, 500).replace(/[\0\p{Surrogate}]/gu, '\uFFFD')
 
 export const isoOf = (unixMs: number): string => new Date(unixMs).toISOString()

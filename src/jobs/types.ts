@@ -1,7 +1,11 @@
 import type { Observable, Unsubscribable } from 'rxjs'
 import type { RetryOptions } from '../lib/retry.js'
+import type { Store } from '../storage/store.js'
 
-/** Jobs that run on one of the nodes that have registered them. Each run starts once, unless its node dies or the network splits. */
+/**
+ * Jobs that run on one of the nodes that have registered them. Each run starts once, unless it has `retry`, its attempt is
+ * interrupted, or the network splits while the jobs have no `store`.
+ */
 export interface Jobs extends AsyncDisposable {
   /**
    * Runs `work` at the times of a cron expression. Runs of one job follow each other and do not overlap. Unsubscribing removes the job
@@ -25,7 +29,12 @@ export interface Jobs extends AsyncDisposable {
    * @example await jobs.once('import:2027-01', importPrices)
    */
   once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
-  /** Resolves when this node has the records of all its peers. Jobs wait for that by themselves. Rejects with a `LifecycleError` after `close`. */
+  /**
+   * Resolves when this node has the records of all its peers. Jobs wait for that by themselves.
+   *
+   * Rejects with a `ConfigError` if the store belongs to another cluster or the peers use another store, and with a `LifecycleError`
+   * after `close`. After such a `ConfigError`, the jobs of this node are closed.
+   */
   ready(): Promise<void>
   /** Removes all jobs from this node, aborts its runs, and resolves when their work has ended. Other nodes repeat them. Idempotent. */
   close(): Promise<void>
@@ -103,6 +112,15 @@ export interface JobEvent extends Omit<JobRun, 'signal'> {
 /** The options of `createJobs`. */
 export interface JobsOptions {
   /**
+   * A database that keeps the records of the runs and decides each claim. An attempt then starts on at most one process, also during a
+   * partition, and the records survive the end of all processes. Runs wait while the database is down, and the run of a crashed process
+   * is repeated after about 40 s. It excludes `file`.
+   *
+   * @defaultValue The nodes decide among themselves, so each side of a partition may run a job.
+   * @example createJobs(gossip, { store: postgresStore(pool) })
+   */
+  readonly store?: Store | undefined
+  /**
    * The path of a file in which this node keeps the records of the runs, so that they survive a stop of the whole cluster.
    *
    * @defaultValue The records are in the memory of the nodes.
@@ -146,7 +164,7 @@ export interface JobOptions {
    *
    * @defaultValue No limit. Another node repeats a run that blocks its process for a minute, the next one after two more, and so on.
    *   The nodes also wait this long after a crash that they cannot tell from a blocked process: one behind a proxy, or one that happened
-   *   before any of them had joined.
+   *   before any of them had joined. With a `store`, an attempt that blocks its process for 15 s may lose its lease instead.
    */
   readonly timeoutMs?: number | undefined
 }

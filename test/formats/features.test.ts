@@ -13,7 +13,8 @@ import { fileFormat, mapFormat } from '../../src/shared-map/format.js'
 import { createSharedMap } from '../../src/shared-map/index.js'
 import { MapReplica } from '../../src/shared-map/replica.js'
 import { bucketOf, EntryTable } from '../../src/shared-map/entry-table.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import type { StoreRow } from '../../src/storage/index.js'
+import { memoryStore, SimulatedCluster } from '../../src/testing/index.js'
 import { goldenExamples } from './golden.js'
 
 let cluster: SimulatedCluster
@@ -121,6 +122,17 @@ describe('the format of jobs', () => {
       1,
       { ...completed, processId: anyNumber },
     ])
+  })
+
+  it('is stored as in the golden example', async () => {
+    const store = memoryStore()
+    await cluster.settle(createJobs(start('a'), { store }).once('import', jest.fn()))
+    const [row] = store.load(recordsName, ['once:import']) as [StoreRow]
+    const { isStored, ...record } = JSON.parse(row.state!) as Record<string, Json>
+    expect(record).toEqual({ ...completed, processId: anyNumber })
+    expect({ type: recordsName, 'added to the record': { isStored }, meta: row.meta }).toEqual(
+      golden['row of once:import'],
+    )
   })
 
   it('has the golden order of the nodes that claim a run', () => {

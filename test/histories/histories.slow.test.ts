@@ -5,9 +5,10 @@ import { together } from './workload.js'
 import { workloads } from './workloads/index.js'
 import { socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
+import { storedJobs } from './workloads/stored-jobs.js'
 
-// Entities with a store run a second cluster, so they have histories of their own.
-const all = together(workloads.filter((workload) => workload !== storedEntities))
+// The workloads with a store run a second cluster or kill all processes, so they have histories of their own.
+const all = together(workloads.filter(({ name }) => !name.startsWith('stored-')))
 
 // `npm run histories` runs more seeds, and each workload alone.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
@@ -26,6 +27,15 @@ test.each([1, 4, 8, 9, 200_096].map(drawPlan))(
     const history = await runHistory(storedEntities, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(storedEntities, history)).toBe('')
     expect(history.counts.get('events')).toBeGreaterThan(0)
+  },
+)
+
+test.each([2, 5, 9].map(drawPlan))(
+  'jobs with a store keep their promises through the fault "$fault.kind"',
+  async ({ seed }) => {
+    const history = await runHistory(storedJobs, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(storedJobs, history)).toBe('')
+    expect(history.counts.get('attempts')).toBeGreaterThan(0)
   },
 )
 

@@ -27,12 +27,12 @@ const runWorkload = async (
 ): Promise<void> => {
   const { cluster } = history
   const run = begin(history)
-  const scenario = runScenario(
-    history,
-    new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs)),
-  ).finally(() => {
-    history.quietMs = history.nowMs
-  })
+  const platform = new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs))
+  const scenario = runScenario(history, platform)
+    .then(() => run.afterDeploy?.(platform))
+    .finally(() => {
+      history.quietMs = history.nowMs
+    })
   if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
     const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
     history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)

@@ -1,4 +1,5 @@
 import type { History, Process } from './history.js'
+import type { Platform } from './platform.js'
 
 /** An application that runs on each process of a history, and the promises that the library makes to it. */
 export interface Workload {
@@ -20,6 +21,8 @@ export interface Run {
   readonly start: (process: Process) => Application
   /** Is called when a peak begins. It lets a workload meet a limit of its own, where a slow core would only make its batches larger. */
   readonly beginPeak?: () => void
+  /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */
+  readonly afterDeploy?: (platform: Platform) => Promise<void>
   /** Compares what the processes have recorded. It observes, and repairs nothing. */
   readonly check: () => void
 }

@@ -1,5 +1,6 @@
 import type { Gossip } from 'grapevine-rx'
 import { createJobs, type JobEvent, type JobRun, type Jobs, type ScheduleOptions } from 'grapevine-rx/jobs'
+import type { Store } from 'grapevine-rx/storage'
 import { type NodeOptions, type SimulatedClusterOptions, simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, timer } from 'rxjs'
 import { SimulatedDeployment } from '../support/simulated-deployment.js'
@@ -26,6 +27,8 @@ export interface Member {
 export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
   readonly calls: Call[] = []
   readonly events: (JobEvent & { readonly node: string })[] = []
+  /** Gives a store to each process that starts from now on. */
+  storeFor: ((host: string) => Store) | undefined
 
   constructor(
     private readonly main: (member: Member) => unknown,
@@ -48,7 +51,7 @@ export class JobFleet extends SimulatedDeployment<Member, NodeOptions> {
   }
 
   #createMember(name: string, gossip: Gossip): Member {
-    const jobs = createJobs(gossip)
+    const jobs = createJobs(gossip, { store: this.storeFor?.(name) })
     jobs.runs$.subscribe((event) => this.events.push({ ...event, node: name }))
     const member: Member = {
       name,

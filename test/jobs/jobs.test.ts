@@ -108,6 +108,8 @@ describe('registration', () => {
 
   test('once rejects an invalid name or work', async () => {
     await expect(jobs.once('', nothing)).rejects.toThrow(/name of a job must be/)
+    await expect(jobs.once('é'.repeat(101), nothing)).rejects.toThrow(/1 to 200 bytes/)
+    await expect(jobs.once('a\0', nothing)).rejects.toThrow(/contains NUL/)
     await expect(jobs.once('import', undefined as never)).rejects.toThrow(/must be a function/)
   })
 

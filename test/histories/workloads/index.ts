@@ -7,6 +7,7 @@ import { map } from './map.js'
 import { presence } from './presence.js'
 import { socketIo } from './socket-io.js'
 import { storedEntities } from './stored-entities.js'
+import { storedJobs } from './stored-jobs.js'
 import { values } from './values.js'
 
 export const workloads: readonly Workload[] = [
@@ -19,4 +20,5 @@ export const workloads: readonly Workload[] = [
   socketIo,
   entities,
   storedEntities,
+  storedJobs,
 ]
