@@ -142,6 +142,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
+  it('does not repeat a migration after a restart if the jobs have a store', async () => {
+    expect(await observe('jobsWithStore')).toEqual(['first'])
+  })
+
   it('runs a scheduled method once each second on one of the workers, also while that one shuts down', async () => {
     expect(await observe('scheduledJob')).toEqual({ imports: ['web'], nodes: ['a', 'b'], gapsMs: [1000] })
   })

@@ -21,7 +21,7 @@ import {
 } from 'grapevine-rx/nestjs'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 
 export const slowProvider = async () => {
   const seed = await startSeed()
@@ -226,6 +226,24 @@ export const scheduledJob = async () => {
   await Promise.all([...[...apps.values()].map((app) => app.close()), seed.leave()])
   const gapsMs = runs.slice(1).map(({ atMs }, i) => atMs - runs[i]!.atMs)
   return { imports, nodes: [...new Set(runs.map(({ node }) => node))].sort(), gapsMs: [...new Set(gapsMs)] }
+}
+
+export const jobsWithStore = async () => {
+  const store = memoryStore()
+  const migrations: string[] = []
+  for (const name of ['first', 'second']) {
+    const node = GossipModule.forRootAsync({ useFactory: () => ({ cluster: 'jobs', name, jobs: { store } }) })
+    const migration = {
+      provide: 'migration',
+      inject: [JobsService],
+      useFactory: (jobs: JobsService) => ({
+        onModuleInit: () => jobs.once('migrate', () => migrations.push(name), { whileStarting: true }),
+      }),
+    }
+    const app = await NestFactory.createApplicationContext(moduleOf({ imports: [node], providers: [migration] }), quiet)
+    await app.close()
+  }
+  return migrations
 }
 
 export const invalidOptions = async () => {
