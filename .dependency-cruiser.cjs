@@ -38,7 +38,7 @@ const featureInternals = {
   'entities/types': ['integrations/nestjs'],
   'entities/inspection': ['cli', 'integrations/inspector', 'integrations/metrics'],
   'entities/(cluster/registration|runtime/commands)': ['cli'],
-  'jobs/records': ['cli'],
+  'jobs/record': ['cli'],
   'messages/(calls/request-error|delivery/envelope|delivery/registration)': ['entities'],
   'messages/create-messages': ['integrations/graphql', 'integrations/socket.io'],
   'messages/introduction': ['integrations/nestjs', 'integrations/socket.io'],

@@ -1,4 +1,4 @@
-import { concat, filter, firstValueFrom, merge, Subject, take } from 'rxjs'
+import { concat, firstValueFrom, merge, Subject, take } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import {
   aFlag,
@@ -53,7 +53,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
       'createJobs takes either "file" or "store", not both; remove "file", because the store keeps the records',
     )
   const storeClient = store && new StoreClient(gossip, store, { subject: 'the jobs' })
-  const replica = new MapReplica(gossip, recordsName, { file, order: byProgress })
+  const replica = new MapReplica(gossip, recordsName, { file, storeClient, order: byProgress })
   const { space } = replica
   const clock = new ClusterClock(replica)
   const records = new Records(replica, clock)
@@ -74,7 +74,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     if (storable(name) !== name)
       throw new ConfigError(`the name of the job ${show(name)} contains NUL or a lone surrogate`)
     checkValue('the work of a job', work, aFunction)
-    if (closed !== undefined) throw closedError()
+    if (closed !== undefined) throw closedError(replica)
     const job = new Job(context, name, work, options, schedule)
     registry.add(job)
     return job
@@ -85,17 +85,16 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     registry.clear()
     return closed
   }
-  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1))
-  if (delaysReady) delayReadyIfStarting(gossip, 'jobs', ready$)
+  if (delaysReady) delayReadyIfStarting(gossip, 'jobs', replica.ready$)
   gossip.delayLeave('jobs', idle$)
-  gossip.status$.subscribe({ complete: () => void close() })
+  replica.closed$.subscribe(() => void close())
   concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })
 
   return {
     runs$: events.asObservable(),
     statuses$: records.statuses$,
     ready: async () => {
-      if (!(await firstValueFrom(ready$, { defaultValue: false }))) throw closedError()
+      if (!(await firstValueFrom(replica.ready$, { defaultValue: false }))) throw closedError(replica)
     },
     close,
     [Symbol.asyncDispose]: close,
@@ -142,11 +141,12 @@ const endOf = (job: Job): Promise<void> =>
       else reject(new JobError(message, { cause: records.isOwn(job.key) ? job.thrown : undefined }))
       job.unsubscribe()
     }
-    job.add(() => reject(closedError()))
+    job.add(() => reject(closedError(replica)))
     job.add(merge(replica.isCurrent$, records.changesOf$(job.key)).subscribe(check))
   })
 
-const closedError = (): Error => new LifecycleError('the jobs of this node are closed, or the node has stopped')
+const closedError = ({ refusal }: MapReplica): Error =>
+  refusal ?? new LifecycleError('the jobs of this node are closed, or the node has stopped')
 
 const jobsPerTurn = 50
 const maxNameBytes = 200

@@ -13,7 +13,7 @@ test('a node tells a real process that its job blocks from a dead one, and does 
     await child.prints(/\S/)
     const work = jest.fn()
     const ended = jobs.once('export', work, { timeoutMs: 2000 })
-    await expect(ended).rejects.toThrow('blocked was silent for longer than "timeoutMs"')
+    await expect(ended).rejects.toThrow('blocked was unresponsive for longer than "timeoutMs"')
     expect(work).not.toHaveBeenCalled()
   } finally {
     child.kill('SIGKILL')

@@ -6,6 +6,10 @@ import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 const every10s = '*/10 * * * * *'
 const dayMs = 86_400_000
 
+/** Leaves out the reports of the underlying shared map about the clock of a peer. */
+const kindsOfJobs = ({ diagnostics }: JobFleet): string[] =>
+  kindsOf(diagnostics.filter(({ peer }) => peer === undefined))
+
 describe('a claim', () => {
   test.each([10, 80, 300])('of three new nodes starts one run, with links of %i ms', (latencyMs) => {
     for (const seed of range(1, 4)) {
@@ -77,7 +81,7 @@ describe('one node cannot stop a job', () => {
     expect([fleet.untilNextCall().node, fleet.untilNextCall().node]).not.toContain(node)
     fleet.cluster.time(node).step(-stepMs)
     fleet.cluster.advanceBy(25_000)
-    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30, 40, 50], ['clock-skew']])
+    expect([fleet.seconds, kindsOfJobs(fleet)]).toEqual([[10, 20, 30, 40, 50], ['clock-skew']])
   })
 
   test('with a wrong clock, although no other node has the job', () => {
@@ -95,7 +99,7 @@ describe('one node cannot stop a job', () => {
     fleet.untilNextCall()
     fleet.start('b', { clockOffsetMs })
     fleet.cluster.advanceBy(25_000)
-    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30], ['clock-skew']])
+    expect([fleet.seconds, kindsOfJobs(fleet)]).toEqual([[10, 20, 30], ['clock-skew']])
   })
 
   test('with runs of tomorrow, which it has made while it was cut off', () => {
