@@ -139,8 +139,8 @@ const describe = (kind: SpanKind, topic: string): { name: string; attributes: At
 
 const withContext = (options: SendOptions | undefined, traced: Traced): SendOptions => {
   const headers = { ...options?.headers }
-  // The propagator of Sentry writes headers only for the active context.
-  context.with(traced.context, () => propagation.inject(traced.context, headers))
+  // Sentry writes headers only for the active context, and activates a copy of the one that it gets.
+  context.with(traced.context, () => propagation.inject(context.active(), headers))
   return { ...options, headers }
 }
 

@@ -3,7 +3,7 @@ import { quiet } from '../nestjs/scenarios/support.js'
 import { Controller, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { EventPattern, MessagePattern, RpcException } from '@nestjs/microservices'
-import { type SpanContext, SpanKind, SpanStatusCode, type TextMapPropagator, trace } from '@opentelemetry/api'
+import { context, propagation, SpanKind, SpanStatusCode, trace } from '@opentelemetry/api'
 import { NodeTracerProvider, type ReadableSpan } from '@opentelemetry/sdk-trace-node'
 import { setImmediate } from 'node:timers/promises'
 import { GossipModule, GossipService, MessagesService } from 'grapevine-rx/nestjs'
@@ -29,19 +29,17 @@ export type FinishedSpan = ReturnType<typeof summaryOf>
 
 const done = (): Promise<void> => Promise.resolve()
 const onEnd = (span: ReadableSpan): void => void process.send?.({ span: summaryOf(span) })
-/** Like the propagator of Sentry, it writes the span of the active context, whichever context it gets. */
-const propagator: TextMapPropagator = {
-  inject: (_, carrier, setter) =>
-    setter.set(carrier, 'span', JSON.stringify(trace.getActiveSpan()?.spanContext() ?? null)),
-  extract: (parent, carrier, getter) => {
-    const span = JSON.parse(String(getter.get(carrier, 'span') ?? null)) as SpanContext | null
-    return span === null ? parent : trace.setSpanContext(parent, span)
-  },
-  fields: () => ['span'],
-}
 new NodeTracerProvider({
   spanProcessors: [{ onStart: () => undefined, onEnd, forceFlush: done, shutdown: done }],
-}).register({ propagator })
+}).register()
+
+// As with Sentry, a copy of each context becomes active, and only the active context is injected.
+const activate = context.with.bind(context)
+const inject = propagation.inject.bind(propagation)
+context.with = (given, ...rest) => activate(given.setValue(Symbol.for('copy'), true), ...rest)
+propagation.inject = (given, ...rest) => {
+  if (given === context.active()) inject(given, ...rest)
+}
 
 const tracer = trace.getTracer('application')
 /** A span of the application, whose parent shows the active context. */
