@@ -1,5 +1,9 @@
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER, of, throwError } from 'rxjs'
+import { RequestError } from 'grapevine-rx/messages'
 import type { EntityReport, RecordSummary, ReplicaStatus } from '../../src/entities/inspection/entity-status.js'
 import { findingsOf } from '../../src/entities/inspection/findings.js'
+import { LookUp } from '../../src/entities/inspection/look-up.js'
 
 const contents: RecordSummary = { stateBytes: 1, state: null, timers: [], events: null }
 const replica: ReplicaStatus = { node: 'a', isServing: true, durableStorage: { kind: 'backup', name: 'b' }, contents }
@@ -50,4 +54,34 @@ test.each([
     },
   })
   expect(problems.map(({ label }) => label)).toEqual(labels)
+})
+
+test('a report prefers the serving replica, lists the oldest queue first, and waits 3 s for a member', () => {
+  const cluster = new SimulatedCluster()
+  const status$ = (node: string, isServing: boolean, ageMs: number) =>
+    of({ replica: { ...replica, node, isServing }, queue: { caller: node, oldest: { ageMs } } })
+  const error$ = (code: RequestError['code']) =>
+    throwError(() => new RequestError('', { code, peer: '', topic: '', isRetrySafe: true }))
+  const answers = {
+    a: status$('a', false, 1),
+    b: status$('b', true, 2),
+    c: error$('NO_HANDLER'),
+    d: error$('UNAVAILABLE'),
+    e: NEVER,
+  }
+  const context = {
+    scheduler: cluster.scheduler,
+    placement: { replicaSetOf: () => [], missing: [] },
+    messages: { peers$: of(['b', 'c', 'd', 'e']), request$: (peer: keyof typeof answers) => answers[peer] },
+  }
+  const reports: EntityReport[] = []
+  new LookUp({ name: 'a' } as never, 'game', {} as never, context as never)
+    .report$('x')
+    .subscribe((report) => reports.push(report))
+  cluster.advanceBy(2999)
+  expect(reports).toEqual([])
+  cluster.advanceBy(1)
+  expect(reports).toMatchObject([
+    { replica: { node: 'b' }, queues: [{ caller: 'b' }, { caller: 'a' }], unresponsive: ['d', 'e'] },
+  ])
 })
