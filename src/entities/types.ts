@@ -54,7 +54,8 @@ export type Commands<S, V = NoSchema> = Record<
   readonly [Name in keyof V]: (state: S, input: TypeOf<V[Name], 'output'>, context: CommandContext) => Outcome<S>
 }
 
-export type NoSchema = Record<never, never>
+/** A type without keys: no command has a schema. */
+export type NoSchema = object
 
 type InputOf<Command> = Command extends (state: never, ...rest: infer Rest) => unknown ? Rest[0] : never
 

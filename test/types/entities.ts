@@ -112,6 +112,7 @@ type Order = { status: 'new' } | { status: 'paid'; cents: number }
 const schema = { pay: z.object({ cents: z.string().transform(Number), tip: z.number().default(0) }) }
 const orders = createEntities(gossip, 'order', {
   store,
+  // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-assertion -- the type of the state is inferred from it
   initial: { status: 'new' } as Order,
   schema,
   commands: {
@@ -131,7 +132,7 @@ const orderCommands = { pay: (_, { cents }) => ({ state: { status: 'paid', cents
 >
 export const named: Entities<Order, typeof orderCommands, typeof schema> = createEntities(gossip, 'order', {
   store,
-  initial: { status: 'new' } as Order,
+  initial: { status: 'new' },
   schema,
   commands: orderCommands,
 })

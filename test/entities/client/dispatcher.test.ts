@@ -35,7 +35,8 @@ const setUp = (maxPendingLength?: number) => {
     nextNumber: () => ++number,
     send: (_, batch, respond) => attempts.push({ batch, respond }),
   }
-  const [warn, queueBecameIdle] = [jest.fn(), jest.fn()]
+  const warn = jest.fn()
+  const queueBecameIdle = jest.fn()
   const context = {
     ...settings,
     scheduler: time.scheduler,
@@ -52,6 +53,7 @@ const setUp = (maxPendingLength?: number) => {
     dispatcher.dispatch('x', 'add', input, options).catch((error: unknown) => (error as EntityError).code)
   return {
     time,
+    route,
     owners,
     dispatcher,
     counter,
@@ -123,9 +125,20 @@ describe('batches', () => {
     expect(sent()).toEqual(['1:0', '2:00', '2:00', '3:0'])
   })
 
+  test('a command that the owner has left out of its answer has certainly not run', async () => {
+    const { addMany, reply, route, dispatcher } = setUp()
+    const calls = addMany(3)
+    reply(1)
+    Object.assign(route, { owner: undefined })
+    reply(2)
+    dispatcher.close()
+    expect(await Promise.all(calls)).toEqual([1, 2, 'CLOSED'])
+  })
+
   test('a batch is given up when two different owners have failed with it', async () => {
     const { add, answer, owners, sent } = setUp()
-    const [poison] = [add('p'), add('q')]
+    const poison = add('p')
+    void add('q')
     for (const next of ['a', 'b', 'c']) {
       answer({ kind: 'gone' })
       owners.next(next)
@@ -165,6 +178,16 @@ describe('backpressure', () => {
     expect([await add('too many'), pendingCount(), warn.mock.calls.length]).toEqual(['OVERLOADED', 11, 1])
   })
 
+  test('full batches count as a backlog, even if the owner answers all their commands', () => {
+    const { addMany, reply, time, pendingCount } = setUp()
+    void addMany(8, 'x'.repeat(65_536))
+    for (let batch = 0; batch < 3; batch++) {
+      time.advanceBy(400)
+      reply(0)
+    }
+    expect(pendingCount()).toBe(3)
+  })
+
   test('the memory of pending commands is bounded, and each result frees its share', async () => {
     const { add, addMany, reply } = setUp(2 * ('["x","add",0,0]'.length + 200))
     for (let round = 0; round < 20; round++) {
@@ -182,7 +205,7 @@ describe('the end of a wait', () => {
     const idleAtMs: number[] = []
     const startMs = time.scheduler.now()
     dispatcher.becameIdle$.subscribe(() => idleAtMs.push(time.scheduler.now() - startMs))
-    void [add('a'), add('b', { timeoutMs: 5000 }), add('c', { timeoutMs: 200 })]
+    for (const timeoutMs of [undefined, 5000, 200]) void add('a', { timeoutMs })
     time.advanceBy(100)
     void add('d')
     const counts = [99, 1, 2799, 1, 99, 1, 1899, 1].map((stepMs) => {
