@@ -6,6 +6,7 @@ import { workloads } from './workloads/index.js'
 import { socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
 import { storedJobs } from './workloads/stored-jobs.js'
+import { storedMap } from './workloads/stored-map.js'
 
 // The workloads with a store run a second cluster or kill all processes, so they have histories of their own.
 const all = together(workloads.filter(({ name }) => !name.startsWith('stored-')))
@@ -53,6 +54,15 @@ test('at least 95 % of the clients of Socket.IO recover in deploys with a pause 
   expect(recoveries + refusals).toBeGreaterThan(50)
   expect(recoveries / (recoveries + refusals)).toBeGreaterThanOrEqual(0.95)
 })
+
+test.each([1, 4, 8].map(drawPlan))(
+  'a map with a store keeps its promises through the fault "$fault.kind"',
+  async ({ seed }) => {
+    const history = await runHistory(storedMap, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(storedMap, history)).toBe('')
+    expect(history.counts.get('committed writes')).toBeGreaterThan(0)
+  },
+)
 
 test('a seed always gives the same history', async () => {
   const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)

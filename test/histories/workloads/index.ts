@@ -8,6 +8,7 @@ import { presence } from './presence.js'
 import { socketIo } from './socket-io.js'
 import { storedEntities } from './stored-entities.js'
 import { storedJobs } from './stored-jobs.js'
+import { storedMap } from './stored-map.js'
 import { values } from './values.js'
 
 export const workloads: readonly Workload[] = [
@@ -15,6 +16,7 @@ export const workloads: readonly Workload[] = [
   broadcasts,
   calls,
   map,
+  storedMap,
   jobs,
   presence,
   socketIo,

@@ -6,7 +6,7 @@ import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
 
 /** The model knows no clocks. It only knows that a write replaces each write of its key that the writer had seen. */
-interface Write {
+export interface Write {
   /** The index among all writes. It is the value that a `set` writes. */
   readonly id: number
   readonly key: string
@@ -16,16 +16,18 @@ interface Write {
   readonly replaces: ReadonlySet<Write>
   /** When `replicated()` said that a peer has it. */
   confirmedMs: number
+  /** When `replicated()` resolved, even without a peer. */
+  resolvedMs: number
 }
 
 /** The entries of one process at one moment. */
-interface Snapshot {
+export interface Snapshot {
   readonly reader: Process
   readonly atMs: number
   readonly entries: ReadonlyMap<string, number>
 }
 
-type Numbers = SharedMap<Record<string, number>>
+export type Numbers = SharedMap<Record<string, number>>
 
 /** Each process sets and deletes keys of a shared map, and lets its peers confirm half of these writes. */
 export const map: Workload = {
@@ -45,7 +47,7 @@ export const map: Workload = {
       start: (process) => {
         const map = createSharedMap<Record<string, number>>(process.gossip, 'numbers')
         maps.set(process, map)
-        const { ready, act } = start(history, process, map, writes)
+        const { ready, act } = startWriter(history, process, map, writes)
         return { ready: ready.then(() => whenReady.push(snapshotOf(process))), act }
       },
       check: () => {
@@ -64,7 +66,14 @@ export const map: Workload = {
   },
 }
 
-const start = (history: History, process: Process, map: Numbers, writes: Write[]): Application => {
+/** @param hasOwnFault Whether the workload has added a fault to that of the plan. */
+export const startWriter = (
+  history: History,
+  process: Process,
+  map: Numbers,
+  writes: Write[],
+  hasOwnFault = () => false,
+): Application => {
   const { dice } = history
   const seen = new Set<Write>()
   const replaced = new Set<Write>()
@@ -86,35 +95,45 @@ const start = (history: History, process: Process, map: Numbers, writes: Write[]
     const key = id === 0 || dice.chance(0.5) ? `key-${id}` : dice.one(writes.slice(-20)).key
     const isDeletion = map.get(key) !== undefined && dice.chance(0.5)
     const replaces = new Set([...seen].filter((write) => write.key === key))
-    const write = { id, key, isDeletion, writer: process, atMs: history.nowMs, replaces, confirmedMs: Infinity }
+    const write = {
+      id,
+      key,
+      isDeletion,
+      writer: process,
+      atMs: history.nowMs,
+      replaces,
+      confirmedMs: Infinity,
+      resolvedMs: Infinity,
+    }
     writes.push(write)
     history.trace(process, `makes ${describe(write)}`)
     history.count(isDeletion ? 'deletions' : 'writes')
     see(write)
     if (isDeletion) map.delete(key)
     else map.set(key, id)
-    if (dice.chance(0.5)) confirm(history, map, write)
+    if (dice.chance(0.5)) confirm(history, map, write, hasOwnFault)
   }
   return { ready: map.ready().then(() => map.entries().forEach((id) => see(writes[id]!))), act }
 }
 
-const confirm = (history: History, map: Numbers, write: Write): void => {
+const confirm = (history: History, map: Numbers, write: Write, hasOwnFault: () => boolean): void => {
   const { writer } = write
   map.replicated().then(
     (peers) => {
       history.trace(writer, `has write ${write.id} confirmed by ${peers} peers`)
+      if (!writer.wasKilled) write.resolvedMs = history.nowMs
       if (peers > 0 && !writer.wasKilled) write.confirmedMs = history.nowMs
     },
     (cause: unknown) => {
       history.count('rejections of replicated()')
-      if (history.nowMs < calmUntilMs(history) && writer.leaveMs === Infinity)
+      if (history.nowMs < calmUntilMs(history) && writer.leaveMs === Infinity && !hasOwnFault())
         history.violate('only a fault fails replicated()', `${describe(write)}: ${String(cause)}`)
     },
   )
 }
 
 /** For each owed write, the snapshot must show its result, or that of a later or a concurrent write. */
-const expectWrites = (
+export const expectWrites = (
   history: History,
   rule: string,
   { reader, entries }: Snapshot,

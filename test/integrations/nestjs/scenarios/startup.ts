@@ -164,7 +164,7 @@ export const readiness = async () => {
   const seed = await startSeed()
   const stateOf = async (app: INestApplicationContext) => {
     const gossip = app.get<GossipService>(GossipService)
-    await gossip.joined() // the start of an application does not wait for the join
+    await app.get<JobsService>(JobsService).ready() // the start of an application waits neither for the join nor for its jobs
     const { name, status } = gossip
     const { isReady } = gossip.members.get(name)!
     await until(() => seed.peers.get(name)?.isReady === isReady)
