@@ -162,7 +162,15 @@ export const diagnosticKinds = table({
     redacted: ({ key }) => `the handler of an event of the entities ${JSON.stringify(key)} has failed`,
   },
   'entities-mixed': { severity: 'error', redacted: false },
-  'entities-backlog': { severity: 'warning', redacted: false },
+  'entities-dead-letter': {
+    severity: 'error',
+    isFromUserCode: true,
+    redacted: ({ key }) => `an event or a timer of the entities ${JSON.stringify(key)} has become a dead letter`,
+  },
+  'entities-backlog': {
+    severity: 'warning',
+    redacted: ({ key }) => `commands of the entities ${JSON.stringify(key)} are refused because of a backlog`,
+  },
   'rate-limit-local': { severity: 'warning', redacted: false },
 
   // Other libraries

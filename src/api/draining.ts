@@ -46,7 +46,11 @@ export class Draining {
   readonly #delays = new Set<LeaveDelay>()
   readonly #awaited = new Set<LeaveDelay>()
   readonly #added = new Subject<LeaveDelay>()
+  readonly #waitBegan = new Subject<number>()
   #noticed: Promise<void> | undefined
+
+  /** Emits the timeout of each wait for work, just before that wait begins. */
+  readonly timeout$ = this.#waitBegan.asObservable()
 
   constructor(
     private readonly driver: Driver,
@@ -90,6 +94,7 @@ export class Draining {
   untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<never> {
     const { scheduler } = this.driver.environment
     const limitMs = Math.min(timeoutMs, maxTimerMs)
+    this.#waitBegan.next(limitMs)
     const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
     const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
     const withHandovers$ = (shared$: Observable<never>): Observable<never> => {

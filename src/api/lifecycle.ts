@@ -73,6 +73,7 @@ export interface NodeParts {
   readonly tracker: StatusTracker
   readonly values: TypedValues
   readonly own: OwnValues
+  readonly draining: Draining
 }
 
 /** The part of `GossipInstance` that puts a node together, starts it and stops it. */
@@ -113,9 +114,9 @@ export abstract class Lifecycle implements GossipLifecycle {
     this.streams = streams
     this.driver = driver
     this.#tracker = tracker
-    this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver) }
-    this.encryption = new Encryption(driver, streams)
     this.#draining = new Draining(driver, tracker.stopped$)
+    this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver), draining: this.#draining }
+    this.encryption = new Encryption(driver, streams)
     this.status$ = this.#tracker.status$
     this.statusDetails$ = this.#tracker.details$
   }

@@ -60,6 +60,7 @@ export const namespaces = (parts: NodeParts, { zone, settings }: Config): Gossip
           .subscribe(subscriber)
         if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
       }),
+    drainTimeout$: parts.draining.timeout$,
     cluster: settings.cluster,
     isZoneSet: zone !== undefined,
     report: (diagnostic) => {

@@ -286,6 +286,12 @@ export interface Namespace extends Pick<
    */
   exchange$(peer: PeerName): Observable<never>
   /**
+   * Emits the timeout in milliseconds whenever `drain` or `leave` begins to wait for running work. Hot, without replay.
+   *
+   * @experimental
+   */
+  readonly drainTimeout$: Observable<number>
+  /**
    * The name of the cluster, from the option `cluster`.
    *
    * @experimental

@@ -5,6 +5,7 @@ import type { Failure } from './runtime/commands.js'
 import type { DurableStorage } from './inspection/entity-status.js'
 import type { Deregistration } from './cluster/registration.js'
 import type { IdsPage } from './cluster/rpcs.js'
+import type { DeadLetterStorage } from './runtime/outbox/dead-letter-storage.js'
 
 /**
  * The part of entities that depends on their durable storage: how a call reaches an owner, and how a change is
@@ -20,9 +21,12 @@ export interface Backend {
   states$(id: string): Observable<string | null>
   /** Each id is in exactly one of these lists. */
   readonly idLists: readonly IdList[]
+  readonly deadLetters: DeadLetterStorage
+  /** For the metrics. It covers only the entities that this process owns or polls. */
+  readonly oldestDue: OldestDue
   /** Why calls fail at present, if the backend knows a cause other than a missing owner. */
   readonly outage?: (Failure & { readonly cause: string }) | undefined
-  /** For a look-up: emits the entity once if this process is one of its holders, and completes. It changes nothing. */
+  /** For inspection: emits the entity once if this process is its owner or backup, and completes. It changes nothing. */
   held$(id: string): Observable<HeldEntity>
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
   work$(): Observable<unknown>
@@ -51,3 +55,11 @@ export interface IdList {
   /** Emits one page of the ids after `afterId`, and completes. It retries until it succeeds. Pass `''` for the first page. */
   ids$(afterId: string): Observable<IdsPage>
 }
+
+/** The earliest due times of a timer and of an event, in Unix ms, or `Infinity`. */
+export interface OldestDue {
+  readonly timerMs: number
+  readonly eventMs: number
+}
+
+export const nothingDue: OldestDue = { timerMs: Infinity, eventMs: Infinity }

@@ -59,16 +59,21 @@ export const createLossyEntities = <S, C extends Commands<S>>(
 
 const open = <S, C, V>(gossip: Gossip, type: string, settings: Settings): Entities<S, C, V> => {
   const node = new EntityNode(gossip, type, settings)
-  const { context, dispatcher, reader, closed$ } = node
+  const { context, dispatcher, reader, deadLetters, closed$ } = node
   const close = (): Promise<void> => {
     node.close()
     return closed$.forEach(() => undefined)
   }
-  const entities: Omit<Entities<unknown, unknown>, 'dispatch'> & Pick<typeof dispatcher, 'dispatch'> = {
+  const entities: Omit<Entities<unknown, Commands<unknown>>, 'dispatch'> & Pick<typeof dispatcher, 'dispatch'> = {
     dispatch: (id, name, input, options) => dispatcher.dispatch(id, name, input, options),
     read: (id) => reader.read(id),
     state$: (id) => reader.state$(id),
     ids: () => reader.ids(),
+    deadLetters: {
+      list: () => deadLetters.list(),
+      retry: (key) => deadLetters.retry(key),
+      discard: (key) => deadLetters.discard(key),
+    },
     owner: (id) => {
       checkId(id, 'the look-up of the owner')
       const owner = ownerIn(context.placement.replicaSetOf(shardOf(id)))

@@ -31,12 +31,21 @@ import { Reports } from './reports.js'
 import type { Settings } from './settings.js'
 import { answerWithinMsOf, Database } from './database/database.js'
 import { DatabaseBackend } from './database/database-backend.js'
+import { DeadLetterQueue } from './client/dead-letter-queue.js'
+import { HandlerLifecycle } from './handler-lifecycle.js'
+import { EffectCounter } from './runtime/outbox/effect-counter.js'
+import { OutboxRelay } from './runtime/outbox/outbox-relay.js'
+import { isolationOf } from './runtime/quarantine.js'
+import { TimerGuard } from './runtime/timers/timer-guard.js'
+import type { RuntimeContext } from './runtime/context.js'
 
 /** Assembles the components of one entity type on one node, and ties their lifecycle to that node. */
 export class EntityNode {
   readonly context: EntitiesContext
   readonly dispatcher: Dispatcher
   readonly reader: Reader
+  readonly deadLetters: DeadLetterQueue
+  readonly #handlers: HandlerLifecycle
   readonly #backend: Backend
   readonly #keys: Namespace
   /** Unsubscribed when the entities close. */
@@ -54,13 +63,19 @@ export class EntityNode {
     settings: Settings,
   ) {
     this.#keys = gossip.namespace('entities')
-    this.context = contextOf(gossip, this.#keys, type, settings)
+    this.context = contextOf(gossip, this.#keys, type, settings, {
+      dispatch: (id, name, input, options) => this.dispatcher.dispatch(id, name, input, options),
+      send$: (id, command) => this.dispatcher.send$(id, command),
+      addDeadLetter$: (id, event, abandonment) => this.deadLetters.add$(id, event, abandonment),
+    })
     this.#backend =
       settings.store === undefined
         ? new ReplicatedBackend(gossip, this.#keys, type, this.context)
         : new DatabaseBackend(new Database(gossip, settings.store, type, settings.timeoutMs), this.context)
     this.dispatcher = new Dispatcher(this.#backend, counterOf(gossip, type, settings), this.context)
     this.reader = new Reader(this.#backend, this.context, this.closed$)
+    this.deadLetters = new DeadLetterQueue(this.#backend.deadLetters, this.context, this.closed$)
+    this.#handlers = new HandlerLifecycle(gossip, this.#keys, this.context)
     this.#start()
   }
 
@@ -91,6 +106,7 @@ export class EntityNode {
     if (this.#subscriptions.closed) return
     const { placement, timeoutMs, scheduler } = this.context
     const handover$ = this.#handover$().pipe(takeUntil(timer(timeoutMs, scheduler)))
+    this.#handlers.beginClosing()
     this.#subscriptions.add(placement.publishClosing$().subscribe())
     this.#subscriptions.add(handover$.subscribe({ complete: () => this.#end() }))
   }
@@ -105,6 +121,8 @@ export class EntityNode {
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
+    if (!context.isLossy) this.#registerEffects()
+    this.#subscriptions.add(this.#handlers.work$().subscribe())
     this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#end() }))
@@ -131,13 +149,26 @@ export class EntityNode {
     )
   }
 
-  /** Completes when no entity needs this process, and all its commands have their results. */
+  #registerEffects(): void {
+    const { relay, clock, effectCounter } = this.context
+    const { effects, effectCounters } = registryOf(this.gossip)
+    const ageOf = (dueMs: number): number => Math.max(0, clock().wallMs - dueMs)
+    const oldestAges = () => {
+      const { eventMs, timerMs } = this.#backend.oldestDue
+      return { eventMs: ageOf(Math.min(eventMs, relay.oldestDueMs)), timerMs: ageOf(timerMs) }
+    }
+    effectCounters.set(this.type, effectCounter)
+    effects.set(this.type, { deadLetters: this.deadLetters, oldestAges })
+    this.#subscriptions.add(() => effects.delete(this.type))
+  }
+
+  /** Completes when no entity needs this process, its handlers have ended, and all its commands have their results. */
   #handover$(): Observable<unknown> {
-    const { scheduler } = this.context
-    return merge(this.#backend.changed$, this.dispatcher.becameIdle$).pipe(
+    const { scheduler, relay } = this.context
+    return merge(this.#backend.changed$, this.dispatcher.becameIdle$, relay.changed$).pipe(
       startWith(undefined),
       auditTime(0, scheduler),
-      first(() => this.dispatcher.isIdle && this.#backend.hasHandedOver),
+      first(() => relay.isIdle && this.dispatcher.isIdle && this.#backend.hasHandedOver),
       tap(() => this.#retire()),
     )
   }
@@ -152,8 +183,10 @@ export class EntityNode {
   }
 
   #end(): void {
-    const { messages } = this.context
+    const { messages, relay, timerGuard } = this.context
     this.#subscriptions.unsubscribe()
+    relay.close()
+    timerGuard.close()
     this.#retire()
     this.#backend.end()
     this.dispatcher.close()
@@ -163,7 +196,13 @@ export class EntityNode {
   }
 }
 
-const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Settings): EntitiesContext => {
+const contextOf = (
+  gossip: Gossip,
+  keys: Namespace,
+  type: string,
+  settings: Settings,
+  calls: Pick<RuntimeContext, 'dispatch' | 'send$' | 'addDeadLetter$'>,
+): EntitiesContext => {
   const { scheduler, clock, random } = keys
   const placement = new Placement(gossip, keys, type, settings)
   const report: Namespace['report'] = (problem) => {
@@ -173,7 +212,11 @@ const contextOf = (gossip: Gossip, keys: Namespace, type: string, settings: Sett
   const messages = new TypeMessages(gossip, type, (peer, name) => reports.noteUnreadableRpc(peer, name))
   const rpcTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
   const rpcs = new RpcBatcher(messages, scheduler, () => placement.self, rpcTimeoutMs)
-  return { ...settings, scheduler, clock, random, messages, placement, rpcs, reports, newKey: uniqueKeys() }
+  const effectCounter = registryOf(gossip).effectCounters.get(type) ?? new EffectCounter()
+  effectCounter.expect([...settings.handlers.keys(), ...settings.timers.keys()])
+  const services = { messages, placement, rpcs, reports, effectCounter, isolation: isolationOf(gossip) }
+  const runtime = { ...settings, ...services, ...calls, type, scheduler, clock, random, newKey: uniqueKeys() }
+  return { ...runtime, relay: new OutboxRelay(runtime), timerGuard: new TimerGuard(runtime) }
 }
 
 /** The metrics show the commands of the application, and not those of a rate limit. */

@@ -22,3 +22,5 @@ export type {
   EventOf,
   Outcome,
 } from './types.js'
+export type { DeadLetter, DeadLetters } from './dead-letter-types.js'
+export type { RetryOptions } from '../lib/retry.js'

@@ -8,9 +8,11 @@ import {
   aText,
   checkOptions,
   checkValue,
+  maxTimerMs,
   numberIn,
   type Rule,
   where,
+  wholeNumberIn,
 } from '../lib/arguments.js'
 import type { Awaitable } from '../lib/awaited.js'
 import { reasonOf, show } from '../lib/show.js'
@@ -18,6 +20,7 @@ import { toJsonString } from './runtime/json-string.js'
 import { aStore, type Store } from '../storage/store.js'
 import { isReplicatedMemory, replicatedMemory } from './replicated-memory.js'
 import type { Commands, BaseEntitiesOptions, EntityEvent, EventContext } from './types.js'
+import { type RetryPolicy, retryPolicyOf } from '../lib/retry.js'
 
 export type AnyOptions = BaseEntitiesOptions<unknown>
 
@@ -30,6 +33,9 @@ export interface Settings {
   readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
   readonly timers: ReadonlyMap<string, Timer>
   readonly handlers: ReadonlyMap<string, Handler>
+  readonly handlerConcurrency: number
+  readonly handlerTimeoutMs: number
+  readonly retry: RetryPolicy
   readonly migrate: AnyOptions['migrate']
   /** `undefined` selects the replicated backend. */
   readonly store: Store | undefined
@@ -60,6 +66,9 @@ export const settingsOf = (options: AnyOptions): Settings => {
     commands: anything,
     timers: anObject,
     onEvent: anObject,
+    handlerConcurrency: wholeNumberIn(1),
+    handlerTimeoutMs: numberIn(1, maxTimerMs),
+    retry: anObject,
     migrate: aFunction,
     schema: anObject,
     store: anything,
@@ -84,6 +93,9 @@ export const settingsOf = (options: AnyOptions): Settings => {
     commands: new Map([...functions].map(([name, run]) => [name, { run, codec: codecOf(schemas.get(name)) }])),
     timers,
     handlers: tableOf<Handler>('onEvent', options.onEvent, aFunction),
+    handlerConcurrency: options.handlerConcurrency ?? 32,
+    handlerTimeoutMs: options.handlerTimeoutMs ?? 20_000,
+    retry: retryPolicyOf(options.retry),
     migrate: options.migrate,
     store,
     role: options.role,

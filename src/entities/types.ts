@@ -4,10 +4,12 @@ import type { PeerName } from '../index.js'
 import type { Awaitable } from '../lib/awaited.js'
 import type { Store } from '../storage/store.js'
 import type { ReplicatedMemory } from './replicated-memory.js'
+import type { RetryOptions } from '../lib/retry.js'
+import type { DeadLetters } from './dead-letter-types.js'
 
 /** A side effect that a command requests, as JSON. It is committed to the entity's outbox. `kind` selects its handler. */
 export interface EntityEvent {
-  /** Any string. The type names the empty string so that TypeScript infers a literal type for each kind. */
+  /** 1 to 200 characters. The type names the empty string so that TypeScript infers a literal type for each kind. */
   readonly kind: '' | (string & {})
 }
 
@@ -33,11 +35,22 @@ export interface CommandContext {
   readonly nowMs: number
 }
 
-/** The second argument of the handler of an event. */
-export interface EventContext {
+/** The second argument of an event handler, for entities with the commands `C` and the schema `V`. */
+export interface EventContext<C = Commands<unknown>, V = NoSchema> {
+  /** The id of the entity that has emitted the event. */
   readonly id: string
-  /** Is the same in each delivery of this event, and differs for all others. Use it to recognize a repetition. */
+  /** Is the same in each attempt of this event, and differs for all other events. Pass it on as an idempotency key. */
   readonly key: string
+  /** Rises with each event of the entity, with gaps. A receiver can use it to ignore an event that arrives late. */
+  readonly sequence: number
+  /** 1, plus the attempts that have failed. An attempt that a crash has cut off is repeated with the same number. */
+  readonly attempt: number
+  /** Whether a failure of this attempt makes the event a dead letter. */
+  readonly isLastAttempt: boolean
+  /** Aborts after `handlerTimeoutMs`, or when the node stops before the handler has ended. */
+  readonly signal: AbortSignal
+  /** The `dispatch` of these entities. It also works while the node is draining. */
+  readonly dispatch: Dispatch<C, V>
 }
 
 /**
@@ -97,12 +110,12 @@ type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
 export type EventOf<C> = Extract<PartOf<OutcomeOf<C[keyof C]>, 'events'>, readonly EntityEvent[]>[number]
 
 /** A handler for each kind of event. Further ones are allowed, because a handler should ship one release before its events. */
-export type EventHandlers<E extends EntityEvent> = {
+export type EventHandlers<E extends EntityEvent, C = Commands<unknown>, V = NoSchema> = {
   readonly [Kind in Exclude<E['kind'], ''>]: (
     event: Extract<E, { kind: Kind }>,
-    context: EventContext,
+    context: EventContext<C, V>,
   ) => Awaitable<unknown>
-} & { readonly [kind: string]: (event: never, context: EventContext) => Awaitable<unknown> }
+} & { readonly [kind: string]: (event: never, context: EventContext<C, V>) => Awaitable<unknown> }
 
 /** For a command without an input: when it runs by itself, as a `Date` or Unix ms. `null` or `undefined` mean never. */
 type Timers<S, C> = {
@@ -126,13 +139,23 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
    */
   readonly timers?: NoInfer<Timers<S, C>> | undefined
   /**
-   * Each event reaches the handler of its kind at least once, after its command is committed. The events of an entity start in their
-   * order, each after the one before has succeeded. A handler that fails or outlasts `timeoutMs` is reported and called again.
+   * The handlers of the events, by kind. A handler starts after its command is committed, on a ready process. The
+   * events of an entity run one at a time, in their order. Without a fault, each runs once, also in a deploy. A
+   * failure, a timeout, a crash, a pause, a partition or an outage of the store repeats it with the same `key`.
    *
-   * A handler may return a value, a promise, an Observable that completes, or a promise of one. It may dispatch commands, also to its
-   * own entity.
+   * A handler may return a value, a promise, an Observable that completes, or a promise of one. If it fails, it is
+   * retried. If it throws a `Refusal`, the event becomes a dead letter at once, and later events go on.
    */
-  readonly onEvent?: EventHandlers<EventOf<C>> | undefined
+  readonly onEvent?: EventHandlers<EventOf<C>, NoInfer<C>, NoInfer<V>> | undefined
+  /** How many handlers of each kind of event may run at a time in one process. Default `32`. */
+  readonly handlerConcurrency?: number | undefined
+  /**
+   * How long a handler may run before its signal aborts and its Observable is unsubscribed. A promise gets the same time
+   * again to settle, and its late success counts. Keep it below the timeout of `leave`. Default `20_000`.
+   */
+  readonly handlerTimeoutMs?: number | undefined
+  /** How a failed handler is retried before its event becomes a dead letter. By default, the retries last about a day. */
+  readonly retry?: RetryOptions | undefined
   /**
    * Turns a state of any release into one of this release, before a command, a timer or a reader sees it. It also gets its own results
    * and the states of newer releases, so it must be pure and keep unknown fields. It causes no write.
@@ -163,7 +186,7 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
    * default, entities stay.
    */
   readonly idleMs?: number | undefined
-  /** How long `dispatch`, `read`, a page of `ids` and the handler of an event may take, at most 5 minutes. Default `30_000`. */
+  /** How long `dispatch`, `read` and a page of `ids` may take, at most 5 minutes. Default `30_000`. */
   readonly timeoutMs?: number | undefined
   /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
   readonly showStates?: boolean | undefined
@@ -210,6 +233,8 @@ export interface Entities<S, C, V = NoSchema> extends AsyncDisposable {
    * @example for await (const id of games.ids()) console.log(await games.read(id))
    */
   ids(): AsyncIterable<string>
+  /** The events that were given up, and the timers that are quarantined. */
+  readonly deadLetters: DeadLetters<EventOf<C>>
   /** The node to which this node sends the commands for an entity. `undefined` while it knows none that can host entities. Throws for an invalid id. */
   owner(id: string): PeerName | undefined
   /** Resolves when the node has joined, and its peers know that it has these entities. Rejects with a `LifecycleError` if it stops before. */

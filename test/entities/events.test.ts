@@ -40,7 +40,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
   test('a handler that throws or hangs is reported and called again with the same key, and blocks no other entity', async () => {
     const attempts = [() => Promise.reject(new Error('no mail')), () => NEVER]
     const handle = (text: string) => (text === 'first' ? attempts.shift()?.() : undefined)
-    const { games, calls, texts } = gamesWith(handle, { timeoutMs: 1000 })
+    const { games, calls, texts } = gamesWith(handle, { handlerTimeoutMs: 1000 })
     await games.settle(games.latest.dispatch('x', 'announce', ['first', 'second']))
     await games.settle(games.latest.dispatch('y', 'announce', ['other']))
     await games.cluster.advanceByAsync(4500)
@@ -65,7 +65,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
     expect([calls, await games.logOf('x')]).toEqual([[first], undefined])
   })
 
-  test('an owner that is cut off delivers no event of a command that it cannot confirm', async () => {
+  test('an owner that is cut off delivers no event of a command that it cannot commit', async () => {
     const { games, texts } = gamesWith(() => undefined, { timeoutMs: 1000 })
     const owner = games.hostOfOwner('x')
     games.cluster.network.partition(
@@ -74,7 +74,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
     )
     const outcome = await games.settle(games.on(owner).dispatch('x', 'announce', ['won']))
     await games.cluster.advanceByAsync(100)
-    // With a store, the owner needs no peer to confirm.
+    // With a store, the owner needs no peer to commit.
     expect(texts()).toEqual(outcome instanceof Error ? [] : ['won'])
   })
 
@@ -83,7 +83,7 @@ describe.each(backends)('the events of entities $backend', ({ optionsOf }) => {
       throw new Error('cannot stop')
     })
     const results = [hostile$]
-    const { games, texts } = gamesWith(() => results.shift(), { timeoutMs: 1000 })
+    const { games, texts } = gamesWith(() => results.shift(), { handlerTimeoutMs: 1000 })
     await games.settle(games.latest.dispatch('x', 'announce', ['won']))
     await games.cluster.advanceByAsync(10)
     games.cluster.leave(games.hostOfOwner('x'))

@@ -1,4 +1,4 @@
-import { throwError } from 'rxjs'
+import { Subject, throwError } from 'rxjs'
 import { EntityNode } from '../../src/entities/entity-node.js'
 import { type Commands, Refusal } from '../../src/entities/index.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'
@@ -112,19 +112,20 @@ describe('the traffic of entities', () => {
 
   test('with a backup has the golden examples, and no other topic or RPC', async () => {
     const traffic = new EntityTraffic()
-    let canDeliver = false
-    const news = (): Promise<void> => (canDeliver ? Promise.resolve() : Promise.reject(new Error('not yet')))
+    const handled = new Subject<void>()
+    const news = () => handled
     const games = new Games({ ...release, onEvent: { news } }, ['a'])
     await play(games, [['open']])
     games.start('b')
     await games.cluster.advanceByAsync(2000)
-    canDeliver = true
+    handled.complete()
     await games.cluster.advanceByAsync(5000)
     dropLearnRpcs()
     games.start('c')
     await games.settle(games.on('c').dispatch(id, 'finish'))
     await games.cluster.advanceByAsync(5000)
     await play(games, [['open']])
+    await games.cluster.advanceByAsync(2000)
     await useEntity(games)
     expectExamples(traffic, 'with a backup')
   })

@@ -18,7 +18,7 @@ test('entities deliver the event of a golden row, and fire its timer', async () 
   expect(news.mock.calls).toEqual([
     [
       { kind: 'news', text: 'won' },
-      { id: '17', key: '5d1c0a7e9b3f2468-1' },
+      expect.objectContaining({ id: '17', key: '5d1c0a7e9b3f2468-1', sequence: 1767225602006000, attempt: 3 }),
     ],
   ])
   expect(games.storedLogOf('17')).toEqual(['ada', 'finished'])

@@ -17,6 +17,8 @@ const fixedNumbers: Readonly<Record<string, number>> = {
   epoch: 1_700_000_000_000,
   atMs: 1_700_000_000_000,
   branch: 7,
+  sequence: 1_700_000_000_000_000,
+  lastSequence: 1_700_000_000_000_000,
   changedAgoMs: 20,
   usedAgoMs: 20,
   forMs: 20,
@@ -29,7 +31,10 @@ const fixed = (key: string, value: unknown): unknown => {
   if (typeof value === 'number')
     return key === 'number' && value > 1000 ? 1_700_000_000_000_000 : (fixedNumbers[key] ?? value)
   if (typeof value !== 'string') return value
-  return value.replace(/^[\da-f]+ (?=\w:7000$)/, '9f2c41d07be3 ').replace(/^[\da-f]{16}-\d+$/, '5be1a2c4d6f80319-1')
+  return value
+    .replace(/^[\da-f]+ (?=\w:7000$)/, '9f2c41d07be3 ')
+    .replace(/[\da-f]{16}-\d+/, '5be1a2c4d6f80319-1')
+    .replace(/(?<="doneUpTo":)\d+/, '1700000000000000')
 }
 
 /** The JSON of a value, with fixed values in the place of random ids and of times. */

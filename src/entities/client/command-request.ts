@@ -5,7 +5,7 @@ import { show } from '../../lib/show.js'
 import type { EntityError } from '../errors.js'
 import { checkId, encodeCall, errorOf, type Failure, invalidInput } from '../runtime/commands.js'
 import { toJsonString } from '../runtime/json-string.js'
-import { isInCrowdedHandler } from '../runtime/outbox.js'
+import { isInCrowdedHandler } from '../runtime/outbox/attempt.js'
 import { aTimeout, type Settings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
 

@@ -1,14 +1,15 @@
-import { fromEvent, map, merge, NEVER, type Observable, share, Subject, type Subscription, timer } from 'rxjs'
+import { fromEvent, map, merge, NEVER, Observable, observeOn, share, Subject, type Subscription, timer } from 'rxjs'
 import { paced } from '../../core/lib/operators.js'
 import type { Backend } from '../backend.js'
 import type { EntitiesContext } from '../context.js'
 import { EntityError, Refusal } from '../errors.js'
-import type { Result } from '../runtime/commands.js'
+import type { Failure, Result } from '../runtime/commands.js'
 import type { DispatchOptions } from '../types.js'
 import type { CommandCounter, CommandResult } from './command-counter.js'
 import type { CommandQueue, PendingCommand } from './command-queue.js'
 import { commandError, type CommandRequest, encodeRequest } from './command-request.js'
 import { aborted, closed, type LocalFailure, overloaded, unavailable } from './failures.js'
+import { encodeSystemCall, type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
 
 /** The memory limit for the pending commands of one entity type, in characters. */
 const defaultMaxPendingLength = 256 * 1024 * 1024
@@ -73,6 +74,27 @@ export class Dispatcher {
       const command: DispatchedCommand = { id, name, json, queue, startMs, timeoutMs, settle, mayHaveRun: false }
       this.#add(command, options?.signal)
     })
+  }
+
+  /** Sends a command of the library. It is not counted, and its senders apply their own backpressure. */
+  send$(id: string, systemCommand: SystemCommand): Observable<unknown> {
+    return new Observable((subscriber) => {
+      const { scheduler, timeoutMs } = this.context
+      const name = systemCommandName
+      const fail = (failure: Failure): void => subscriber.error(commandError(failure, { id, name, options: undefined }))
+      if (this.#sharedTimer.closed) return fail(closed)
+      const settle = (result: Result): void => {
+        this.#remove(command)
+        if ('code' in result) return fail(result)
+        subscriber.next('reply' in result ? result.reply : undefined)
+        subscriber.complete()
+      }
+      const json = encodeSystemCall(id, systemCommand)
+      const queue = this.backend.commandQueueOf(id)
+      const command = { id, name, json, queue, startMs: scheduler.now(), timeoutMs, settle, mayHaveRun: false }
+      this.#add(command, undefined)
+      // A subscriber may send the next command, which must not re-enter a queue that is handing out results.
+    }).pipe(observeOn(this.context.scheduler))
   }
 
   close(): void {

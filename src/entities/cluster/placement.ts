@@ -36,6 +36,8 @@ import {
   ownerIn,
   type Process,
   shardCount,
+  shardOf,
+  replicasIn,
   type ReplicaSet,
 } from './replica-set.js'
 import type { Settings } from '../settings.js'
@@ -56,6 +58,8 @@ export class Placement {
   live: readonly Process[] = []
   /** The live processes from which the replica sets are chosen. */
   candidates: readonly Process[] = []
+  /** The two candidates that poll a database for due rows. They are the same for all types, which share one query. */
+  pollers: readonly Process[] = []
   /** The members that may hold shards and have failed, and the peers that this node has not heard from yet. */
   missing: readonly PeerName[] = []
   /** Whether this process is among the live ones. */
@@ -115,6 +119,10 @@ export class Placement {
   mayKnow(shard: number, promisedVoters: ReadonlySet<PeerName>): readonly PeerName[] {
     const live = this.live.map(nameOf).filter((name) => this.#olderMembers.has(name) || promisedVoters.has(name))
     return [...new Set([...live, ...this.missing, ...this.#history.goneWith(shard)])]
+  }
+
+  isOwnerOf(id: string): boolean {
+    return ownerIn(this.replicaSetOf(shardOf(id))) === this.self
   }
 
   replicaSetOf(shard: number): ReplicaSet {
@@ -267,6 +275,9 @@ export class Placement {
     this.#ready = ready
     this.changedMs = this.keys.clock().wallMs
     this.candidates = processes
+    this.pollers = replicasIn(
+      replicaSetAmong([...candidates].sort((a, b) => (nameOf(a.process) < nameOf(b.process) ? -1 : 1))),
+    )
     this.lacksZones = this.keys.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
     const byName = new Map(candidates.map((candidate) => [nameOf(candidate.process), candidate]))
     const names = [...byName.keys()]

@@ -17,11 +17,9 @@ export interface CacheEntry {
   suspectIn: 'load' | 'save' | undefined
   /** Whether the entity has had a command. Only commands profit from the cache, because each read checks the store. */
   hasHadCommand: boolean
-  /** The key of the last event that this process has delivered, until the row has lost that event. */
-  deliveredKey: string | undefined
   /** The last committed state, which all subscribers have. */
   publishedState: string | null
-  /** When a turn was last asked for, or an event was delivered, by the scheduler. */
+  /** When the last request arrived, in the time of the scheduler. */
   usedMs: number
 }
 
@@ -32,7 +30,6 @@ export const newCacheEntry = (id: string): CacheEntry => ({
   requests: [],
   suspectIn: undefined,
   hasHadCommand: false,
-  deliveredKey: undefined,
   publishedState: null,
   usedMs: 0,
 })
@@ -57,4 +54,4 @@ export const failRequest = (request: TurnRequest, failure: StoreFailure): void =
 
 export type TurnResponse = SubmitResponse | ReadResponse
 
-export type ReadResponse = { readonly kind: 'read'; readonly wasDue: boolean } | StoreFailure
+export type ReadResponse = { readonly kind: 'read' } | StoreFailure

@@ -8,6 +8,7 @@ import { heldInStore$ } from './held.js'
 import { Poller } from './poller.js'
 import { Server } from './server.js'
 import { StoreCaller } from './store-caller.js'
+import { DeadLetterRows } from './dead-letter-rows.js'
 
 /**
  * The backend that commits each change to a database. Compare-and-set on the version of a row serializes concurrent
@@ -18,6 +19,7 @@ export class DatabaseBackend implements Backend {
   readonly deregistration = { sharedShards: [] }
   readonly changed$: Observable<unknown>
   readonly idLists: readonly IdList[]
+  readonly deadLetters: DeadLetterRows
   readonly #database: Database
   readonly #server: Server
   readonly #caller: StoreCaller
@@ -32,14 +34,19 @@ export class DatabaseBackend implements Backend {
     this.#database = database
     this.#server = new Server(database, context)
     this.#caller = new StoreCaller(database, context)
-    this.#poller = new Poller(database, this.#caller, context)
+    this.#poller = new Poller(this.#caller, context)
     this.changed$ = this.#server.changed$
+    this.deadLetters = new DeadLetterRows(database.client, context)
     this.idLists = [this.#caller]
   }
 
   /** The store has all committed data, so this process only has to finish its turns. */
   get hasHandedOver(): boolean {
     return this.#server.isIdle
+  }
+
+  get oldestDue(): Backend['oldestDue'] {
+    return this.#poller.oldestDue
   }
 
   get outage(): Backend['outage'] {
@@ -64,7 +71,7 @@ export class DatabaseBackend implements Backend {
   }
 
   work$(): Observable<unknown> {
-    return merge(this.#server.work$(), this.#poller.work$())
+    return merge(this.#server.work$(), this.#database.poll$(this.#poller))
   }
 
   retire(): void {

@@ -3,7 +3,8 @@ import type { Gossip } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { LoadedRows } from '../../storage/guarded-store.js'
 import { StoreClient, type StoreReply } from '../../storage/store-client.js'
-import type { DueRow, Store, StoreWrite } from '../../storage/store.js'
+import type { Store, StoreWrite } from '../../storage/store.js'
+import { type PolledType, type SharedPoll, sharedPollOf } from './shared-poll.js'
 
 /** The most rows or ids in one call of the store. */
 export const pageSize = 500
@@ -26,6 +27,7 @@ export class Database {
   readonly client: StoreClient
   /** How long a call may take. */
   readonly timeoutMs: number
+  readonly #poll: SharedPoll
 
   constructor(
     gossip: Gossip,
@@ -33,6 +35,7 @@ export class Database {
     private readonly type: string,
     commandTimeoutMs: number,
   ) {
+    this.#poll = sharedPollOf(gossip, store)
     this.timeoutMs = callTimeoutMsOf(commandTimeoutMs)
     this.client = new StoreClient(gossip, store, {
       subject: `the entities ${show(type)}`,
@@ -49,8 +52,9 @@ export class Database {
     return this.client.save$(this.type, writes)
   }
 
-  due$(nowMs: number, limit: number): Observable<StoreReply<readonly DueRow[]>> {
-    return this.client.due$([this.type], nowMs, limit)
+  /** Passes the due rows to the poller while it has a subscriber. */
+  poll$(poller: PolledType): Observable<never> {
+    return this.#poll.join$({ type: this.type, poller, client: this.client })
   }
 
   list$(afterId: string): Observable<StoreReply<ReadonlySet<string>>> {

@@ -1,99 +1,100 @@
-import {
-  defer,
-  filter,
-  merge,
-  mergeMap,
-  type Observable,
-  of,
-  race,
-  repeat,
-  Subject,
-  switchMap,
-  take,
-  tap,
-  timer,
-} from 'rxjs'
-import { perform } from '../../core/lib/operators.js'
-import type { EntitiesContext } from '../context.js'
+import { count, from, map, mergeMap, type Observable, of, switchMap, tap } from 'rxjs'
+import type { DueRow } from '../../storage/store.js'
+import { nothingDue, type OldestDue } from '../backend.js'
+import { ownerIn, shardOf } from '../cluster/replica-set.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
-import { replicasIn, ownerIn, shardOf } from '../cluster/replica-set.js'
-import { type Database, pageSize } from './database.js'
+import type { EntitiesContext } from '../context.js'
+import { pageSize } from './database.js'
+import { isClaimQueue } from './row.js'
+import { type WakeOutcome, wakeRpc } from './rpcs.js'
+import type { PolledType } from './shared-poll.js'
 import type { StoreCaller } from './store-caller.js'
-import { wakeRpc } from './rpcs.js'
 
-const pollMs = 1000
-/** A row that a wake has not helped is left out for this long. */
-const restMs = 5000
-const maxLeftOut = 10_000
+/** How long a row is not woken again. */
+const skipMs = { queued: 1000, stuck: 5000 }
+const maxExtraRows = 10_000
+
+interface Skip {
+  /** A time of the scheduler. It is `Infinity` while the wake is in flight. */
+  readonly untilMs: number
+  readonly isQueued: boolean
+}
 
 /**
- * Asks the store for the rows that are due, and wakes their owners. That finds the timers and events of which no process knows, after a
- * move or a restart. Two processes poll, because one may be cut off from the store.
+ * Wakes the owners of the due rows of one entity type. That finds the timers and events that no process has in memory,
+ * after a move, after a restart, or in a backlog.
  */
-export class Poller {
-  /**
-   * Until when each row is left out, by the scheduler: during its wake, and for a while after one that has failed. A poll asks for that
-   * many more rows, so those that stay due do not hide the others.
-   */
-  readonly #leftOut = new Map<string, number>()
-  readonly #found = new Subject<string>()
-  readonly #answered = new Subject<string>()
+export class Poller implements PolledType {
+  readonly #skipped = new Map<string, Skip>()
+  #oldestDue = nothingDue
 
   constructor(
-    private readonly database: Database,
-    private readonly caller: StoreCaller,
+    private readonly caller: Pick<StoreCaller, 'substituteFor'>,
     private readonly context: EntitiesContext,
   ) {}
 
-  work$(): Observable<unknown> {
-    const { placement, scheduler } = this.context
-    const pause$ = timer(pollMs, scheduler)
-    const isPoller = (): boolean => replicasIn(placement.replicaSetOf(0)).includes(placement.self)
-    const polls$ = defer(() => (isPoller() ? this.#poll$(pause$) : pause$)).pipe(repeat())
-    return merge(this.#found.pipe(mergeMap((id) => this.#wake$(id))), polls$)
+  /** Two processes poll, because one may be cut off from the store. */
+  get isActive(): boolean {
+    const { pollers, self } = this.context.placement
+    return pollers.includes(self)
   }
 
-  /** Completes when the next poll is due. After a full page, that is as soon as its rows have had their turns. */
-  #poll$(pause$: Observable<unknown>): Observable<unknown> {
-    const { clock, scheduler } = this.context
-    for (const [id, untilMs] of this.#leftOut) if (untilMs <= scheduler.now()) this.#leftOut.delete(id)
-    const limit = pageSize + Math.min(maxLeftOut, this.#leftOut.size)
-    return this.database.due$(Math.floor(clock().wallMs), limit).pipe(
-      switchMap((reply) => {
-        const due = reply.kind === 'value' ? reply.value.map(({ id }) => id) : []
-        const ids = due.filter((id) => !this.#leftOut.has(id)).slice(0, pageSize)
-        for (const id of ids) this.#found.next(id)
-        return ids.length === pageSize ? race(this.#whenAnswered$(ids), pause$) : pause$
-      }),
+  /** As of the last poll. */
+  get oldestDue(): OldestDue {
+    return this.isActive ? this.#oldestDue : nothingDue
+  }
+
+  /** Stuck rows must not hide the rows behind them. Queued rows may, because their owners have no room anyway. */
+  get limit(): number {
+    const stuck = [...this.#skipped.values()].filter(({ isQueued }) => !isQueued)
+    return pageSize + Math.min(maxExtraRows, stuck.length)
+  }
+
+  wake$(rows: readonly DueRow[]): Observable<boolean> {
+    const nowMs = this.context.scheduler.now()
+    for (const [key, { untilMs }] of this.#skipped) if (untilMs <= nowMs) this.#skipped.delete(key)
+    this.#oldestDue = {
+      timerMs: rows.find(({ eventKind }) => eventKind === null)?.dueMs ?? Infinity,
+      eventMs: rows.find(({ eventKind }) => eventKind !== null && !isClaimQueue(eventKind))?.dueMs ?? Infinity,
+    }
+    const pages = new Map<DueRow['eventKind'], DueRow[]>()
+    for (const row of rows) {
+      const page = pages.get(row.eventKind) ?? []
+      if (page.length < pageSize && !this.#skipped.has(keyOf(row))) page.push(row)
+      pages.set(row.eventKind, page)
+    }
+    return from(pages.values()).pipe(mergeMap((page) => this.#wakePage$(page)))
+  }
+
+  #wakePage$(page: readonly DueRow[]): Observable<boolean> {
+    return from(page).pipe(
+      mergeMap((row) => this.#wakeRow$(row)),
+      count((outcome) => outcome !== 'queued'),
+      map((passed) => passed === pageSize),
     )
   }
 
-  #whenAnswered$(ids: readonly string[]): Observable<unknown> {
-    const waiting = new Set(ids)
-    return this.#answered.pipe(
-      tap((id) => waiting.delete(id)),
-      filter(() => waiting.size === 0),
-      take(1),
-    )
-  }
-
-  #wake$(id: string): Observable<never> {
+  #wakeRow$(row: DueRow): Observable<WakeOutcome> {
     const { placement, rpcs, scheduler } = this.context
+    const { id, eventKind } = row
     const owner = ownerIn(placement.replicaSetOf(shardOf(id))) ?? placement.self
     // If the owner is gone, a timer of this row may have crashed it.
     const orSubstitute$ = (answer: AnswerTo<typeof wakeRpc>) =>
       answer.kind === 'done' || answer.kind === 'gone'
         ? of(answer)
-        : rpcs.ask$(this.caller.substituteFor(owner, id), wakeRpc, id)
-    this.#leftOut.set(id, Infinity)
-    return rpcs.ask$(owner, wakeRpc, id).pipe(
+        : rpcs.ask$(this.caller.substituteFor(owner, id), wakeRpc, { id, eventKind })
+    this.#skipped.set(keyOf(row), { untilMs: Infinity, isQueued: false })
+    return rpcs.ask$(owner, wakeRpc, { id, eventKind }).pipe(
       switchMap(orSubstitute$),
-      perform((answer) => {
-        // A row that was not due by the owner's clock would come again at once.
-        if (answer.kind === 'done' && answer.response.wasDue) this.#leftOut.delete(id)
-        else this.#leftOut.set(id, scheduler.now() + restMs)
-        this.#answered.next(id)
+      map((answer) => (answer.kind === 'done' ? answer.response : 'stuck')),
+      tap((outcome) => {
+        if (outcome === 'served') this.#skipped.delete(keyOf(row))
+        else
+          this.#skipped.set(keyOf(row), { untilMs: scheduler.now() + skipMs[outcome], isQueued: outcome === 'queued' })
       }),
     )
   }
 }
+
+/** A row with a new due time is new work, so it is not skipped. */
+const keyOf = ({ id, eventKind, dueMs }: DueRow): string => JSON.stringify([id, eventKind, dueMs])

@@ -3,6 +3,7 @@ import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
 import { absent, decodeRecord, encodedRecord, encodeRecord, type EntityRecord } from '../runtime/record.js'
 import type { StoreRow } from '../../storage/store.js'
+import { firstEventMs } from '../runtime/outbox/events.js'
 
 export const rowFormat = new Format('entity-row', 1)
 
@@ -60,7 +61,22 @@ export const encodeRow = (id: string, { version, dueMs, record, watermark, dedup
     ...encodeRecord(record),
     state: undefined, // It has a column of its own.
   }
-  return { id, version, state: record.state, dueMs, eventKind: null, eventDueMs: null, meta: JSON.stringify(fields) }
+  return { id, version, state: record.state, dueMs, ...eventQueueOf(record), meta: JSON.stringify(fields) }
+}
+
+/** From this age of a claim on, polls make the owner check that the runner still exists. */
+const checkClaimAfterMs = 5000
+const claimQueuePrefix = 'grapevine-rx:claimed by '
+
+export const isClaimQueue = (eventKind: string): boolean => eventKind.startsWith(claimQueuePrefix)
+
+/** Each runner's rows have a queue of their own. So they can stay due without hiding other rows, and need no renewal. */
+const eventQueueOf = (record: EntityRecord): Pick<StoreRow, 'eventKind' | 'eventDueMs'> => {
+  const [event] = record.events
+  const { claim } = record.delivery
+  if (event === undefined) return { eventKind: null, eventDueMs: null }
+  if (claim === undefined) return { eventKind: event.kind, eventDueMs: firstEventMs(record) }
+  return { eventKind: claimQueuePrefix + claim.runner, eventDueMs: claim.atMs + checkClaimAfterMs }
 }
 
 export type DecodedRow =
@@ -79,10 +95,10 @@ export const decodeRow = (stored: StoreRow): DecodedRow => {
   return { kind: 'row', row: { version, dueMs, record, watermark, deduplicationRecords } }
 }
 
-/** `undefined` unless the value is a JSON text. */
-const parsed = (text: unknown): unknown => {
+/** `undefined` unless the value is a string with valid JSON. */
+export const parsed = (json: unknown): unknown => {
   try {
-    return typeof text === 'string' ? JSON.parse(text) : undefined
+    return typeof json === 'string' ? JSON.parse(json) : undefined
   } catch {
     return undefined
   }

@@ -54,11 +54,21 @@ export const submitRpc = {
   maxDelayMs: commandDelayMs,
 } satisfies Rpc
 
-/** Asks for a turn of the entity with this id, whose row the sender has found due. */
+const WakeOutcome = t.keyof({
+  /** The row has been written. */
+  served: null,
+  /** The receiver has the event in its queue, or has no room or no handler for it. */
+  queued: null,
+  /** A turn has changed nothing, for example because the row is not due by the receiver's clock. */
+  stuck: null,
+})
+export type WakeOutcome = t.TypeOf<typeof WakeOutcome>
+
+/** Asks for a turn of an entity whose row the sender has found due. `eventKind` names the queue, as in a `DueRow`. */
 export const wakeRpc = {
   name: 'wake',
-  request: t.string,
-  response: struct({ wasDue: t.boolean }),
+  request: struct({ id: t.string, eventKind: t.union([t.string, t.null]) }),
+  response: WakeOutcome,
   maxDelayMs: commandDelayMs,
 } satisfies Rpc
 

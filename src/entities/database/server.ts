@@ -16,23 +16,23 @@ import {
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import { perform } from '../../core/lib/operators.js'
 import type { EntitiesContext } from '../context.js'
-import { Alarms } from '../runtime/alarms.js'
+import { Alarms } from '../runtime/timers/alarms.js'
 import type { Respond } from '../cluster/rpc-batcher.js'
 import { updateBetween } from '../runtime/patches.js'
-import { refused, type ResponseOf } from '../cluster/rpcs.js'
-import { ownerIn, shardOf } from '../cluster/replica-set.js'
+import { refused, type RequestOf, type ResponseOf } from '../cluster/rpcs.js'
 import type { Database } from './database.js'
-import { Deliveries } from './deliveries.js'
-import type { Transaction } from './transaction.js'
-import { noRow, type Row } from './row.js'
+import { isClaimQueue, noRow, type Row } from './row.js'
 import { type TurnRequest, type ReadResponse, newCacheEntry, type CacheEntry } from './cache-entry.js'
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
 import { followTopic, submitRpc, wakeRpc, type Submission, type SubmitResponse } from './rpcs.js'
+import { nextRetryMs } from '../runtime/outbox/events.js'
 
 type Notification = ResponseOf<typeof followTopic>
 
 const tickMs = 1000
+/** A row that is due within this time stays cached for its alarm, even without a command. */
+const dueSoonMs = 60_000
 const maxSweepIntervalMs = 30_000
 
 /**
@@ -46,7 +46,6 @@ export class Server implements TurnListener {
   readonly #busy = new Set<CacheEntry>()
   readonly #shared: TurnQueue
   readonly #lone: TurnQueue
-  readonly #deliveries: Deliveries
   readonly #alarms: Alarms
   readonly #notifications = new KeyedSubject<Notification>()
   readonly #changed = new Subject<void>()
@@ -62,16 +61,15 @@ export class Server implements TurnListener {
   ) {
     this.#shared = new TurnQueue(sharedTurns, database, this, context)
     this.#lone = new TurnQueue(loneTurns, database, this, context)
-    this.#deliveries = new Deliveries(context)
     this.#alarms = new Alarms(context)
     context.rpcs.answer(submitRpc, (batch, respond) => this.#submit(batch, respond))
-    context.rpcs.answer(wakeRpc, (id, respond) => this.#wake(id, respond))
+    context.rpcs.answer(wakeRpc, (request, respond) => this.#wake(request, respond))
     context.messages.answerStream(followTopic, (id) => defer(() => (this.#canServe ? this.#follow$(id) : EMPTY)))
   }
 
-  /** Whether this process could end without delaying a command or repeating an event. */
+  /** Whether no turn is running or waiting. */
   get isIdle(): boolean {
-    return this.#busy.size === 0 && !this.#deliveries.hasRecentEvents
+    return this.#busy.size === 0
   }
 
   work$(): Observable<never> {
@@ -88,20 +86,18 @@ export class Server implements TurnListener {
     )
   }
 
-  /** Takes no further request or event. */
+  /** Takes no further request. */
   retire(): void {
     this.#isRetired = true
-    this.#deliveries.close()
     this.#retired.next()
   }
 
-  committed(entry: CacheEntry, row: Row, transaction: Transaction): void {
+  committed(entry: CacheEntry, row: Row, nowMs: number): void {
     const { id, publishedState } = entry
     entry.publishedState = row.record.state
     if (this.#notifications.isObserved(id) && row.record.state !== publishedState)
       this.#notifications.next(id, { kind: 'state', update: updateBetween(publishedState, row.record.state) })
-    if (!this.#isRetired) this.#deliveries.take(entry, row, transaction)
-    this.#alarms.set(id, row.dueMs ?? Infinity)
+    this.#alarms.set(id, Math.min(row.dueMs ?? Infinity, nextRetryMs(row.record, nowMs)))
   }
 
   turnEnded(entry: CacheEntry): void {
@@ -123,15 +119,30 @@ export class Server implements TurnListener {
       return respond({ kind: 'done', response: { kind: 'suspect' } })
     if (batch.isSuspect) entry.suspectIn ??= 'load'
     if (batch.isSuspect && this.#shared.remove(entry)) this.#lone.add(entry)
-    entry.hasHadCommand = true
     this.#add(entry, batch, (response) => respond({ kind: 'done', response: response as SubmitResponse }))
   }
 
-  #wake(id: string, respond: Respond<typeof wakeRpc>): void {
+  #wake({ id, eventKind }: RequestOf<typeof wakeRpc>, respond: Respond<typeof wakeRpc>): void {
     if (!this.#canServe) return respond(refused)
-    this.#read(this.#use(id), (response) =>
-      respond(response.kind === 'read' ? { kind: 'done', response: { wasDue: response.wasDue } } : refused),
-    )
+    if (eventKind !== null && this.#queueEvent(id, eventKind)) return respond({ kind: 'done', response: 'queued' })
+    const entry = this.#use(id)
+    const { savedVersion } = entry
+    this.#read(entry, ({ kind }) => {
+      const response = entry.savedVersion === savedVersion ? 'stuck' : 'served'
+      respond(kind === 'read' ? { kind: 'done', response } : refused)
+    })
+  }
+
+  /** Returns whether a due event has to wait, so that loading its row would be useless. */
+  #queueEvent(id: string, kind: string): boolean {
+    if (isClaimQueue(kind)) return this.#isClaimedHere(this.#entries.get(id))
+    const { relay, timers } = this.context
+    const candidate = { id, kind, crashes: 0 }
+    // The notice of a quarantined timer has the timer's name as its kind, and needs no handler.
+    if (!timers.has(kind) && !relay.capacity.checkHandler(candidate)) return true
+    if (relay.capacity.hasRoomFor(candidate)) return false
+    relay.capacity.enqueue(candidate)
+    return true
   }
 
   /** The committed state of an entity after its due timers, and then its changes. */
@@ -177,13 +188,12 @@ export class Server implements TurnListener {
   /** Alarms make the timers of cached rows punctual. All other timers wait for the next poll. */
   #wakeDue(): void {
     for (let id = this.#alarms.takeDue(); id !== undefined; id = this.#alarms.takeDue())
-      if (this.#canServe && this.#isOwnerOf(id)) this.#read(this.#use(id))
+      if (this.#canServe && this.context.placement.isOwnerOf(id)) this.#read(this.#use(id))
   }
 
   #tick(): void {
     this.#shared.expire()
     this.#lone.expire()
-    for (const entry of this.#deliveries.unsaved) if (!this.#busy.has(entry)) this.#read(entry)
     for (const id of this.#notifications.keys()) this.#refresh(this.#use(id))
     this.#changed.next()
   }
@@ -198,15 +208,16 @@ export class Server implements TurnListener {
     })
   }
 
-  /** Frees memory, and changes no row. A former owner thereby also stops repeating an event whose handler fails. */
+  /** Evicts the entries that are idle, or whose entities have moved to another owner. */
   #sweep(): void {
     const { scheduler, idleMs, timeoutMs } = this.context
     const nowMs = scheduler.now()
     for (const entry of this.#entries.values()) {
       const { id, usedMs } = entry
       if (this.#busy.has(entry) || this.#notifications.isObserved(id)) continue
-      const isIdle = nowMs - usedMs >= idleMs && !this.#deliveries.has(id)
-      if (isIdle || (nowMs - usedMs > timeoutMs && !this.#isOwnerOf(id))) this.#forget(entry)
+      if (this.#isClaimedHere(entry)) continue
+      if (nowMs - usedMs >= idleMs || (nowMs - usedMs > timeoutMs && !this.context.placement.isOwnerOf(id)))
+        this.#forget(entry)
     }
   }
 
@@ -214,18 +225,17 @@ export class Server implements TurnListener {
   #forgetIfUseless(entry: CacheEntry): void {
     const { id, row, hasHadCommand, suspectIn } = entry
     if (this.#entries.get(id) !== entry || this.#busy.has(entry) || suspectIn !== undefined) return
-    if (this.#notifications.isObserved(id) || this.#deliveries.has(id)) return
-    if (row === noRow || (!hasHadCommand && (row?.dueMs ?? null) === null)) this.#forget(entry)
+    if (this.#notifications.isObserved(id) || this.#isClaimedHere(entry)) return
+    const isDueSoon = (): boolean => (row?.dueMs ?? Infinity) <= this.context.clock().wallMs + dueSoonMs
+    if (row === noRow || (!hasHadCommand && !isDueSoon())) this.#forget(entry)
   }
 
   #forget(entry: CacheEntry): void {
     this.#entries.delete(entry.id)
-    this.#deliveries.drop(entry)
     this.#alarms.set(entry.id, Infinity)
   }
 
-  #isOwnerOf(id: string): boolean {
-    const { placement } = this.context
-    return ownerIn(placement.replicaSetOf(shardOf(id))) === placement.self
+  #isClaimedHere(entry: CacheEntry | undefined): boolean {
+    return this.context.relay.holds(entry?.row?.record.delivery.claim?.id)
   }
 }

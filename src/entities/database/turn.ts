@@ -2,7 +2,8 @@ import { concat, defer, EMPTY, type Observable } from 'rxjs'
 import { perform } from '../../core/lib/operators.js'
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
-import { maxTimerWork } from '../runtime/activation.js'
+import { maxTimerWork } from '../runtime/timers/timer-run.js'
+import { deferred } from '../runtime/activation.js'
 import type { StoreFailure } from './rpcs.js'
 import type { LoadedRows } from '../../storage/guarded-store.js'
 import type { FailedCall, StoreReply } from '../../storage/store-client.js'
@@ -18,8 +19,12 @@ const maxLength = 4 * 1024 * 1024
 
 /** Receives the result of a turn for each of its entities. */
 export interface TurnListener {
-  /** The store holds this row, or has held it during the turn. The requests get their responses afterwards. */
-  committed(entry: CacheEntry, row: Row, transaction: Transaction): void
+  /**
+   * The store holds this row, or has held it during the turn. The requests get their responses afterwards.
+   *
+   * @param nowMs The time at which the turn has looked for due work, in Unix ms.
+   */
+  committed(entry: CacheEntry, row: Row, nowMs: number): void
   /** The turn is over for this entity. It may have requests again. */
   turnEnded(entry: CacheEntry): void
 }
@@ -29,7 +34,7 @@ interface Work {
   readonly entry: CacheEntry
   readonly requests: readonly TurnRequest[]
   readonly transaction: Transaction
-  readonly responses: readonly TurnResponse[]
+  readonly responses: readonly (TurnResponse | typeof deferred)[]
   readonly next: Row
 }
 
@@ -144,7 +149,10 @@ export class Turn {
 
   #handleSaved(reply: StoreReply<ReadonlySet<string>>): void {
     const entries = this.#toSave.map(({ entry }) => entry)
-    if (reply.kind === 'store-failed') return this.#fail(entries, 'save', reply)
+    if (reply.kind === 'store-failed') {
+      for (const { transaction } of this.#toSave) transaction.activation.end(false)
+      return this.#fail(entries, 'save', reply)
+    }
     for (const work of this.#toSave) {
       if (reply.value.has(work.entry.id)) this.#complete(work)
       else this.#retryAfterConflict(work)
@@ -153,17 +161,16 @@ export class Turn {
 
   #run(entry: CacheEntry, row: Row): Work {
     const requests = this.#requestsOf(entry)
-    const transaction = new Transaction(entry.id, row, entry.deliveredKey, this.context)
-    const responses = requests.map(({ batch }): TurnResponse =>
-      batch === undefined ? { kind: 'read', wasDue: transaction.wasDue } : transaction.run(batch),
-    )
-    this.#timerWork += transaction.timerWork
-    this.#length += transaction.length
+    const transaction = new Transaction(entry.id, row, this.context)
+    const responses = requests.map(({ batch }) => (batch === undefined ? transaction.read() : transaction.run(batch)))
+    this.#timerWork += transaction.activation.timerWork
+    this.#length += transaction.activation.length
+    entry.hasHadCommand ||= transaction.hasCommands
     const result = transaction.finish()
     // A database can show a row that its standby lacks, and only a write waits for the standby. So the reply to a retry,
     // or to a command that changes nothing, needs a save, too, unless this process has saved that row itself.
     const mayBeLost = result === row && row !== noRow && row.version !== entry.savedVersion
-    const mustRewrite = mayBeLost && responses.some(({ kind }) => kind === 'results')
+    const mustRewrite = mayBeLost && responses.some((response) => response !== deferred && response.kind === 'results')
     const next = mustRewrite ? { ...row, version: this.database.client.nextVersion(row.version) } : result
     return { entry, requests, transaction, responses, next }
   }
@@ -173,12 +180,19 @@ export class Turn {
     const wasSaved = next !== transaction.row
     if (wasSaved) entry.savedVersion = next.version
     if (entry.suspectIn === 'load' || wasSaved) entry.suspectIn = undefined
-    this.listener.committed(entry, next, transaction)
-    requests.forEach((request, i) => respondTo(request, responses[i] as TurnResponse))
-    this.#endTurn(entry, [])
+    this.listener.committed(entry, next, transaction.nowMs)
+    transaction.activation.end(wasSaved)
+    const unanswered: TurnRequest[] = []
+    responses.forEach((response, i) => {
+      const request = requests[i] as TurnRequest
+      if (response === deferred) unanswered.push(request)
+      else respondTo(request, response)
+    })
+    this.#endTurn(entry, unanswered)
   }
 
-  #retryAfterConflict({ entry, requests }: Work): void {
+  #retryAfterConflict({ entry, requests, transaction }: Work): void {
+    transaction.activation.end(false)
     for (const request of requests) {
       request.conflicts += 1
       request.isInDoubt = true

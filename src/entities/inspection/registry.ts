@@ -2,19 +2,38 @@ import type { Observable } from 'rxjs'
 import type { Gossip } from '../../index.js'
 import type { CommandCounter } from '../client/command-counter.js'
 import type { EntityReport } from './entity-status.js'
+import type { DeadLetters } from '../dead-letter-types.js'
+import type { EffectCounter } from '../runtime/outbox/effect-counter.js'
 
 /** Lets the metrics and the inspector find a node's entity types without importing the implementation of entities. */
 export interface EntityTypeRegistry {
   /** A counter outlives the `close` of its entities, so its totals only rise. */
   readonly counters: Map<string, CommandCounter>
+  readonly effectCounters: Map<string, EffectCounter>
   /** Contains only the types that have not been closed. */
   readonly lookUps: Map<string, { report$(id: string): Observable<EntityReport> }>
+  /** Contains only the types that have not been closed. */
+  readonly effects: Map<string, TypeEffects>
+}
+
+export interface TypeEffects {
+  readonly deadLetters: DeadLetters
+  /**
+   * For how long the oldest waiting event and timer have been due, or 0. An event that waits for a retry is due at the
+   * time of that retry. Each node sees only a part of the entities, so take the maximum over all nodes.
+   */
+  oldestAges(): { readonly eventMs: number; readonly timerMs: number }
 }
 
 const registries = new WeakMap<Gossip, EntityTypeRegistry>()
 
 export const registryOf = (gossip: Gossip): EntityTypeRegistry => {
-  const registry = registries.get(gossip) ?? { counters: new Map(), lookUps: new Map() }
+  const registry = registries.get(gossip) ?? {
+    counters: new Map(),
+    effectCounters: new Map(),
+    lookUps: new Map(),
+    effects: new Map(),
+  }
   registries.set(gossip, registry)
   return registry
 }

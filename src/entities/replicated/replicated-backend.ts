@@ -8,11 +8,13 @@ import type { Backend, HeldEntity, IdList } from '../backend.js'
 import { ShardHost, type ShardCounts } from './shards/shard-host.js'
 import type { Shard } from './shards/shard.js'
 import type { Deregistration } from '../cluster/registration.js'
-import { absent } from '../runtime/record.js'
+import { absent, firstDueMs } from '../runtime/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
 import { placeShards$ } from './failover/place-shards.js'
 import type { ReplicatedContext } from './context.js'
 import { LossReports } from './loss-reports.js'
+import { firstEventMs } from '../runtime/outbox/events.js'
+import { DeadLetterBuckets } from './dead-letter-buckets.js'
 
 /** The shard counts are published when no shard has moved for this long, because their gossip would slow down failovers. */
 const countsDelayMs = 3000
@@ -20,6 +22,7 @@ const countsDelayMs = 3000
 /** The backend of `replicatedMemory`: primary-backup replication of each shard, with Paxos to change its replicas. */
 export class ReplicatedBackend implements Backend {
   readonly changed$: Observable<unknown>
+  readonly deadLetters: DeadLetterBuckets
   readonly #context: ReplicatedContext
   readonly #host: ShardHost
   readonly #routes: readonly ShardRoute[]
@@ -36,6 +39,7 @@ export class ReplicatedBackend implements Backend {
     this.#host = new ShardHost(context)
     this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
     this.#queues = this.#routes.map((route) => new CommandQueue(route, context))
+    this.deadLetters = new DeadLetterBuckets(this, context)
     this.changed$ = merge(this.#host.changed$, context.placement.changed$)
   }
 
@@ -45,6 +49,18 @@ export class ReplicatedBackend implements Backend {
 
   get deregistration(): Deregistration {
     return this.#host.deregistration
+  }
+
+  get oldestDue(): Backend['oldestDue'] {
+    const oldest = { timerMs: Infinity, eventMs: Infinity }
+    for (const { owner, replica } of this.#host.shards) {
+      if (owner === undefined || replica === undefined) continue
+      for (const record of replica.scheduled.values()) {
+        oldest.timerMs = Math.min(oldest.timerMs, firstDueMs(record))
+        oldest.eventMs = Math.min(oldest.eventMs, firstEventMs(record))
+      }
+    }
+    return oldest
   }
 
   get idLists(): readonly IdList[] {

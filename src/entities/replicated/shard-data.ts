@@ -31,8 +31,6 @@ export const ShardChange = struct(
   {},
   {
     written: t.readonlyArray(Written),
-    /** An event whose handler has succeeded. */
-    delivered: struct({ id: t.string, key: t.string }),
     /** Entities that were used but not changed. Their idle time begins again. */
     used: Ids,
     /** Idle entities and old tombstones. They leave no trace, so a merge may restore them. */

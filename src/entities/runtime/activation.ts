@@ -1,150 +1,152 @@
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
+import { isBucketId } from './outbox/dead-letter-bucket.js'
 import { Refusal } from '../errors.js'
+import type { CommandContext } from '../types.js'
+import { applyEffect, hasRoomFor, withCurrentTimers } from './apply-effect.js'
 import type { Call, Idempotency } from './commands.js'
 import { addKey, lastExpiryMs, lengthOfKeys, maxKeys, maxResultsBytes, resultOfDuplicate } from './idempotency.js'
 import { toJsonString } from './json-string.js'
-import type { CommandContext } from '../types.js'
-import {
-  absent,
-  applyDiff,
-  type RecordDiff,
-  type EntityRecord,
-  lengthOfEvents,
-  maxEventsLength,
-  maxEventsLengthForHandlers,
-  type WaitingEvent,
-} from './record.js'
-import { dueMsOf, type Effect, effectOf, migrated, CommandFailure } from './user-code.js'
+import { lengthOfEvents, maxEventsLength, maxEventsLengthForHandlers } from './outbox/events.js'
+import { absent, applyDiff, type EntityRecord, type RecordDiff } from './record.js'
+import { runSystemCommand, SystemCommand, systemCommandName } from './system-commands.js'
+import { type Ownership, TimerRun } from './timers/timer-run.js'
+import { causeOf, CommandFailure, type Effect, effectOf } from './user-code.js'
+import type { Claim } from './record-parts.js'
+
+/** The command has not run, because a timer comes first. The backend must commit this turn, and run it in the next one. */
+export const deferred = Symbol('deferred')
+
+const outboxIsFull = 'too many of its events wait for their handler; it was not applied'
+const timersAreBehind = 'its timers are catching up; it was not applied'
 
 /**
- * A timer that repeats may be overdue many times after an outage. It catches up in parts, so the process stays responsive. The work of
- * one run is the length of the state, but at least `minRunWork`, so a part has up to 1,000 runs.
- */
-export const maxTimerWork = 4_000_000
-const minRunWork = 4000
-const minTimerRetryMs = 1000
-const maxRetryMs = 60_000
-
-/** When to try again something that has been due since `dueMs`. It waits as long as it is late, so no count of failures has to be kept. */
-export const retryMsOf = (dueMs: number, nowMs: number, minWaitMs: number): number =>
-  nowMs + Math.min(maxRetryMs, Math.max(minWaitMs, nowMs - dueMs))
-
-/**
- * One entity during one turn of its owner: it runs commands and timers, each with all of its effect or none. It does not wait, and it
- * knows neither a backup nor a store. Its properties stay the objects of the given record until they change.
+ * One entity during one turn of its owner. It runs timers and commands, each atomically. It is synchronous, and does
+ * not mutate the record that it was given. A backend calls `fireTimers` or `run`, then `finish`, commits the record,
+ * and calls `end`.
  */
 export class Activation {
   /** The record with all changes of this turn. */
   record: EntityRecord
-  /** What the timers have cost in this turn: see `maxTimerWork`. */
-  timerWork = 0
-  /** The timers that have failed in this turn. Commands pass them. */
-  #failedTimers: readonly string[] = []
-  /** Whether a due timer waits for room for its events. Commands do not pass it. */
-  #isStalled = false
-  /** The characters of `events`. It is counted when a command first adds one. */
-  #eventsLength: number | undefined
+  readonly #initial: EntityRecord
+  /** Most entities have no timer, so this is created on demand. */
+  #timers: TimerRun | undefined
+  /** The claim that this turn has added to the record. */
+  #claim: Claim | undefined
 
   constructor(
     record: EntityRecord,
     private readonly about: CommandContext,
+    private readonly ownership: Ownership,
     private readonly context: EntitiesContext,
   ) {
-    this.record = record
     // Another release may have written the record, without the timers of this one.
-    const timers = this.#timersFor(record.state)
-    if (timers !== record.timers) this.#change({ timers })
+    this.record = isBucketId(about.id) ? record : withCurrentTimers(record, about, context)
+    this.#initial = this.record
     if (record.usedKeys.length > 0) this.#removeExpiredKeys()
   }
 
-  /** The characters of the state and the idempotency keys, and of the events if this turn has added any. */
+  /** The characters of the state and the idempotency keys, and of the outbox if this turn has changed it. */
   get length(): number {
-    return (this.record.state?.length ?? 0) + lengthOfKeys(this.record.usedKeys) + (this.#eventsLength ?? 0)
+    const { state, usedKeys, events } = this.record
+    return (
+      (state?.length ?? 0) + lengthOfKeys(usedKeys) + (events === this.#initial.events ? 0 : lengthOfEvents(events))
+    )
+  }
+
+  /** What the timers have cost in this turn: see `maxTimerWork`. */
+  get timerWork(): number {
+    return this.#timers?.work ?? 0
+  }
+
+  /** Whether a due timer runs only after this turn is committed. Reads must then wait for the next turn, too. */
+  get isAnnouncing(): boolean {
+    return this.#timers?.delay === 'announced'
   }
 
   /** When the timers or the expiry of the idempotency keys next need a turn, in Unix ms, or `Infinity`. */
   get dueMs(): number {
-    let first = lastExpiryMs(this.record.usedKeys)
-    if (this.record.timers === absent.timers) return first
-    const { nowMs } = this.about
-    for (const [name, dueMs] of Object.entries(this.record.timers)) {
-      const mustPause = dueMs <= nowMs && (this.#isStalled || this.#failedTimers.includes(name))
-      first = Math.min(first, mustPause ? retryMsOf(dueMs, nowMs, minTimerRetryMs) : dueMs)
-    }
-    return first
+    return Math.min(lastExpiryMs(this.record.usedKeys), this.#timerRun()?.dueMs(this.record) ?? Infinity)
+  }
+
+  /** Runs the due timers, the earliest first. */
+  fireTimers(): void {
+    this.record = this.#timerRun()?.fire(this.record) ?? this.record
   }
 
   /** Runs the due timers and then a command. Returns the JSON of its `Result`. */
-  run(call: Call): string {
+  run(call: Call): string | typeof deferred {
     const replayed = call.idempotency && resultOfDuplicate(this.record.usedKeys, call.idempotency)
     if (replayed !== undefined) return replayed
     try {
-      this.fireTimers()
-      // A stalled timer waits for the handlers, so their commands must not wait for it.
-      const passesTimers = this.#isStalled && call.mayExceedEventLimit
-      if (this.#dueTimer() !== undefined && !passesTimers)
-        throw new CommandFailure('OVERLOADED', 'its timers are catching up; it was not applied')
-      const effect = effectOf(call, this.record.state, this.about, this.context)
-      if (!this.#hasRoomFor(effect, call.mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength))
-        throw new CommandFailure('OVERLOADED', 'too many of its events wait for their handler; it was not applied')
-      this.#apply(effect, this.#timersAfter(effect))
-      if (call.idempotency !== undefined) this.#rememberKey(call.idempotency, effect.result)
-      return effect.result
+      return call.name === systemCommandName ? this.#runSystemCommand(call.input) : this.#runCommand(call)
     } catch (thrown) {
       return this.#resultOf(thrown as Refusal | CommandFailure, call.name)
     }
   }
 
-  /** Runs the due timers, the earliest first. */
-  fireTimers(): void {
-    while (this.timerWork < maxTimerWork && !this.#isStalled) {
-      const name = this.#dueTimer()
-      if (name === undefined) return
-      this.timerWork += Math.max(minRunWork, this.record.state?.length ?? 0)
-      try {
-        this.#fire(name)
-      } catch (thrown) {
-        this.#failedTimers = [...this.#failedTimers, name]
-        this.#reportBug(`the timer ${show(name)}`, thrown)
-      }
+  /** Completes the record. If this process can deliver its events, their claim is part of the same commit. */
+  finish(): void {
+    const { id, nowMs } = this.about
+    this.record = this.#timerRun()?.finish(this.record) ?? this.record
+    if (this.record.events.length === 0) return
+    this.#claim = this.context.relay.tryClaim(id, this.record, nowMs)
+    if (this.#claim !== undefined) this.#change({ delivery: { ...this.record.delivery, claim: this.#claim } })
+  }
+
+  /** @param isCommitted Whether this process has certainly committed the record. Only then do its events start. */
+  end(isCommitted: boolean): void {
+    if (isCommitted) this.context.relay.committed(this.record)
+    else if (this.#claim !== undefined) this.context.relay.cancel(this.#claim)
+    this.#timers?.end(isCommitted)
+  }
+
+  #timerRun(): TimerRun | undefined {
+    if (this.record.timers !== absent.timers || this.record.suspectTimers.length > 0)
+      this.#timers ??= new TimerRun(this.#initial.timers, this.about, this.ownership, this.context)
+    return this.#timers
+  }
+
+  #runCommand(call: Call): string | typeof deferred {
+    this.fireTimers()
+    const delay = this.#timers?.delay
+    if (delay === 'announced') return deferred
+    // A timer with a full outbox waits for the handlers, so their commands must not wait for that timer.
+    const mayRun = delay === undefined || (delay === 'outbox-full' && call.mayExceedEventLimit)
+    const effect = mayRun ? effectOf(call, this.record.state, this.about, this.context) : this.#deletionOf(call)
+    if (delay === 'catching-up') return deferred
+    if (!this.#fitsOutbox(effect, call)) throw new CommandFailure('OVERLOADED', outboxIsFull)
+    this.record = applyEffect(this.record, effect, this.about, this.context)
+    if (call.idempotency !== undefined) this.#rememberKey(call.idempotency, effect.result)
+    return effect.result
+  }
+
+  /** While a timer is overdue, each command is refused unless it deletes the entity. */
+  #deletionOf(call: Call): Effect {
+    try {
+      const effect = effectOf(call, this.record.state, this.about, this.context)
+      if (effect.state === null) return effect
+    } catch {
+      // The command might succeed once the timer has run, so its own error would mislead the caller.
     }
+    throw new CommandFailure('OVERLOADED', this.#timers?.delay === 'outbox-full' ? outboxIsFull : timersAreBehind)
   }
 
-  #dueTimer(): string | undefined {
-    if (this.record.timers === absent.timers) return undefined
-    const isDue = ([name, dueMs]: [string, number]): boolean =>
-      dueMs <= this.about.nowMs && !this.#failedTimers.includes(name)
-    const due = Object.entries(this.record.timers).filter(isDue)
-    return due.sort(([, a], [, b]) => a - b)[0]?.[0]
+  #fitsOutbox(effect: Effect, { mayExceedEventLimit }: Call): boolean {
+    const { state, events } = this.record
+    if (state !== null && effect.state === null) return true
+    // A deletion may always emit events. So a creation needs room, or a cycle of both would grow the outbox without bound.
+    if (state === null && effect.state !== null && lengthOfEvents(events) >= maxEventsLengthForHandlers) return false
+    return hasRoomFor(effect, this.record, mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength)
   }
 
-  /** The timer ends in the same change that holds its effect, so it cannot fire twice. */
-  #fire(name: string): void {
-    const { about, context } = this
-    const { state } = this.record
-    const firedMs = dueMsOf(name, JSON.parse(migrated(state as string, context)), context)
-    const effect = effectOf({ name, input: undefined }, state, about, context)
-    const timers = this.#timersAfter(effect)
-    if ((timers[name] ?? Infinity) <= firedMs)
-      throw new Error('its command must end it, or move it to a later time, and so handle all that is due at this time')
-    if (this.#hasRoomFor(effect, maxEventsLength)) this.#apply(effect, timers)
-    else this.#isStalled = true
-  }
-
-  /** The last command that fits may exceed the limit. */
-  #hasRoomFor({ events }: Effect, maxLength: number): boolean {
-    if (events.length === 0) return true
-    this.#eventsLength ??= lengthOfEvents(this.record.events)
-    return this.#eventsLength < maxLength
-  }
-
-  #apply({ state, events }: Effect, timers: EntityRecord['timers']): void {
-    this.#change({ state, timers })
-    if (events.length === 0) return
-    const added = events.map((json): WaitingEvent => ({ key: this.context.newKey(), atMs: this.about.nowMs, json }))
-    this.#change({ events: { removedCount: 0, added } })
-    this.#eventsLength = (this.#eventsLength ?? 0) + lengthOfEvents(added)
+  #runSystemCommand(command: unknown): string {
+    if (!SystemCommand.is(command)) throw new CommandFailure('NO_HANDLER', 'the release of its owner cannot read it')
+    const { record, reply } = runSystemCommand(this.record, command, this.about.nowMs)
+    this.record = record
+    if (this.#timers?.delay === 'outbox-full') this.#timers.delay = undefined // The outbox may have room now.
+    if (command.kind === 'wake') this.fireTimers()
+    return JSON.stringify({ reply })
   }
 
   #rememberKey(idempotency: Idempotency, result: string): void {
@@ -173,36 +175,6 @@ export class Activation {
     this.record = applyDiff(this.record, diff)
   }
 
-  #timersAfter({ state }: Effect): EntityRecord['timers'] {
-    return state === this.record.state ? this.record.timers : this.#timersFor(state)
-  }
-
-  /** The timers that this release lacks stay as they are. So do all timers of a state that it cannot migrate. */
-  #timersFor(state: string | null): EntityRecord['timers'] {
-    const { about, context } = this
-    const before = this.record.timers
-    if (state === null) return absent.timers
-    if (context.timers.size === 0) return before
-    let value: unknown
-    try {
-      value = JSON.parse(migrated(state, context))
-    } catch {
-      return before
-    }
-    const timers = new Map(Object.entries(before))
-    for (const name of context.timers.keys()) {
-      try {
-        timers.set(name, dueMsOf(name, value, context))
-      } catch {
-        // The timer counts as due. It then fails, and is reported.
-        timers.set(name, Math.min(timers.get(name) ?? Infinity, about.nowMs))
-      }
-    }
-    const set = [...timers].filter(([, dueMs]) => dueMs < Infinity)
-    const isSame = set.length === Object.keys(before).length && set.every(([name, dueMs]) => before[name] === dueMs)
-    return isSame ? before : Object.fromEntries(set)
-  }
-
   #resultOf(thrown: Refusal | CommandFailure, name: string): string {
     if (thrown instanceof Refusal) {
       try {
@@ -217,7 +189,6 @@ export class Activation {
   }
 
   #reportBug(culprit: string, thrown: unknown): void {
-    const cause = thrown instanceof CommandFailure ? (thrown.cause ?? thrown.message) : thrown
-    this.context.reports.noteFailure('entities-bug', culprit, this.about.id, cause)
+    this.context.reports.noteFailure('entities-bug', culprit, this.about.id, causeOf(thrown))
   }
 }

@@ -10,7 +10,7 @@ import { toJsonString } from './json-string.js'
 export interface Call {
   readonly id: string
   readonly name: string
-  /** Whether the handler of an entity with many waiting events has sent the command: see `Outbox`. */
+  /** Whether the handler of a crowded outbox has dispatched the command: see `isInCrowdedHandler`. */
   readonly mayExceedEventLimit: boolean
   readonly idempotency?: Idempotency | undefined
   readonly input: unknown

@@ -4,6 +4,7 @@
  */
 import * as t from 'io-ts'
 import { applyKeysDiff, diffKeys, keysDiff, type KeysDiff, lastExpiryMs, usedKey, type UsedKey } from './idempotency.js'
+import { WaitingEvent, DeliveryState, noDelivery, SuspectTimer } from './record-parts.js'
 
 /** Records are immutable. A field that has not changed keeps its identity, so `===` compares fields. */
 export interface EntityRecord {
@@ -13,20 +14,24 @@ export interface EntityRecord {
   readonly timers: Readonly<Record<string, number>>
   /** The outbox: the events whose handlers have not succeeded yet, the oldest first. A deletion keeps them. */
   readonly events: readonly WaitingEvent[]
+  /** The sequence number of the last event that has entered the outbox, or 0. */
+  readonly lastSequence: number
+  readonly delivery: DeliveryState
+  readonly suspectTimers: readonly SuspectTimer[]
   /** The idempotency keys of committed commands, the oldest first. A deletion keeps them. */
   readonly usedKeys: readonly UsedKey[]
 }
 
-const waitingEvent = t.type({
-  key: t.string,
-  /** When the command emitted the event, in Unix ms. */
-  atMs: t.number,
-  json: t.string,
-})
-export type WaitingEvent = Readonly<t.TypeOf<typeof waitingEvent>>
-
 /** The record of an id that has never been written. */
-export const absent: EntityRecord = { state: null, timers: {}, events: [], usedKeys: [] }
+export const absent: EntityRecord = {
+  state: null,
+  timers: {},
+  events: [],
+  lastSequence: 0,
+  delivery: noDelivery,
+  suspectTimers: [],
+  usedKeys: [],
+}
 
 type ForEachField<T = unknown> = Record<keyof EntityRecord, T>
 type Optional<T> = { readonly [Field in keyof T]?: T[Field] | undefined }
@@ -34,7 +39,10 @@ type Optional<T> = { readonly [Field in keyof T]?: T[Field] | undefined }
 const fieldCodecs = {
   state: t.union([t.string, t.null]),
   timers: t.record(t.string, t.number),
-  events: t.readonlyArray(waitingEvent),
+  events: t.readonlyArray(WaitingEvent),
+  lastSequence: t.number,
+  delivery: DeliveryState,
+  suspectTimers: t.readonlyArray(SuspectTimer),
   usedKeys: t.readonlyArray(usedKey),
 } satisfies { [Field in keyof EntityRecord]: t.Type<EntityRecord[Field]> }
 
@@ -47,6 +55,9 @@ export const encodeRecord = (record: EntityRecord): EncodedRecord =>
     state: record.state,
     timers: hasTimers(record) ? record.timers : undefined,
     events: record.events.length > 0 ? record.events : undefined,
+    lastSequence: ifChanged(absent.lastSequence, record.lastSequence),
+    delivery: record.events.length > 0 ? record.delivery : undefined,
+    suspectTimers: record.suspectTimers.length > 0 ? record.suspectTimers : undefined,
     usedKeys: record.usedKeys.length > 0 ? record.usedKeys : undefined,
   }) satisfies ForEachField
 
@@ -54,6 +65,9 @@ export const decodeRecord = (encoded: EncodedRecord): EntityRecord => ({
   state: encoded.state ?? absent.state,
   timers: encoded.timers ?? absent.timers,
   events: encoded.events ?? absent.events,
+  lastSequence: encoded.lastSequence ?? absent.lastSequence,
+  delivery: encoded.delivery ?? absent.delivery,
+  suspectTimers: encoded.suspectTimers ?? absent.suspectTimers,
   usedKeys: encoded.usedKeys ?? absent.usedKeys,
 })
 
@@ -73,6 +87,9 @@ export const diffRecords = (before: EntityRecord, after: EntityRecord): RecordDi
     state: ifChanged(before.state, after.state),
     timers: ifChanged(before.timers, after.timers),
     events: before.events === after.events ? undefined : diffEvents(before.events, after.events),
+    lastSequence: ifChanged(before.lastSequence, after.lastSequence),
+    delivery: ifChanged(before.delivery, after.delivery),
+    suspectTimers: ifChanged(before.suspectTimers, after.suspectTimers),
     usedKeys: before.usedKeys === after.usedKeys ? undefined : diffKeys(before.usedKeys, after.usedKeys),
   }) satisfies ForEachField
 
@@ -80,6 +97,9 @@ export const applyDiff = (before: EntityRecord, diff: RecordDiff): EntityRecord 
   state: diff.state === undefined ? before.state : diff.state,
   timers: diff.timers ?? before.timers,
   events: diff.events ? [...before.events.slice(diff.events.removedCount), ...diff.events.added] : before.events,
+  lastSequence: diff.lastSequence ?? before.lastSequence,
+  delivery: diff.delivery ?? before.delivery,
+  suspectTimers: diff.suspectTimers ?? before.suspectTimers,
   usedKeys: diff.usedKeys ? applyKeysDiff(before.usedKeys, diff.usedKeys) : before.usedKeys,
 })
 
@@ -92,6 +112,9 @@ const isEffect: ForEachField<(diff: RecordDiff) => boolean> = {
   state: ({ state }) => state !== undefined,
   timers: () => false,
   events: ({ events }) => events !== undefined && events.added.length > 0,
+  lastSequence: () => false,
+  delivery: () => false,
+  suspectTimers: () => false,
   usedKeys: ({ usedKeys }) => usedKeys !== undefined && usedKeys.written.length > 0,
 }
 
@@ -105,23 +128,23 @@ const diffEvents = (before: readonly WaitingEvent[], after: readonly WaitingEven
   return { removedCount, added: after.slice(before.length - removedCount) }
 }
 
-/** An outbox of this many characters accepts no further event. The limit is low because each write of a row carries its outbox. */
-export const maxEventsLength = 256 * 1024
-/** The limit for commands that handlers dispatch. Only a handler that adds more events than it consumes can reach it. */
-export const maxEventsLengthForHandlers = 8 * maxEventsLength
-
-export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
-  events.reduce((sum, { key, json }) => sum + key.length + json.length, 0)
-
 export const hasTimers = ({ timers }: EntityRecord): boolean =>
   timers !== absent.timers && Object.keys(timers).length > 0
 
-/** When the first timer is due or the idempotency keys expire, in Unix ms, or `Infinity`. */
-export const firstDueMs = ({ timers, usedKeys }: EntityRecord): number =>
-  Math.min(lastExpiryMs(usedKeys), ...Object.values(timers))
-
-/** The events after the one with this key, or the same list if no event has the key. */
-export const eventsAfter = (events: readonly WaitingEvent[], key: string | undefined): readonly WaitingEvent[] => {
-  const index = events.findIndex((event) => event.key === key)
-  return index === -1 ? events : events.slice(index + 1)
+export interface ActiveTimer {
+  readonly name: string
+  readonly dueMs: number
 }
+
+/** The timers that are not quarantined. */
+export const activeTimers = ({ timers, suspectTimers }: EntityRecord): ActiveTimer[] => {
+  const isQuarantined = ({ name, dueMs }: ActiveTimer): boolean =>
+    suspectTimers.some((one) => one.isQuarantined === true && one.name === name && one.dueMs === dueMs)
+  return Object.entries(timers)
+    .map(([name, dueMs]) => ({ name, dueMs }))
+    .filter((timer) => !isQuarantined(timer))
+}
+
+/** When the first timer is due or the idempotency keys expire, in Unix ms, or `Infinity`. */
+export const firstDueMs = (record: EntityRecord): number =>
+  Math.min(lastExpiryMs(record.usedKeys), ...activeTimers(record).map(({ dueMs }) => dueMs))

@@ -11,7 +11,7 @@ import { Refusal } from '../errors.js'
 import { type Failure, invalidInput } from './commands.js'
 import { toJsonString } from './json-string.js'
 import type { Settings } from '../settings.js'
-import type { CommandContext, Outcome } from '../types.js'
+import type { CommandContext, EntityEvent, Outcome } from '../types.js'
 
 /** Thrown to end a command with a `Failure`. If user code has thrown an error, that error is the `cause`. */
 export class CommandFailure extends Error {
@@ -40,11 +40,15 @@ export class CommandFailure extends Error {
   }
 }
 
+/** What a diagnostic shows for a failure: the error of the user code, if there is one. */
+export const causeOf = (thrown: unknown): unknown =>
+  thrown instanceof CommandFailure ? (thrown.cause ?? thrown.message) : thrown
+
 /** The validated outcome of a command, as JSON strings. It has not been applied yet. */
 export interface Effect {
   /** The previous state, unless the command has changed it. A migration alone does not count as a change. */
   readonly state: string | null
-  readonly events: readonly string[]
+  readonly events: readonly { readonly kind: string; readonly json: string }[]
   /** A `Result`. */
   readonly result: string
 }
@@ -127,14 +131,23 @@ const checkQueryable = (state: string): void => {
   )
 }
 
-const noEvents: readonly string[] = []
+/** A database indexes the kind of an event. */
+const validKind = /^[^\0\p{Surrogate}]{1,200}$/u
 
-const encodeEvents = ({ events }: Outcome<unknown>): readonly string[] => {
+const noEvents: Effect['events'] = []
+
+const encodeEvents = ({ events }: Outcome<unknown>): Effect['events'] => {
   if (events === undefined) return noEvents
-  const hasKind = (event: unknown): boolean => typeof (Object(event) as { kind?: unknown }).kind === 'string'
+  const hasKind = (event: unknown): boolean => {
+    const { kind } = Object(event) as { kind?: unknown }
+    return typeof kind === 'string' && validKind.test(kind)
+  }
   if (!Array.isArray(events) || !events.every(hasKind))
-    throw new Error(`"events" must be a list of objects with a "kind", not ${show(events)}`)
-  return (JSON.parse(toJsonString(events)) as Json[]).map((event) => JSON.stringify(event))
+    throw new Error(`"events" must be a list of objects with a "kind" of 1 to 200 characters, not ${show(events)}`)
+  return (JSON.parse(toJsonString(events)) as EntityEvent[]).map((event) => ({
+    kind: event.kind,
+    json: JSON.stringify(event),
+  }))
 }
 
 /** When a timer is due, in whole Unix ms, or `Infinity`. Throws if this release lacks the timer, or its function fails. */

@@ -19,9 +19,10 @@ import {
 } from 'rxjs'
 import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
 import type { ReplicatedContext } from '../context.js'
-import { Alarms } from '../../runtime/alarms.js'
-import { Outbox } from '../../runtime/outbox.js'
-import { firstDueMs, lengthOfEvents } from '../../runtime/record.js'
+import { Alarms } from '../../runtime/timers/alarms.js'
+import { deferred } from '../../runtime/activation.js'
+import { lengthOfEvents, nextRetryMs } from '../../runtime/outbox/events.js'
+import { firstDueMs } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
@@ -35,6 +36,8 @@ import type { ShardChange } from '../shard-data.js'
 
 const maxSweepIntervalMs = 30_000
 const maxAlarmsPerTurn = 200
+/** An entity with events gets a turn at this interval, in case the command that should have woken it has failed. */
+const recheckEventsMs = 30_000
 /** Without `waitForBackup`, the changes of this period share one request. A request costs more CPU than ten changes. */
 const lateBackupMs = 100
 
@@ -47,7 +50,11 @@ export class Owner {
   /** The committed state changes, by entity id. */
   readonly #committed = new KeyedSubject<StateUpdate>()
   readonly #alarms: Alarms
-  readonly #outbox: Outbox
+  /** When this owner began, in Unix ms. */
+  readonly #sinceMs: number
+  /** The turns that the backup has not acknowledged yet, and the entities for which they announce a timer. */
+  readonly #openTurns = new Set<ShardTurn>()
+  readonly #announcing = new Map<string, ShardTurn>()
   readonly #work: Subscription
   /** The total length of the changes that the backup has not acknowledged yet, in characters. */
   #uncommittedLength = 0
@@ -66,11 +73,9 @@ export class Owner {
   ) {
     const { idleMs, scheduler } = context
     this.#alarms = new Alarms(context)
-    this.#outbox = new Outbox(context, (id, key) => this.#commit({ delivered: { id, key } }, () => undefined))
-    for (const [id, entity] of replica.scheduled) {
-      this.#alarms.set(id, firstDueMs(entity))
-      this.#outbox.add(id, entity.events)
-    }
+    this.#sinceMs = context.clock().wallMs
+    for (const [id, entity] of replica.scheduled)
+      this.#alarms.set(id, Math.min(firstDueMs(entity), entity.events.length > 0 ? 0 : Infinity))
     const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler).pipe(exhaustMap(() => this.#sweep$()))
     const timers$ = this.#alarms.next$().pipe(
       switchMap(() => this.#fireDueTimers$()),
@@ -82,7 +87,7 @@ export class Owner {
   stop(): void {
     this.#isStopped = true
     this.#work.unsubscribe()
-    this.#outbox.close()
+    for (const turn of this.#openTurns) this.#endTurn(turn, false)
   }
 
   /** Applies a batch unless it is a duplicate, and responds with its results. */
@@ -90,38 +95,34 @@ export class Owner {
     const { replica, context } = this
     const last = replica.deduplicationRecords.get(batch.caller)?.deduplicationRecord
     if (last !== undefined && batch.number < last.number) return respond(inDoubt) // a late duplicate, for which no caller waits
-    const turn = new ShardTurn(replica, context)
+    const turn = this.#beginTurn()
     const { caller, number, calls } = batch
-    const deduplicationRecord = number === last?.number ? last : { caller, number, results: turn.run(calls) }
-    this.#setAlarms(turn)
-    const { written, used } = turn.change
-    const change = { written, used, deduplicationRecord }
-    const results = {
-      kind: 'done',
-      response: { branch: replica.branch, results: deduplicationRecord.results },
-    } as const
+    const json = number === last?.number ? last.results : turn.run(calls)
+    const { written, used } = this.#finishTurn(turn)
+    if (json === deferred) return this.#commit({ written }, () => this.#runLater(batch, respond), turn)
+    const change = { written, used, deduplicationRecord: { caller, number, results: json } }
+    const results = { kind: 'done', response: { branch: replica.branch, results: json } } as const
     this.#warnOfWeakBackup()
     // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
-    if (context.waitForBackup || this.#uncommittedLength >= fullLength) {
-      this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : inDoubt))
+    if (context.waitForBackup || turn.hasSystemCommand || this.#uncommittedLength >= fullLength) {
+      this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : inDoubt), turn)
     } else {
-      this.#commit(change, () => undefined)
+      this.#commit(change, () => undefined, turn)
       respond(results)
     }
   }
 
   /** The committed state of an entity after its due timers, and then its changes. */
   watch$(id: string): Observable<StateNotification> {
-    const { replica, context } = this
+    const { replica } = this
     const changes$ = this.#committed.of$(id)
-    const updates$ = defer(() => {
-      const turn = new ShardTurn(replica, context)
-      turn.fireTimers(id)
-      const state = turn.activations.get(id)?.record.state ?? null
-      this.#setAlarms(turn)
+    const updates$: Observable<StateUpdate> = defer(() => {
+      const turn = this.#beginTurn()
+      const { record, isAnnouncing } = turn.fireTimers(id)
       // A read does not count as a use, or a list of all entities would keep the idle ones.
-      const { written } = turn.change
-      return this.#whenCommitted$({ written }).pipe(switchMap(() => changes$.pipe(startWith(state))))
+      const { written } = this.#finishTurn(turn)
+      const next$ = isAnnouncing ? updates$ : changes$.pipe(startWith(record.state))
+      return this.#whenCommitted$({ written }, turn).pipe(switchMap(() => next$))
     })
     // The first subscription keeps the entity from being evicted while the read waits for the backup.
     return merge(changes$.pipe(ignoreElements()), updates$).pipe(map((update) => ({ branch: replica.branch, update })))
@@ -135,26 +136,58 @@ export class Owner {
     })
   }
 
+  #runLater(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {
+    this.context.scheduler.schedule(() => (this.#isStopped ? respond(refused) : this.run(batch, respond)))
+  }
+
   #fireDueTimers$(): Observable<unknown> {
-    const turn = new ShardTurn(this.replica, this.context)
+    const turn = this.#beginTurn()
     while (!turn.isFull && turn.activations.size < maxAlarmsPerTurn) {
       const id = this.#alarms.takeDue()
       if (id === undefined) break
       turn.fireTimers(id)
     }
-    this.#setAlarms(turn)
-    const { written = [] } = turn.change
+    const { written = [] } = this.#finishTurn(turn)
     // The next timers wait for the backup, which bounds the changes in flight.
-    return written.length === 0 ? EMPTY : this.#commit$({ written })
+    if (written.length > 0 || this.#announcing.size > 0) return this.#commit$({ written }, turn)
+    this.#endTurn(turn, false)
+    return EMPTY
   }
 
-  #setAlarms({ activations }: ShardTurn): void {
-    for (const [id, { dueMs }] of activations) this.#alarms.set(id, dueMs)
+  #beginTurn(): ShardTurn {
+    const ownershipOf = (id: string) => ({ sinceMs: this.#sinceMs, isAnnouncing: this.#announcing.has(id) })
+    return new ShardTurn(this.replica, ownershipOf, this.context)
+  }
+
+  #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
+    const change = turn.finish()
+    const { nowMs } = turn
+    // Rounding keeps the alarm of a busy entity from moving with each command.
+    const recheckMs = nowMs - (nowMs % recheckEventsMs) + recheckEventsMs
+    for (const [id, { record, dueMs, isAnnouncing }] of turn.activations) {
+      this.#alarms.set(id, record.events.length === 0 ? dueMs : Math.min(dueMs, nextRetryMs(record, nowMs), recheckMs))
+      if (isAnnouncing && !this.#announcing.has(id)) this.#announcing.set(id, turn)
+    }
+    this.#openTurns.add(turn)
+    return change
+  }
+
+  /** After a stop, no turn counts as committed, so the next owner delivers its events. */
+  #endTurn(turn: ShardTurn, isCommitted: boolean): void {
+    const wasOpen = this.#openTurns.delete(turn)
+    if (!wasOpen) return
+    for (const [id, activation] of turn.activations) {
+      if (this.#announcing.get(id) === turn) this.#announcing.delete(id)
+      activation.end(isCommitted)
+    }
   }
 
   /** Applies a change at once, and sends it to the backup. The answers keep the order of the changes. */
-  #commit(whole: ShardChange, respond: Respond<typeof appendRpc>): void {
-    if (this.#isStopped) return respond(refused)
+  #commit(whole: ShardChange, respond: Respond<typeof appendRpc>, turn?: ShardTurn): void {
+    if (this.#isStopped) {
+      if (turn !== undefined) this.#endTurn(turn, false)
+      return respond(refused)
+    }
     const { shard, replica, backup, context } = this
     const change = replica.asPatches(whole)
     replica.apply(whole, context.scheduler.now())
@@ -164,6 +197,7 @@ export class Owner {
       this.#uncommittedLength -= length
       if (answer.kind === 'done') this.#publish(change)
       else if (!this.#isStopped) this.resign()
+      if (turn !== undefined) this.#endTurn(turn, answer.kind === 'done')
       respond(answer)
     }
     if (backup === undefined) return takeAnswer(done)
@@ -172,21 +206,17 @@ export class Owner {
     context.rpcs.ask(backup, appendRpc, request, takeAnswer, { length, collectMs })
   }
 
-  #commit$(change: ShardChange): Observable<Answer> {
-    return bindCallback((respond: Respond<typeof appendRpc>) => this.#commit(change, respond))()
+  #commit$(change: ShardChange, turn?: ShardTurn): Observable<Answer> {
+    return bindCallback((respond: Respond<typeof appendRpc>) => this.#commit(change, respond, turn))()
   }
 
   /** Emits if the backup takes the change. Even for an empty change, that proves that this process is still the owner. */
-  #whenCommitted$(change: ShardChange): Observable<unknown> {
-    return this.#commit$(change).pipe(filter(({ kind }) => kind === 'done'))
+  #whenCommitted$(change: ShardChange, turn?: ShardTurn): Observable<unknown> {
+    return this.#commit$(change, turn).pipe(filter(({ kind }) => kind === 'done'))
   }
 
-  /** Passes a committed change to subscribers and handlers. After a stop, the next owner delivers its events. */
   #publish({ written = [] }: ShardChange<StateUpdate>): void {
-    for (const { id, state, events } of written) {
-      if (state !== undefined) this.#committed.next(id, state)
-      if (events !== undefined && !this.#isStopped) this.#outbox.add(id, events.added)
-    }
+    for (const { id, state } of written) if (state !== undefined) this.#committed.next(id, state)
   }
 
   /** Sweeps in small parts, one in each turn of the event loop. */

@@ -4,16 +4,16 @@ import {
   decodeRecord,
   encodeRecord,
   type EntityRecord,
-  eventsAfter,
   hasEffect,
   hasTimers,
-  lengthOfEvents,
 } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { IdsPage } from '../../cluster/rpcs.js'
 import type { Branch, DeduplicationRecord, EntityRow, Page, ShardChange, Written } from '../shard-data.js'
+import { isBucketId } from '../../runtime/outbox/dead-letter-bucket.js'
+import { lengthOfEvents } from '../../runtime/outbox/events.js'
 
 /** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
 export interface Entity extends EntityRecord {
@@ -70,12 +70,11 @@ export class ShardReplica {
 
   /** The owner and the backup apply the same changes in the same order. */
   apply(
-    { written = [], used = [], delivered, evicted = [], deduplicationRecord, expiredCallers = [] }: ShardChange,
+    { written = [], used = [], evicted = [], deduplicationRecord, expiredCallers = [] }: ShardChange,
     nowMs: number,
   ): void {
     this.version += 1
     for (const one of written) this.#putLast(one.id, this.#after(one, nowMs))
-    if (delivered !== undefined) this.#removeEventsUpTo(delivered.id, delivered.key, nowMs)
     for (const id of used) {
       const entity = this.entities.get(id)
       if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
@@ -111,7 +110,7 @@ export class ShardReplica {
     const ids: string[] = []
     let length = 0
     for (const [id, { state }] of this.entities) {
-      if (state === null || id <= afterId) continue
+      if (state === null || id <= afterId || isBucketId(id)) continue
       ids.push(id)
       length += id.length
     }
@@ -184,11 +183,6 @@ export class ShardReplica {
     const isFirstInBranch = before !== undefined && before.branch !== branch
     const origin = isFirstInBranch ? stampOf(before) : before?.origin
     return { branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs, ...record }
-  }
-
-  #removeEventsUpTo(id: string, key: string, nowMs: number): void {
-    const entity = this.entities.get(id)
-    if (entity !== undefined) this.#putLast(id, { ...entity, events: eventsAfter(entity.events, key), usedMs: nowMs })
   }
 
   #putLast(id: string, entity: Entity): void {

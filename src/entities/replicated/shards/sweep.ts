@@ -3,6 +3,7 @@ import type { ReplicatedContext } from '../context.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 import type { ShardChange } from '../shard-data.js'
+import { isBucketId } from '../../runtime/outbox/dead-letter-bucket.js'
 
 /** Twice the longest time for which a caller may retry a batch. */
 const deduplicationTtlMs = 600_000
@@ -21,7 +22,7 @@ export const sweepOf = (
   // A merge would bring a deleted entity back, so its tombstone stays while any member is missing.
   const keepsTombstones = placement.missing.length > 0
   const isNeeded = (id: string): boolean =>
-    replica.scheduled.has(id) || isWatched(id) || (keepsTombstones && replica.tombstones.has(id))
+    replica.scheduled.has(id) || isBucketId(id) || isWatched(id) || (keepsTombstones && replica.tombstones.has(id))
   const tombstones = keepsTombstones ? [] : unusedSince(nowMs - tombstoneTtlMs, replica.tombstones, replica)
   const evicted = [...idle.filter((id) => !isNeeded(id)), ...tombstones]
   // Marking these entities as used keeps the next sweeps from scanning them again.

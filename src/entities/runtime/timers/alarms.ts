@@ -1,6 +1,6 @@
 import { EMPTY, type Observable, startWith, Subject, switchMap, take, timer } from 'rxjs'
-import { LazyDeletionHeap } from '../../core/lib/heap.js'
-import type { EntitiesContext } from '../context.js'
+import { LazyDeletionHeap } from '../../../core/lib/heap.js'
+import type { EntitiesContext } from '../../context.js'
 
 interface Alarm {
   readonly id: string

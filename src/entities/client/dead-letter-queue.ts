@@ -1,0 +1,157 @@
+import {
+  defer,
+  filter,
+  firstValueFrom,
+  type Observable,
+  retry,
+  subscribeOn,
+  switchMap,
+  takeUntil,
+  tap,
+  throwIfEmpty,
+  timer,
+} from 'rxjs'
+import { backoffMs } from '../../core/lib/backoff.js'
+import { reasonOf, show, stackOf } from '../../lib/show.js'
+import { remoteErrorOf } from '../../messages/calls/request-error.js'
+import { versionAfter } from '../../storage/row-version.js'
+import { closed } from './failures.js'
+import { toJsonString } from '../runtime/json-string.js'
+import type { SystemCommand } from '../runtime/system-commands.js'
+import type { EntityEvent } from '../types.js'
+import type {
+  Abandonment,
+  DeadLetterStorage,
+  LetterPage,
+  LetterWrite,
+  StoredLetter,
+} from '../runtime/outbox/dead-letter-storage.js'
+import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
+import { errorOf } from '../runtime/commands.js'
+import type { RuntimeContext } from '../runtime/context.js'
+import type { WaitingEvent } from '../runtime/record-parts.js'
+
+const saveBackoff = { firstMs: 100, maxMs: 5000 }
+const maxErrorLength = 1000
+/** A key may come from an HTTP request, and a database would refuse some strings. */
+const validKey = /^[\w-]{1,100}$/
+
+/**
+ * The dead letters of one entity type, for both backends. An event is always written to its new place before it is
+ * removed from the old one. So a crash may leave it in both the outbox and this queue, but never in neither.
+ */
+export class DeadLetterQueue implements DeadLetters {
+  /** @param closed$ Emits when the entities of this node have closed, also to a late subscriber. */
+  constructor(
+    private readonly storage: DeadLetterStorage,
+    private readonly context: RuntimeContext,
+    private readonly closed$: Observable<unknown>,
+  ) {}
+
+  /** Emits when the dead letter is committed and reported. It retries until then. */
+  add$(id: string, waiting: WaitingEvent, { reason, attempts, thrown }: Abandonment): Observable<unknown> {
+    const { scheduler, random, clock } = this.context
+    const { key, kind, json, isTimerNotice, originalSequence = waiting.sequence } = waiting
+    const event = { key, kind, json, isTimerNotice, originalSequence }
+    const letter = { id, event, reason, attempts, error: storedErrorOf(thrown), atMs: Math.floor(clock().wallMs) }
+    return defer(() => this.storage.load$(key)).pipe(
+      switchMap(({ version }) => this.storage.save$(this.#writeOf(key, version, letter))),
+      filter((isSaved) => isSaved),
+      throwIfEmpty(),
+      retry({ delay: (_, failures) => timer(backoffMs(failures, saveBackoff, random), scheduler) }),
+      tap(() => this.#report(letter, thrown)),
+    )
+  }
+
+  async *list(): AsyncGenerator<DeadLetter> {
+    let cursor: string | undefined = ''
+    while (cursor !== undefined) {
+      const page: LetterPage = await this.#resultOf(this.storage.page$(cursor))
+      yield* page.letters.map(deadLetterOf)
+      cursor = page.nextCursor
+    }
+  }
+
+  async retry(key: string): Promise<boolean> {
+    const { send$, clock, timeoutMs } = this.context
+    const found = await this.#findUnleased(key)
+    if (found === undefined) return false
+    const { letter } = found
+    // Without the lease, two concurrent calls would both deliver the event.
+    const lease = this.#writeOf(key, found.version, { ...letter, leasedUntilMs: clock().wallMs + 3 * timeoutMs })
+    if (!(await this.#save(lease))) return false
+    try {
+      await this.#resultOf(send$(letter.id, retryCommandOf(letter)))
+    } catch (error) {
+      // If this write fails, too, the lease expires by itself.
+      await this.#save(this.#writeOf(key, lease.version, letter)).catch(() => false)
+      throw error
+    }
+    // If the event has already failed again, its new dead letter has another version, and stays.
+    await this.#save(this.#writeOf(key, lease.version, undefined))
+    return true
+  }
+
+  async discard(key: string): Promise<boolean> {
+    const found = await this.#findUnleased(key)
+    return found !== undefined && this.#save(this.#writeOf(key, found.version, undefined))
+  }
+
+  async #findUnleased(key: string): Promise<{ readonly version: number; readonly letter: StoredLetter } | undefined> {
+    if (typeof key !== 'string' || !validKey.test(key)) return undefined
+    const { version, letter } = await this.#resultOf(this.storage.load$(key))
+    const isLeased = (letter?.leasedUntilMs ?? 0) > this.context.clock().wallMs
+    return letter === undefined || isLeased ? undefined : { version, letter }
+  }
+
+  #writeOf(key: string, expectedVersion: number, letter: StoredLetter | undefined): LetterWrite {
+    return { key, expectedVersion, version: versionAfter(expectedVersion, this.context), letter }
+  }
+
+  #save(write: LetterWrite): Promise<boolean> {
+    return this.#resultOf(this.storage.save$(write))
+  }
+
+  /** Yields to the event loop first, because a store may answer synchronously. */
+  #resultOf<T>(call$: Observable<T>): Promise<T> {
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream has become an error
+    return firstValueFrom(
+      call$.pipe(
+        subscribeOn(this.context.scheduler),
+        takeUntil(this.closed$),
+        throwIfEmpty(() => errorOf(closed, 'a call for dead letters', undefined)),
+      ),
+    )
+  }
+
+  /** Each quarantined event gets a report. Other dead letters may come by the thousand, so they share one for each kind. */
+  #report({ id, event, reason }: StoredLetter, thrown: unknown): void {
+    if (event.isTimerNotice === true) return // The turn that quarantined the timer has reported it.
+    const isQuarantined = reason === 'quarantined'
+    const cause = isQuarantined ? reasonOf(thrown) : stackOf(thrown)
+    const detail = `the event ${show(event.kind)} of ${show(id)} is now the dead letter ${event.key} (${reason}); retry or discard it with "deadLetters": ${cause}`
+    this.context.reports.warn('entities-dead-letter', detail, isQuarantined ? event.key : reason + event.kind)
+  }
+}
+
+const retryCommandOf = ({ event }: StoredLetter): SystemCommand =>
+  event.isTimerNotice === true ? { kind: 'retry-timer', name: event.kind } : { kind: 'retry-event', event }
+
+const deadLetterOf = ({ id, event: stored, reason, error, attempts, atMs }: StoredLetter): DeadLetter => {
+  const event = stored.isTimerNotice === true ? undefined : (JSON.parse(stored.json) as EntityEvent)
+  return { key: stored.key, id, kind: stored.kind, event, reason, error, attempts, atMs }
+}
+
+/** User code may throw anything. The result is always short, valid JSON. */
+const storedErrorOf = (thrown: unknown): StoredLetter['error'] => {
+  let error: StoredLetter['error'] = { name: 'Error', message: show(thrown) }
+  try {
+    const { name, message, code, data } = remoteErrorOf(thrown)
+    error = { name: name.slice(0, maxErrorLength), message: message.slice(0, maxErrorLength) }
+    for (const [field, value] of Object.entries({ code, data }))
+      if (value !== undefined && toJsonString(value).length <= maxErrorLength) error = { ...error, [field]: value }
+  } catch {
+    // The remaining fields cannot be read or serialized.
+  }
+  return error
+}

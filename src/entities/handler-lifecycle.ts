@@ -1,0 +1,70 @@
+import { auditTime, exhaustMap, filter, first, ignoreElements, merge, type Observable, startWith, using } from 'rxjs'
+import { perform } from '../core/lib/operators.js'
+import type { Gossip, Namespace } from '../index.js'
+import { show } from '../lib/show.js'
+import type { EntitiesContext } from './context.js'
+import type { RelayMode } from './runtime/outbox/outbox-relay.js'
+
+/** The last process keeps the rest of its time to commit the outcomes of its handlers. */
+const handlerShare = 0.9
+
+/** Decides when this process may start event handlers, and makes a draining node wait for the running ones. */
+export class HandlerLifecycle {
+  #isClosing = false
+  #deadlineMs = Infinity
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly keys: Namespace,
+    private readonly context: EntitiesContext,
+  ) {}
+
+  work$(): Observable<never> {
+    const { gossip, keys } = this
+    const { relay, placement, scheduler, type } = this.context
+    const idle$ = relay.changed$.pipe(
+      startWith(undefined),
+      auditTime(0, scheduler),
+      first(() => relay.isIdle),
+    )
+    // The last process may start a handler after it has been idle, so each busy period delays the leave anew.
+    const delays$ = merge(gossip.status$, relay.changed$).pipe(
+      filter(() => gossip.status === 'draining' && !relay.isIdle),
+      exhaustMap(() =>
+        using(
+          () => gossip.delayLeave(`the event handlers of the entities ${show(type)}`, idle$),
+          () => idle$,
+        ),
+      ),
+    )
+    return merge(
+      merge(gossip.status$, placement.changed$).pipe(perform(() => this.#update())),
+      keys.drainTimeout$.pipe(perform((timeoutMs) => this.#setDeadline(timeoutMs))),
+      delays$.pipe(ignoreElements()),
+    )
+  }
+
+  /** These entities drain for at most `timeoutMs`, while their node keeps running. */
+  beginClosing(): void {
+    this.#isClosing = true
+    this.#setDeadline(this.context.timeoutMs)
+  }
+
+  #setDeadline(timeoutMs: number): void {
+    this.#deadlineMs = this.context.scheduler.now() + handlerShare * timeoutMs
+    this.#update()
+  }
+
+  #update(): void {
+    this.context.relay.setMode(this.#mode)
+  }
+
+  get #mode(): RelayMode {
+    const { status } = this.gossip
+    const { candidates, self } = this.context.placement
+    if (status === 'ready' && !this.#isClosing) return { kind: 'ready' }
+    const isEnding = status === 'ready' || status === 'draining'
+    const isLast = candidates.length === 1 && candidates[0] === self
+    return isEnding && isLast ? { kind: 'last', deadlineMs: this.#deadlineMs } : { kind: 'paused' }
+  }
+}

@@ -1,0 +1,60 @@
+/** How the outcome of a command or a timer changes a record. */
+import type { EntitiesContext } from '../context.js'
+import type { CommandContext } from '../types.js'
+import { appendEvents, lengthOfEvents } from './outbox/events.js'
+import { absent, applyDiff, type EntityRecord } from './record.js'
+import { dueMsOf, type Effect, migrated } from './user-code.js'
+
+export const applyEffect = (
+  before: EntityRecord,
+  { state, events }: Effect,
+  about: CommandContext,
+  context: EntitiesContext,
+): EntityRecord => {
+  const record = state === before.state ? before : withCurrentTimers(applyDiff(before, { state }), about, context)
+  if (events.length === 0) return record
+  const keyed = events.map(({ kind, json }) => ({ key: context.newKey(), kind, json }))
+  return appendEvents(record, keyed, about.nowMs)
+}
+
+/** Whether the outbox accepts the events of an effect. The last effect that it accepts may exceed the limit. */
+export const hasRoomFor = ({ events }: Effect, record: EntityRecord, maxLength: number): boolean =>
+  events.length === 0 || lengthOfEvents(record.events) < maxLength
+
+/** Computes the timers from the state. Returns the same record if they have not changed. */
+export const withCurrentTimers = (
+  record: EntityRecord,
+  about: CommandContext,
+  context: EntitiesContext,
+): EntityRecord => {
+  const timers = timersOf(record, about, context)
+  return timers === record.timers ? record : applyDiff(record, { timers })
+}
+
+/** The timers that this release lacks stay as they are. So do all timers of a state that it cannot migrate. */
+const timersOf = (
+  { state, timers: before }: EntityRecord,
+  { nowMs }: CommandContext,
+  context: EntitiesContext,
+): EntityRecord['timers'] => {
+  if (state === null) return absent.timers
+  if (context.timers.size === 0) return before
+  let value: unknown
+  try {
+    value = JSON.parse(migrated(state, context))
+  } catch {
+    return before
+  }
+  const timers = new Map(Object.entries(before))
+  for (const name of context.timers.keys()) {
+    try {
+      timers.set(name, dueMsOf(name, value, context))
+    } catch {
+      // The timer counts as due. It then fails, and is reported.
+      timers.set(name, Math.min(timers.get(name) ?? Infinity, nowMs))
+    }
+  }
+  const set = [...timers].filter(([, dueMs]) => dueMs < Infinity)
+  const isSame = set.length === Object.keys(before).length && set.every(([name, dueMs]) => before[name] === dueMs)
+  return isSame ? before : Object.fromEntries(set)
+}

@@ -1,0 +1,43 @@
+/** How an owner finds out that a claim in its record will never be released. */
+import * as t from 'io-ts'
+import { defer, type Observable, repeat, take, timer } from 'rxjs'
+import { type Emit, handle } from '../../../core/lib/operators.js'
+import { nameOf } from '../../cluster/replica-set.js'
+import type { Answer, Rpc } from '../../cluster/rpcs.js'
+import type { ClaimEnd } from './progress.js'
+import type { RuntimeContext } from '../context.js'
+import type { Claim } from '../record-parts.js'
+
+/** Asks a runner whether it holds the claim with this id. After `false`, it will never start an event under that claim. */
+export const holdsClaimRpc = {
+  name: 'holdsClaim',
+  request: t.string,
+  response: t.boolean,
+  maxDelayMs: 100,
+} satisfies Rpc
+
+const askEveryMs = 500
+/** A runner that this node does not know may have just joined, or may have ended before this node started. */
+const maxSilenceMs = 3000
+
+/** Asks the runner until it no longer holds the claim or is lost. Then it emits how the claim has ended. */
+export const endOfClaim$ = ({ id, runner }: Claim, context: RuntimeContext): Observable<ClaimEnd> =>
+  defer(() => {
+    const { rpcs, placement, scheduler } = context
+    const name = nameOf(runner)
+    const isReplaced = (): boolean => placement.live.some((process) => process !== runner && nameOf(process) === name)
+    let answeredMs = scheduler.now()
+    const handleAnswer = (answer: Answer<boolean>, emit: Emit<ClaimEnd>): void => {
+      if (answer.kind === 'done') {
+        answeredMs = scheduler.now()
+        if (!answer.response) emit({ kind: 'released' })
+      } else if (placement.isGone(name) || isReplaced() || scheduler.now() - answeredMs >= maxSilenceMs) {
+        emit({ kind: 'crashed' })
+      }
+    }
+    return defer(() => rpcs.ask$(runner, holdsClaimRpc, id)).pipe(
+      repeat({ delay: () => timer(askEveryMs, scheduler) }),
+      handle(handleAnswer),
+      take(1),
+    )
+  })

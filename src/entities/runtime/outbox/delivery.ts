@@ -1,0 +1,192 @@
+import { retry, Subscription, timer } from 'rxjs'
+import { backoffMs } from '../../../core/lib/backoff.js'
+import { absent, type EntityRecord } from '../record.js'
+import type { Permit } from '../semaphore.js'
+import { attempt$, type AttemptResult } from './attempt.js'
+import type { Capacity } from './capacity.js'
+import { firstEventMs, lengthOfEvents, maxEventsLength } from './events.js'
+import type { ClaimEnd } from './progress.js'
+import type { RuntimeContext } from '../context.js'
+import type { WaitingEvent } from '../record-parts.js'
+
+/** The success of a handler that took this long is committed at once, because a crash before the commit repeats it. */
+const slowHandlerMs = 10
+/** The successes of faster handlers are collected for this long. A commit for each would cost more than the handlers. */
+const collectMs = 1000
+const commitBackoff = { firstMs: 100, maxMs: 5000 }
+
+const released: ClaimEnd = { kind: 'released' }
+
+/** What a delivery needs from the outbox of its process. */
+export interface DeliveryHost {
+  readonly capacity: Capacity
+  /** Whether handlers may start. */
+  readonly isOpen: boolean
+  readonly isDraining: boolean
+  attemptEnded(durationMs: number): void
+  /** The claim was revoked, or its progress could not be committed. */
+  claimInDoubt(): void
+}
+
+type Phase =
+  /** The claim is not committed yet. */
+  | { readonly kind: 'pending' }
+  /** The event waits for one of the running handlers of its kind to end. */
+  | { readonly kind: 'queued'; readonly event: WaitingEvent }
+  | { readonly kind: 'running' }
+  /** All known events are done. More may arrive before that is committed. */
+  | { readonly kind: 'idle' }
+  /** Nothing starts any more. The end of the claim has yet to be committed. */
+  | { readonly kind: 'ending'; readonly end: ClaimEnd }
+
+/**
+ * One claim of this process. It delivers the events of an entity in their order, and reports its progress to whichever
+ * process owns the entity. So it does not depend on a backend, and a running handler survives a move of its entity.
+ */
+export class Delivery {
+  /** Closes when the end of the claim is committed. Unsubscribing abandons the claim, and aborts its handler. */
+  readonly lifetime = new Subscription()
+  #phase: Phase = { kind: 'pending' }
+  /** The last committed record that has this claim. */
+  #record = absent
+  #doneUpTo = 0
+  #isStopped = false
+  #isCommitting = false
+  #commitTimer = Subscription.EMPTY
+
+  /** @param permit The room for the first event. */
+  constructor(
+    readonly id: string,
+    private readonly claimId: string,
+    private permit: Permit,
+    private readonly host: DeliveryHost,
+    private readonly context: RuntimeContext,
+  ) {
+    this.lifetime.add(permit)
+  }
+
+  get isPending(): boolean {
+    return this.#phase.kind === 'pending'
+  }
+
+  /** Since when the next event has been due, in Unix ms, or `Infinity`. */
+  get dueMs(): number {
+    return this.#doneUpTo === 0 ? firstEventMs(this.#record) : (this.#nextEvent?.atMs ?? Infinity)
+  }
+
+  /** Takes a committed record that has this claim. Only committed events may start. */
+  update(record: EntityRecord): void {
+    this.#record = record
+    if (this.#phase.kind === 'pending') this.#enqueue(this.#nextEvent as WaitingEvent)
+    else if (this.#phase.kind === 'idle') this.#continue()
+  }
+
+  /** Releases the claim as soon as no handler runs. */
+  stop(): void {
+    const phase = this.#phase
+    this.#isStopped = true
+    if (phase.kind === 'queued') this.host.capacity.handlersOf(phase.event.kind).cancel(this.claimId)
+    if (phase.kind === 'queued' || phase.kind === 'idle') this.#end(released)
+  }
+
+  /** Commits the collected successes now. */
+  flush(): void {
+    if (!this.#commitTimer.closed) this.#commit()
+  }
+
+  get #nextEvent(): WaitingEvent | undefined {
+    return this.#record.events.find(({ sequence }) => sequence > this.#doneUpTo)
+  }
+
+  #enqueue(event: WaitingEvent): void {
+    if (this.#isStopped) return this.#end(released)
+    this.#phase = { kind: 'queued', event }
+    this.host.capacity.handlersOf(event.kind).acquire(this.claimId, (handlerPermit) => {
+      this.#phase = { kind: 'running' }
+      this.lifetime.add(handlerPermit)
+      // User code starts in a tick of its own, outside the code that has committed its event.
+      this.lifetime.add(timer(0, this.context.scheduler).subscribe(() => this.#run(event, handlerPermit)))
+    })
+  }
+
+  #run(event: WaitingEvent, handlerPermit: Permit): void {
+    const { id, host, context } = this
+    if (this.#isStopped || !host.isOpen) {
+      handlerPermit.unsubscribe()
+      return this.#end(released)
+    }
+    const { events, delivery } = this.#record
+    const { failures = 0, crashes = 0 } = this.#doneUpTo === 0 ? delivery : {}
+    const isCrowded = lengthOfEvents(events) >= maxEventsLength / 2
+    const startMs = context.scheduler.now()
+    const attempt = attempt$({ id, event, failures, crashes, isCrowded }, context).subscribe((result) => {
+      handlerPermit.unsubscribe()
+      this.#handleResult(result, event, context.scheduler.now() - startMs)
+    })
+    this.lifetime.add(attempt)
+  }
+
+  #handleResult(result: AttemptResult, { sequence }: WaitingEvent, durationMs: number): void {
+    this.host.attemptEnded(durationMs)
+    if (result.kind === 'failed') return this.#end(result)
+    this.#doneUpTo = sequence
+    // After a crash, each event gets a claim of its own, so that the next crash counts against the right event.
+    const isSuspect = sequence <= (this.#record.delivery.suspectUpTo ?? 0)
+    if (isSuspect || this.#isStopped) return this.#end(released)
+    this.permit.unsubscribe()
+    this.#phase = { kind: 'idle' }
+    this.#continue()
+    // The outbox has room again only after the commit.
+    const isFillingUp = lengthOfEvents(this.#record.events) >= maxEventsLength / 4
+    if (durationMs >= slowHandlerMs || isFillingUp || this.host.isDraining) this.#commit()
+    else this.#commitLater()
+  }
+
+  /** Each further event needs room of its own. If it gets none, it waits behind the other entities. */
+  #continue(): void {
+    const event = this.#nextEvent
+    if (event === undefined) return
+    const { kind } = event
+    const hasHandler = this.context.handlers.has(kind)
+    const permit = hasHandler ? this.host.capacity.tryAcquire({ id: this.id, kind, crashes: 0 }) : undefined
+    if (permit === undefined) return this.#end(released)
+    this.permit = permit
+    this.lifetime.add(permit)
+    this.#enqueue(event)
+  }
+
+  #end(end: ClaimEnd): void {
+    this.#phase = { kind: 'ending', end }
+    this.#commit()
+  }
+
+  #commitLater(): void {
+    if (!this.#commitTimer.closed) return
+    this.#commitTimer = timer(collectMs, this.context.scheduler).subscribe(() => this.#commit())
+    this.lifetime.add(this.#commitTimer)
+  }
+
+  /** One report is in flight at a time. It is retried until it is committed. */
+  #commit(): void {
+    if (this.#isCommitting || this.lifetime.closed) return
+    const { id, claimId, host } = this
+    const { send$, scheduler, random } = this.context
+    this.#isCommitting = true
+    this.#commitTimer.unsubscribe()
+    if (this.#phase.kind === 'idle') this.#phase = { kind: 'ending', end: released }
+    const end = this.#phase.kind === 'ending' ? this.#phase.end : undefined
+    const doneUpTo = this.#doneUpTo
+    const backOff$ = (_: unknown, failures: number) => {
+      if (failures === 1) host.claimInDoubt()
+      return timer(backoffMs(failures, commitBackoff, random), scheduler)
+    }
+    const handleReply = (wasClaimValid: unknown): void => {
+      if (wasClaimValid !== true) host.claimInDoubt()
+      this.#isCommitting = false
+      if (end !== undefined) this.lifetime.unsubscribe()
+      else if (this.#phase.kind === 'ending' || this.#doneUpTo !== doneUpTo) this.#commit()
+    }
+    const reply$ = send$(id, { kind: 'progress', progress: { claimId, doneUpTo, end } })
+    this.lifetime.add(reply$.pipe(retry({ delay: backOff$ })).subscribe(handleReply))
+  }
+}

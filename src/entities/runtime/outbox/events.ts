@@ -1,0 +1,27 @@
+/** The events in the outbox of one entity, and the bounds of that outbox. */
+import type { EntityRecord } from '../record.js'
+import type { NewEvent, WaitingEvent } from '../record-parts.js'
+
+/** An outbox of this many characters accepts no further event. The limit is low because each write of a row carries its outbox. */
+export const maxEventsLength = 256 * 1024
+/** The limit for commands that handlers dispatch. Only a handler that adds more events than it consumes can reach it. */
+export const maxEventsLengthForHandlers = 8 * maxEventsLength
+
+export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
+  events.reduce((sum, { key, json }) => sum + key.length + json.length, 0)
+
+/** Sequence numbers follow the clock, so they keep rising when an id is used again after its record was evicted. */
+export const appendEvents = (record: EntityRecord, events: readonly NewEvent[], nowMs: number): EntityRecord => {
+  const atMs = Math.floor(nowMs)
+  const first = Math.max(record.lastSequence + 1, atMs * 1000)
+  const added = events.map((event, i): WaitingEvent => ({ sequence: first + i, atMs, ...event }))
+  return { ...record, events: [...record.events, ...added], lastSequence: first + added.length - 1 }
+}
+
+/** When the first event may start, in Unix ms, or `Infinity` if there is none. */
+export const firstEventMs = ({ events, delivery }: EntityRecord): number =>
+  delivery.retryAtMs ?? events[0]?.atMs ?? Infinity
+
+/** The time of a retry that is still to come, in Unix ms, or `Infinity`. An event that is due already waits for room instead. */
+export const nextRetryMs = ({ delivery: { retryAtMs = 0 } }: EntityRecord, nowMs: number): number =>
+  retryAtMs > nowMs ? retryAtMs : Infinity

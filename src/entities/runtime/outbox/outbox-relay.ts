@@ -1,0 +1,149 @@
+import { catchError, EMPTY, Subject, Subscription, switchMap } from 'rxjs'
+import type { EntityRecord } from '../record.js'
+import { isQuarantined } from './attempt.js'
+import { Capacity } from './capacity.js'
+import { endOfClaim$, holdsClaimRpc } from './claim-check.js'
+import { Delivery, type DeliveryHost } from './delivery.js'
+import type { RuntimeContext } from '../context.js'
+import type { Claim } from '../record-parts.js'
+
+/** Whether a process may start handlers. */
+export type RelayMode =
+  | { readonly kind: 'paused' }
+  | { readonly kind: 'ready' }
+  /** The last process is draining. Its handlers should end before `deadlineMs`, a time of the scheduler. */
+  | { readonly kind: 'last'; readonly deadlineMs: number }
+
+/**
+ * Delivers the events of one entity type from their outboxes to the handlers of this process, for both backends. An
+ * event starts only under a committed claim, and a record has at most one claim. So no event runs twice unless its
+ * handler fails or its runner is lost. docs/internals/how-events-are-delivered.md has the rules.
+ */
+export class OutboxRelay implements DeliveryHost {
+  readonly capacity: Capacity
+  /** The claims of this process, by their ids. */
+  readonly #deliveries = new Map<string, Delivery>()
+  /** The checks of the other claims that this process has found in records, by their ids. */
+  readonly #checks = new Map<string, Subscription>()
+  readonly #changed = new Subject<void>()
+  #mode: RelayMode = { kind: 'paused' }
+  /** The longest attempt that has ended since this process began to drain. */
+  #longestAttemptMs = 0
+
+  /** Emits when `isIdle` may have changed. */
+  readonly changed$ = this.#changed.asObservable()
+
+  constructor(private readonly context: RuntimeContext) {
+    this.capacity = new Capacity(context, () => this.isOpen)
+    context.rpcs.answer(holdsClaimRpc, (claimId, respond) => respond({ kind: 'done', response: this.holds(claimId) }))
+  }
+
+  /** The last process starts no handler that its exit would probably cut off, because that event would run again. */
+  get isOpen(): boolean {
+    const mode = this.#mode
+    if (mode.kind !== 'last') return mode.kind === 'ready'
+    return this.context.scheduler.now() + this.#longestAttemptMs < mode.deadlineMs
+  }
+
+  get isDraining(): boolean {
+    return this.#mode.kind === 'last'
+  }
+
+  /** Whether no handler runs, all outcomes are committed, and this process waits for no claim that it could take over. */
+  get isIdle(): boolean {
+    return this.#deliveries.size === 0 && (this.#checks.size === 0 || !this.isOpen)
+  }
+
+  /** Since when the oldest claimed event has been due, in Unix ms, or `Infinity`. */
+  get oldestDueMs(): number {
+    return [...this.#deliveries.values()].reduce((oldest, { dueMs }) => Math.min(oldest, dueMs), Infinity)
+  }
+
+  holds(claimId: string | undefined): boolean {
+    return claimId !== undefined && this.#deliveries.has(claimId)
+  }
+
+  /** Call this after each change of the node's status or of the placement. It releases the entities that have moved. */
+  setMode(mode: RelayMode): void {
+    this.#mode = mode
+    for (const delivery of this.#deliveries.values()) {
+      if (!this.isOpen || !this.context.placement.isOwnerOf(delivery.id)) delivery.stop()
+      else if (this.isDraining) delivery.flush()
+    }
+    this.capacity.resume()
+    this.#changed.next()
+  }
+
+  /**
+   * Returns a new claim if this process should deliver the events of a record. The caller adds it to the record, and
+   * then calls `committed` or `cancel`. An entity for which there is no room is woken later.
+   */
+  tryClaim(id: string, { events: [event], delivery }: EntityRecord, nowMs: number): Claim | undefined {
+    const { capacity, context } = this
+    const { claim, retryAtMs = 0, crashes = 0 } = delivery
+    if (claim !== undefined) this.#check(id, claim)
+    if (claim !== undefined || event === undefined || retryAtMs > nowMs) return undefined
+    const candidate = { id, kind: event.kind, crashes }
+    if (!isQuarantined(event, crashes) && !capacity.checkHandler(candidate)) return undefined
+    const permit = capacity.tryAcquire(candidate)
+    if (permit === undefined) {
+      capacity.enqueue(candidate)
+      return undefined
+    }
+    const claimId = context.newKey()
+    this.#add(claimId, new Delivery(id, claimId, permit, this, context))
+    return { id: claimId, runner: context.placement.self, atMs: Math.floor(nowMs) }
+  }
+
+  /** Takes a record that this process has committed. A record that it has only read may not be durable. */
+  committed(record: EntityRecord): void {
+    const { claim } = record.delivery
+    if (claim !== undefined) this.#deliveries.get(claim.id)?.update(record)
+  }
+
+  /** Forgets a claim unless `committed` has seen it. If it was written after all, a later check releases it. */
+  cancel(claim: Claim): void {
+    const delivery = this.#deliveries.get(claim.id)
+    if (delivery?.isPending === true) delivery.lifetime.unsubscribe()
+  }
+
+  attemptEnded(durationMs: number): void {
+    if (this.isDraining) this.#longestAttemptMs = Math.max(this.#longestAttemptMs, durationMs)
+  }
+
+  /** After a pause or a partition, the owners may have given all claims of this process to other runners. */
+  claimInDoubt(): void {
+    for (const delivery of this.#deliveries.values()) delivery.stop()
+  }
+
+  /** Aborts the running handlers. The next owners will find that this runner is lost. */
+  close(): void {
+    this.#mode = { kind: 'paused' }
+    for (const { lifetime } of this.#deliveries.values()) lifetime.unsubscribe()
+    for (const check of this.#checks.values()) check.unsubscribe()
+  }
+
+  #add(claimId: string, delivery: Delivery): void {
+    this.#deliveries.set(claimId, delivery)
+    delivery.lifetime.add(() => {
+      this.#deliveries.delete(claimId)
+      this.#changed.next()
+    })
+    this.#changed.next()
+  }
+
+  /** A runner normally releases its claim itself. The command of this check then changes nothing. */
+  #check(id: string, claim: Claim): void {
+    if (this.holds(claim.id) || this.#checks.has(claim.id)) return
+    const check = new Subscription(() => {
+      this.#checks.delete(claim.id)
+      this.#changed.next()
+    })
+    const released$ = endOfClaim$(claim, this.context).pipe(
+      switchMap((end) => this.context.send$(id, { kind: 'progress', progress: { claimId: claim.id, end } })),
+      catchError(() => EMPTY), // The next turn of the entity checks again.
+    )
+    this.#checks.set(claim.id, check)
+    check.add(released$.subscribe({ complete: () => check.unsubscribe() }))
+  }
+}

@@ -1,0 +1,66 @@
+import { timer } from 'rxjs'
+import { quarantineAfterCrashes } from '../quarantine.js'
+import type { Permit } from '../semaphore.js'
+import { wake$ } from '../system-commands.js'
+import type { RuntimeContext } from '../context.js'
+import type { SuspectTimer } from '../record-parts.js'
+
+export type TimerVerdict =
+  | { readonly kind: 'run' | 'wait' }
+  /** The turn must commit `suspect`. After `announce`, the timer runs in the next turn. */
+  | { readonly kind: 'announce' | 'quarantine'; readonly suspect: SuspectTimer }
+
+/** The first crash is not among the announced attempts. */
+const maxAttempts = quarantineAfterCrashes - 1
+/** An attempt takes less than this. If its process is still live afterwards, it has only lost the entity or a write. */
+const attemptTtlMs = 30_000
+
+/**
+ * Counts the crashes of timers without an extra write for healthy ones. A timer runs before its turn commits anything,
+ * so its first crash leaves no trace. Each timer that was already due when this process became its owner is therefore a
+ * suspect, and the process commits an announcement before it runs that timer.
+ */
+export class TimerGuard {
+  /** The entity whose timer runs in isolation, from the announcement until its result is committed. */
+  #isolated: { readonly id: string; readonly permit: Permit } | undefined
+
+  constructor(private readonly context: RuntimeContext) {}
+
+  decide(id: string, suspect: SuspectTimer, nowMs: number): TimerVerdict {
+    const { self, live } = this.context.placement
+    const { name, dueMs, survivor } = suspect
+    if (survivor === self || suspect.attempts.some(({ process }) => process === self)) return { kind: 'run' }
+    const crashed = suspect.attempts.filter(({ process }) => !live.includes(process))
+    if (crashed.length >= maxAttempts)
+      return { kind: 'quarantine', suspect: { name, dueMs, attempts: [], isQuarantined: true } }
+    // The failure detector may not have noticed the latest crashes yet.
+    const attempts = suspect.attempts.filter((one) => crashed.includes(one) || nowMs - one.atMs < attemptTtlMs)
+    if (attempts.length >= maxAttempts) return { kind: 'wait' }
+    if (attempts.length === maxAttempts - 1 && !this.#tryIsolate(id)) return { kind: 'wait' }
+    return { kind: 'announce', suspect: { name, dueMs, attempts: [...attempts, { process: self, atMs: nowMs }] } }
+  }
+
+  /** Call this when a turn that has run timers of the entity is over. */
+  endIsolation(id: string): void {
+    if (this.#isolated?.id === id) this.#isolated.permit.unsubscribe()
+  }
+
+  close(): void {
+    this.#isolated?.permit.unsubscribe()
+  }
+
+  #tryIsolate(id: string): boolean {
+    const { isolation, type, scheduler } = this.context
+    if (this.#isolated?.id === id && !this.#isolated.permit.closed) return true
+    const key = `timer/${type}/${id}`
+    const permit = isolation.tryAcquire(key)
+    if (permit === undefined) {
+      isolation.reserve(key, wake$(id, this.context))
+      return false
+    }
+    // The entity may move before its timer runs.
+    permit.add(timer(attemptTtlMs, scheduler).subscribe(() => permit.unsubscribe()))
+    this.#isolated = { id, permit }
+    return true
+  }
+}
