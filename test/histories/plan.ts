@@ -51,8 +51,9 @@ export interface Plan {
   /**
    * - `surge`: a new process gets a new name, and the old one leaves when it is ready, as in a Deployment of Kubernetes.
    * - `in place`: the old process leaves first, and the new one takes its name, as in a StatefulSet.
+   * - `no surge`: the old process leaves first, and the new one gets a new name, as with `maxSurge: 0`. As few as two processes remain.
    */
-  readonly deploy: 'surge' | 'in place'
+  readonly deploy: 'surge' | 'in place' | 'no surge'
   readonly fault: {
     readonly kind: FaultKind
     /** The fault begins `delayMs` after the deploy has begun to replace this process, counted from 0. */
@@ -69,8 +70,8 @@ export const drawPlan = (seed: number): Plan => {
   const [shortestMs, longestMs] = durationsMs[kind]
   const deploy = dice.chance(0.75) ? 'surge' : 'in place'
   const size = drawSize(dice, kind, deploy)
-  return {
-    seed,
+  const plan: Plan = {
+seed,
     size,
     latencyMs: dice.one([1, 1, 80, 80, 300]),
     isEncrypted: dice.chance(0.2),
@@ -84,7 +85,12 @@ export const drawPlan = (seed: number): Plan => {
     delaysReady: dice.chance(0.5),
     hasMachines: kind === 'lost machine' || dice.chance(0.3),
   }
+  const lacksSurge = deploy === 'surge' && faultsWithoutSurge.includes(kind) && dice.chance(0.5)
+  return lacksSurge ? { ...plan, deploy: 'no surge' } : plan
 }
+
+/** The promises about faults of the network assume a third process, which a deploy without a surge may lack. */
+const faultsWithoutSurge: readonly FaultKind[] = ['none', 'crash', 'vanish', 'restart']
 
 const drawSize = (dice: Dice, kind: FaultKind, deploy: Plan['deploy']): number => {
   // Some machine has two processes, and each machine keeps one while another is replaced.
