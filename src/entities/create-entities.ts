@@ -47,6 +47,14 @@ const ignoreClosing = (error: unknown): void => {
   if (!(error instanceof LifecycleError)) throw error
 }
 
+/** How lossy entities deal with a partition. Neither function may throw. */
+interface PartitionHooks<S> {
+  /** Combines the states of an entity that two sides have changed. A later merge may pass the same loser again. */
+  readonly merge?: (winner: S, loser: S) => S
+  /** Is called on the dispatching process for each batch of commands that has run without a quorum. */
+  readonly onNoQuorum?: () => void
+}
+
 /**
  * Entities for the counters of a rate limit, which prefer availability to consistency. Without a quorum, they continue at once
  * from the newest replica. They report no diagnostics about losses or waits.
@@ -55,7 +63,12 @@ export const createLossyEntities = <S, C extends Commands<S>>(
   gossip: Gossip,
   type: string,
   options: BaseEntitiesOptions<S, C>,
-): Entities<S, C> => open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true })
+  { merge, onNoQuorum }: PartitionHooks<S> = {},
+): Entities<S, C> => {
+  const mergeStates: Settings['mergeStates'] =
+    merge && ((winner, loser) => JSON.stringify(merge(JSON.parse(winner) as S, JSON.parse(loser) as S)))
+  return open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true, mergeStates, onNoQuorum })
+}
 
 const open = <S, C, V>(gossip: Gossip, type: string, settings: Settings): Entities<S, C, V> => {
   const node = new EntityNode(gossip, type, settings)

@@ -47,6 +47,9 @@ export interface Settings {
   readonly showStates: boolean
   /** Whether the entities prefer availability to consistency: see `createLossyEntities`. */
   readonly isLossy: boolean
+  /** The hooks of lossy entities. The states are JSON. */
+  readonly mergeStates?: ((winner: string, loser: string) => string) | undefined
+  readonly onNoQuorum?: (() => void) | undefined
 }
 
 /** The replicated backend keeps its deduplication records for twice this maximum. */

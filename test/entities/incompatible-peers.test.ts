@@ -21,8 +21,8 @@ const note = (games: Games, host: string, line: string): Promise<unknown[]> =>
 
 describe.each(backends)('entities $backend', ({ optionsOf }) => {
   test.each<[string, GameOptions]>([
-    ['a holder', {}],
-    ['a caller without the role', { role: 'holder' }],
+    ['a host', {}],
+    ['a caller without the role', { role: 'host' }],
   ])('refuse to start as %s beside another version, and publish no registration', async (_, release) => {
     const games = new Games(optionsOf(), [])
     startLater(games)

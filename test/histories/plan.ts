@@ -71,7 +71,7 @@ export const drawPlan = (seed: number): Plan => {
   const deploy = dice.chance(0.75) ? 'surge' : 'in place'
   const size = drawSize(dice, kind, deploy)
   const plan: Plan = {
-seed,
+    seed,
     size,
     latencyMs: dice.one([1, 1, 80, 80, 300]),
     isEncrypted: dice.chance(0.2),

@@ -39,11 +39,13 @@ export const runScenario = async (history: History, platform: Platform): Promise
 
 const replace = async (history: History, platform: Platform, old: Process): Promise<void> => {
   if (history.plan.deploy !== 'surge') {
-const isInPlace = history.plan.deploy === 'in place'
+    const isInPlace = history.plan.deploy === 'in place'
     platform.terminate(old)
     await firstValueFrom(old.ended$)
     await history.sleep(history.dice.between(600, isInPlace ? 1500 : 5000))
-    return platform.untilUp(platform.start({ host: isInPlace && !old.wasKilled ? old.host : undefined, machine: old.machine }))
+    return platform.untilUp(
+      platform.start({ host: isInPlace && !old.wasKilled ? old.host : undefined, machine: old.machine }),
+    )
   }
   const next = platform.start({ machine: old.machine })
   await platform.untilUp(next)

@@ -64,6 +64,8 @@ export class Placement {
   missing: readonly PeerName[] = []
   /** Whether this process is among the live ones. */
   isSelfLive = false
+  /** Whether this process drains, or closes the type. */
+  isSelfEnding = false
   /** Whether this node has heard from all peers that it knew when it began. */
   hasHeardPeers = false
   /** The live members with which this process cannot share entities. While there is one, no process is a candidate. */
@@ -98,7 +100,7 @@ export class Placement {
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'store'>,
+    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'isLossy' | 'store'>,
   ) {
     this.#key = registrationPrefix + type
     this.#history = new MemberHistory(gossip, keys)
@@ -145,6 +147,11 @@ export class Placement {
   /** Whether a member has failed, left or deregistered. */
   isGone(name: PeerName): boolean {
     return this.#history.isGone(name)
+  }
+
+  /** Whether a failed member may still be working. The larger side assumes a crash after the quorum timeout. */
+  mayBeCutOff(name: PeerName): boolean {
+    return (this.isMinority ? this.missing : this.awaited).includes(name)
   }
 
   /** Publishes the registration of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
@@ -220,6 +227,7 @@ export class Placement {
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
     this.isSelfLive = this.live.includes(this.self)
+    this.isSelfEnding = live.some(({ process, isEnding }) => process === this.self && isEnding)
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasRegistration)
@@ -228,8 +236,10 @@ export class Placement {
     if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
     this.hasHeardPeers = unheard.length === 0
     this.#unheard = unheard
-    // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner.
-    const hasReturn = this.live.some((one) => this.#history.downForMs(one) >= this.settings.quorumTimeoutMs / 2)
+    // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner. Lossy
+    // entities do not wait for that timeout.
+    const forksAfterMs = this.settings.isLossy ? 0 : this.settings.quorumTimeoutMs / 2
+    const hasReturn = this.live.some((one) => this.#history.downForMs(one) > forksAfterMs)
     for (const member of this.gossip.members.values()) this.#remember(member)
     this.#place(this.incompatiblePeers.length > 0 ? [] : candidatesAmong(live))
     if (hasReturn) this.#returned.next()

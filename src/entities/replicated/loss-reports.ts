@@ -28,10 +28,10 @@ export class LossReports {
     this.#noted.next()
   }
 
-  /** Notes the entities that have lost the commands of one branch in a merge. */
-  noteConflicts(ids: readonly string[]): void {
-    this.#conflicts.count += ids.length
-    this.#conflicts.ids.push(...ids.slice(0, maxNamedIds - this.#conflicts.ids.length))
+  /** Notes an entity that has lost the commands of one branch in a merge. */
+  noteConflict(id: string): void {
+    this.#conflicts.count += 1
+    if (this.#conflicts.ids.length < maxNamedIds) this.#conflicts.ids.push(id)
     this.#noted.next()
   }
 
@@ -68,7 +68,7 @@ export class LossReports {
     const list = ids.map((id) => JSON.stringify(id)).join(', ') + rest
     this.reports.report(
       'entities-conflict',
-      `both sides of a long partition have changed ${list}; the later change stays`,
+      `both sides of a long partition have changed ${list}; the side that kept a quorum wins, or else the later change`,
     )
   }
 }

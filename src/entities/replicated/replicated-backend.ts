@@ -92,7 +92,12 @@ export class ReplicatedBackend implements Backend {
       switchMap(() => written$(this.keys, () => this.#publishCounts(this.#host.counts))),
     )
     // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
-    return merge(counts$, this.#context.losses.work$(), placeShards$(this.#host.shards, this.#context))
+    return merge(
+      counts$,
+      this.#context.losses.work$(),
+      this.#host.evacuate$(),
+      placeShards$(this.#host.shards, this.#context),
+    )
   }
 
   retire(): void {
@@ -101,7 +106,7 @@ export class ReplicatedBackend implements Backend {
 
   end(): void {
     this.#context.losses.flush()
-    if (this.#host.hasEntities) {
+    if (this.#host.hasUnsavedEntities) {
       const detail = 'this process ends, and no other process has taken all of them'
       this.#context.reports.warn('not-handed-over', detail)
     }

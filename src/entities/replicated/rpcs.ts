@@ -20,7 +20,7 @@ export type InEpoch = t.TypeOfProps<typeof inEpoch>
 export const runRpc = {
   name: 'run',
   request: struct({ shard: ShardNumber, caller: Process, number: t.number, calls: t.readonlyArray(t.string) }),
-  response: struct({ branch: Branch, results: t.string }),
+  response: struct({ branch: Branch, results: t.string }, { lacksQuorum: t.literal(true) }),
   maxDelayMs: commandDelayMs,
 } satisfies Rpc
 
@@ -56,13 +56,25 @@ export const idsTopic = {
 
 // Failovers
 
+/** A failover without a quorum, which began a branch. `fromEpoch` is that of the configuration that it replaced, or 0. */
+const Fork = struct({ branch: Branch, fromEpoch: t.number })
+export type Fork = t.TypeOf<typeof Fork>
+
 /** The voters of a shard. The next failover needs a quorum of each replica set, as in the joint consensus of Raft. */
-const ShardConfig = struct({
-  ...inEpoch,
-  replicaSet: ReplicaSet,
-  /** The replica sets that are being replaced. They count until the configuration is chosen. */
-  formerReplicaSets: t.readonlyArray(ReplicaSet),
-})
+const ShardConfig = struct(
+  {
+    ...inEpoch,
+    replicaSet: ReplicaSet,
+    /** The replica sets that are being replaced. They count until the configuration is chosen. */
+    formerReplicaSets: t.readonlyArray(ReplicaSet),
+  },
+  {
+    /** The latest forks in the history of this configuration, the oldest first. */
+    forks: t.readonlyArray(Fork),
+    /** The members that those forks have bypassed, and that have not answered since. They may serve another branch. */
+    bypassed: t.readonlyArray(t.string),
+  },
+)
 export type ShardConfig = t.TypeOf<typeof ShardConfig>
 
 export const replicaSetsOf = (config: ShardConfig): readonly ReplicaSet[] => [
@@ -74,6 +86,10 @@ export const replicaSetsOf = (config: ShardConfig): readonly ReplicaSet[] => [
 const Head = struct({ process: Process, branch: Branch, epoch: t.number, version: t.number, isEmpty: t.boolean })
 export type Head = t.TypeOf<typeof Head>
 
+/** A replica from which a new one is built. The source with the higher rank wins a conflict. */
+const Source = t.intersection([Head, struct({ rank: t.number })])
+export type Source = t.TypeOf<typeof Source>
+
 /** How long failovers have waited for a quorum of the configuration with this epoch. The epoch is 0 if they have found none. */
 const QuorumWait = struct({ epoch: t.number, forMs: t.number })
 export type QuorumWait = t.TypeOf<typeof QuorumWait>
@@ -84,6 +100,8 @@ const Vote = struct(
   {
     config: ShardConfig,
     head: Head,
+    /** A process with a replica lists the voters of its replica set that it does not see as live. */
+    lostVoters: t.readonlyArray(Process),
     /** A process without a configuration lists the members that may have one, because the proposer may not know them all. */
     mayKnowMore: t.readonlyArray(t.string),
     wait: QuorumWait,
@@ -106,7 +124,7 @@ export type PrepareResponse = t.TypeOf<typeof prepareRpc.response>
 /** The receiver builds its replica from the sources, and accepts the configuration. That may take seconds, so no batch waits. */
 export const installRpc = {
   name: 'install',
-  request: struct({ config: ShardConfig, branch: Branch, sources: t.readonlyArray(Head) }),
+  request: struct({ config: ShardConfig, branch: Branch, sources: t.readonlyArray(Source) }),
   response: t.undefined,
   maxDelayMs: 0,
 } satisfies Rpc
@@ -142,3 +160,20 @@ export const catchUpRpc = {
   response: ChosenConfig,
   maxDelayMs: Infinity,
 } satisfies Rpc
+
+// Evacuation
+
+/** A leaving process offers its replica to a successor. */
+export const evacuateRpc = {
+  name: 'evacuate',
+  request: struct({ config: ShardConfig, head: Head }),
+  response: t.undefined,
+  maxDelayMs: 0,
+} satisfies Rpc
+
+/** Reads one page of an offered replica. */
+export const snapshotTopic = {
+  name: 'snapshot',
+  request: struct({ shard: ShardNumber, head: Head, index: t.number }),
+  response: Page,
+} satisfies Topic

@@ -47,6 +47,7 @@ export class ShardRoute implements Route, IdList {
     const takeAnswer = (answer: Answer<ResponseOf<typeof runRpc>>): void => {
       if (answer.kind !== 'done') return respond(answer)
       losses.noteBranch(shard, answer.response.branch)
+      if (answer.response.lacksQuorum) this.context.onNoQuorum?.()
       respond({ kind: 'done', response: answer.response.results })
     }
     rpcs.ask(owner, runRpc, request, takeAnswer, batching)

@@ -53,7 +53,8 @@ export const entityMerges: Workload = {
           const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
           if (final === undefined || others.some((list) => list?.join() !== final.join()))
             history.violate('all branches are merged', id)
-          for (const commit of commits) if (commit.id === id && !final?.includes(commit.token)) checkLoss(history, commit)
+          for (const commit of commits)
+            if (commit.id === id && !final?.includes(commit.token)) checkLoss(history, commit)
         }
         history.count('committed commands', commits.length)
       },

@@ -42,7 +42,6 @@ import { type NextAction, PreparePhase } from './prepare-phase.js'
 import { type Answer, refused } from '../../cluster/rpcs.js'
 import {
   acceptRpc,
-  type Head,
   type InEpoch,
   type Installation,
   installRpc,
@@ -51,6 +50,7 @@ import {
   prepareRpc,
   replicaSetsOf,
   type ShardConfig,
+  type Source,
 } from '../rpcs.js'
 import type { Branch } from '../shard-data.js'
 
@@ -59,6 +59,8 @@ export const retryBackoff = { firstMs: 20, maxMs: 1000 }
 const longWaitMs = 10_000
 /** V8 stores integers below this limit without allocating them. */
 const branchCount = 2 ** 30
+/** Bounds the size of a configuration. A merge ranks a side correctly unless it has forked this often in one partition. */
+const maxForks = 16
 
 /** The outcome of the prepare phase. */
 type Decision =
@@ -190,20 +192,29 @@ export class Failover {
   }
 
   /** Installs both replicas, sends `accept` to the other processes that have promised, and serves. Emits whether it succeeded. */
-  #establish$(request: InEpoch, { replicaSet, heads, present }: PreparePhase, decision: Decision): Observable<boolean> {
+  #establish$(request: InEpoch, phase: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
+    const { replicaSet, heads, sources, present } = phase
     const { rpcs, losses, random } = this.context
     if (decision.kind === 'branch') losses.noteLoss(request.shard, decision.reason)
     const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
     const branch = continued?.branch ?? Math.floor(random() * branchCount)
-    const config = { ...request, replicaSet, formerReplicaSets: decision.formerReplicaSets }
-    const sources = heads.filter(({ isEmpty }) => !isEmpty)
+    const { formerReplicaSets } = decision
+    const fork = { branch, fromEpoch: phase.config?.epoch ?? 0 }
+    const forks = decision.kind === 'branch' ? [...(phase.forks ?? []), fork].slice(-maxForks) : phase.forks
+    const config = { ...request, replicaSet, formerReplicaSets, forks, bypassed: this.#bypassedAfter(phase) }
     const others = present.filter((process) => !replicasIn(replicaSet).includes(process))
     return concat(
       this.#install$({ config, branch, sources }),
       defer(() => merge(...others.map((process) => rpcs.ask$(process, acceptRpc, config)))),
       defer(() => of(this.#serve(config, branch))),
     ).pipe(every(({ kind }) => kind === 'done'))
+  }
+
+  #bypassedAfter({ config, needed }: PreparePhase): readonly PeerName[] | undefined {
+    const names = new Set([...(config?.bypassed ?? []), ...needed])
+    const bypassed = this.context.placement.missing.filter((name) => names.has(name))
+    return bypassed.length > 0 ? bypassed : undefined
   }
 
   /** Installs the replicas of the owner and the backup. It has succeeded if each emitted answer is `done`. */
@@ -213,7 +224,7 @@ export class Failover {
     const backup = backupIn(config.replicaSet)
     const own$ = defer(() => this.shard.install$(installation))
     if (backup === undefined) return own$
-    const backup$ = (from: readonly Head[]): Observable<Answer> =>
+    const backup$ = (from: readonly Source[]): Observable<Answer> =>
       rpcs.ask$(backup, installRpc, { ...installation, sources: from }, { group: from[0]?.process })
     if (sources.length <= 1) {
       this.shard.offeredReplicaSet = config.replicaSet
@@ -227,7 +238,7 @@ export class Failover {
       )
     }
     // Two separate merges could resolve a conflict differently, so the backup copies the owner's result.
-    const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false }
+    const merged = { process: placement.self, branch, epoch: config.epoch, version: 0, isEmpty: false, rank: 0 }
     return concat(own$, backup$([merged]))
   }
 

@@ -88,8 +88,8 @@ const follow$ = (shard: Shard, ticks$: Observable<unknown>, context: ReplicatedC
   const due$ = merge(ticks$.pipe(filter((_, index) => isCatchUpDue(index + 1))), placement.returned$)
   const catchUps$ = (replicaSet: ReplicaSet): Observable<never> => {
     const owner = ownerIn(replicaSet)
-    if (!shard.isVoter || owner === undefined) return EMPTY
-    if (shard.replicaSets.every((other) => isSameReplicaSet(other, replicaSet))) return EMPTY
+    if (!shard.isNeeded || owner === undefined) return EMPTY
+    if (!shard.hasSpare && shard.replicaSets.every((other) => isSameReplicaSet(other, replicaSet))) return EMPTY
     return due$.pipe(
       exhaustMap(() =>
         rpcs.ask$(owner, catchUpRpc, { shard: shard.number, epoch: shard.promised, branch: shard.replica?.branch }),

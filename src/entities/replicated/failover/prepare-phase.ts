@@ -1,7 +1,16 @@
 import { replicasIn, nameOf, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
 import type { PeerName } from '../../../index.js'
 import type { Answer } from '../../cluster/rpcs.js'
-import { type Head, type PrepareResponse, replicaSetsOf, type ShardConfig, type Vote } from '../rpcs.js'
+import {
+  type Fork,
+  type Head,
+  type PrepareResponse,
+  replicaSetsOf,
+  type ShardConfig,
+  type Source,
+  type Vote,
+} from '../rpcs.js'
+import { rankBranches } from './branch-ranking.js'
 
 export type NextAction =
   /** Ask these processes, and wait for the next answer. The list is empty if the prepare phase only waits. */
@@ -61,6 +70,17 @@ export class PreparePhase {
     const heads = [...this.#votes.values()].flatMap(({ head }) => head ?? [])
     heads.sort((a, b) => b.epoch - a.epoch || b.version - a.version)
     return heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
+  }
+
+  /** The replicas from which the new ones are built, the highest rank first. */
+  get sources(): Source[] {
+    return rankBranches(this.heads, this.#votes).filter(({ isEmpty }) => !isEmpty)
+  }
+
+  /** The forks that the next configuration inherits. A merge continues the history of its winner. */
+  get forks(): readonly Fork[] | undefined {
+    const [winner, loser] = rankBranches(this.heads, this.#votes)
+    return (winner && loser ? this.#votes.get(winner.process)?.config : this.config)?.forks
   }
 
   /** The members whose promises are missing for a quorum. Without a configuration, these are all members that may have one. */

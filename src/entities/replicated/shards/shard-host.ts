@@ -1,4 +1,4 @@
-import { EMPTY, first, map, merge, type Observable, Subject, switchMap, take, takeUntil } from 'rxjs'
+import { EMPTY, first, map, merge, type Observable, startWith, Subject, switchMap, take, takeUntil } from 'rxjs'
 import type { ReplicatedContext } from '../context.js'
 import type { Deregistration } from '../../cluster/registration.js'
 import { backupIn, shardCount, shardOf } from '../../cluster/replica-set.js'
@@ -9,6 +9,7 @@ import {
   acceptRpc,
   appendRpc,
   catchUpRpc,
+  evacuateRpc,
   idsTopic,
   installRpc,
   learnRpc,
@@ -16,8 +17,11 @@ import {
   prepareRpc,
   runRpc,
   servingTopic,
+  snapshotTopic,
   watchTopic,
 } from '../rpcs.js'
+import { Evacuation } from './evacuation.js'
+import type { Respond } from '../../cluster/rpc-batcher.js'
 
 /** How the shards are spread, for the metrics and the dashboard. */
 export type ShardCounts = Record<'owned' | 'backedUp' | 'withoutBackup', number>
@@ -27,23 +31,25 @@ export class ShardHost {
   readonly shards: readonly Shard[]
   /** Emits when the configuration or the owner of a shard has changed. */
   readonly changed$: Observable<unknown>
+  readonly #evacuations: readonly Evacuation[]
   readonly #closed = new Subject<void>()
 
   constructor(private readonly context: ReplicatedContext) {
     const { messages, rpcs } = context
     this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
+    this.#evacuations = this.shards.map((shard) => new Evacuation(shard, context))
     this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
-    rpcs.answer(runRpc, (batch, respond) => {
-      const { owner } = this.#at(batch.shard)
-      if (owner === undefined) respond(refused)
-      else owner.run(batch, respond)
-    })
+    rpcs.answer(runRpc, (batch, respond) => this.#run(batch, respond))
     rpcs.answer(appendRpc, (request, respond) => respond(this.#at(request.shard).append(request)))
     rpcs.answer(prepareRpc, (request, respond) => respond(this.#at(request.shard).prepare(request)))
     rpcs.answer(installRpc, (request, respond) => this.#at(request.config.shard).install$(request).subscribe(respond))
     rpcs.answer(acceptRpc, (config, respond) => respond(this.#at(config.shard).accept(config)))
     rpcs.answer(learnRpc, (chosen, respond) => respond(this.#at(chosen.config.shard).learn(chosen)))
     rpcs.answer(catchUpRpc, (request, respond) => respond(this.#at(request.shard).catchUp(request)))
+    rpcs.answer(evacuateRpc, (offer, respond) =>
+      this.#evacuationOf(offer.config.shard).receive$(offer).subscribe(respond),
+    )
+    messages.answer(snapshotTopic, (request) => this.#evacuationOf(request.shard).page(request))
     messages.answer(pageTopic, (request, { peer }) => this.#at(request.shard).page(request, peer))
     messages.answerStream(servingTopic, (request) => this.#whenServing$(request).pipe(takeUntil(this.#closed)))
     messages.answerStream(watchTopic, (id) => this.#whileServing$(shardOf(id), (owner) => owner.watch$(id)))
@@ -62,8 +68,8 @@ export class ShardHost {
     }
   }
 
-  get hasEntities(): boolean {
-    return this.shards.some(({ replica }) => replica !== undefined && replica.entities.size > replica.tombstones.size)
+  get hasUnsavedEntities(): boolean {
+    return this.#evacuations.some(({ hasUnsavedEntities }) => hasUnsavedEntities)
   }
 
   get deregistration(): Deregistration {
@@ -75,13 +81,23 @@ export class ShardHost {
   /** Whether this process may end: no failover needs it, or no other process is left to take over. */
   get hasHandedOver(): boolean {
     const { self, live, candidates, missing } = this.context.placement
-    const votingShards = this.shards.filter(({ isVoter }) => isVoter)
-    if (votingShards.length === 0 && !candidates.includes(self)) return true
+    const neededShards = this.shards.filter(({ isNeeded }) => isNeeded)
+    if (neededShards.length === 0 && !candidates.includes(self)) return true
     const isAlone = live.every((process) => process === self)
-    const servesAlone = votingShards.every(({ owner }) => owner !== undefined && owner.backup === undefined)
+    const servesAlone = neededShards.every(({ owner }) => owner !== undefined && owner.backup === undefined)
     // A failed process may only be cut off, and return in time.
-    const isWorthWaiting = this.hasEntities && missing.length > 0
+    const isWorthWaiting = this.shards.some(({ replica }) => replica?.hasEntities) && missing.length > 0
     return isAlone && servesAlone && !isWorthWaiting
+  }
+
+  /** Evacuates the replicas once this process has begun to leave. */
+  evacuate$(): Observable<never> {
+    const { placement } = this.context
+    return placement.changed$.pipe(
+      startWith(undefined),
+      first(() => placement.isSelfEnding),
+      switchMap(() => merge(...this.#evacuations.map((evacuation) => evacuation.run$()))),
+    )
   }
 
   close(): void {
@@ -91,6 +107,20 @@ export class ShardHost {
 
   #at(shard: number): Shard {
     return this.shards[shard] as Shard
+  }
+
+  #evacuationOf(shard: number): Evacuation {
+    return this.#evacuations[shard] as Evacuation
+  }
+
+  #run(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {
+    const { owner, config } = this.#at(batch.shard)
+    if (owner === undefined) return respond(refused)
+    const lacksQuorum = config?.bypassed?.some((name) => this.context.placement.mayBeCutOff(name))
+    if (!lacksQuorum) return owner.run(batch, respond)
+    owner.run(batch, (answer) =>
+      respond(answer.kind === 'done' ? { ...answer, response: { ...answer.response, lacksQuorum } } : answer),
+    )
   }
 
   #whenServing$({ to, shard }: RequestOf<typeof servingTopic>): Observable<true> {

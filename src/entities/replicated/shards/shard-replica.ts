@@ -1,7 +1,6 @@
 import {
   absent,
   applyDiff,
-  decodeRecord,
   encodeRecord,
   type EntityRecord,
   hasEffect,
@@ -15,12 +14,21 @@ import type { Branch, DeduplicationRecord, EntityRow, Page, ShardChange, Written
 import { isBucketId } from '../../runtime/outbox/dead-letter-bucket.js'
 import { lengthOfEvents } from '../../runtime/outbox/events.js'
 
-/** An entity in memory, or the tombstone of a deleted one. `changedMs` and `usedMs` are times of this node's scheduler. */
-export interface Entity extends EntityRecord {
-  /** The stamp: the replica's branch, epoch and version at the last change. It never repeats, not even after an eviction. */
+/** A point in the history of a shard. */
+export interface Position {
   readonly branch: Branch
   readonly epoch: number
   readonly version: number
+}
+
+export const isAtOrAfter = (a: Position, b: Position): boolean =>
+  a.branch === b.branch && (a.epoch === b.epoch ? a.version >= b.version : a.epoch > b.epoch)
+
+/**
+ * An entity in memory, or the tombstone of a deleted one. Its position is that of its last change, and never repeats,
+ * not even after an eviction. `changedMs` and `usedMs` are times of this node's scheduler.
+ */
+export interface Entity extends EntityRecord, Position {
   /** The stamp that the entity had before this branch first changed it. `undefined` if this branch created the entity. */
   readonly origin: string | undefined
   readonly changedMs: number
@@ -28,13 +36,7 @@ export interface Entity extends EntityRecord {
 }
 
 /** Names one state of an entity among those of all branches. */
-const stampOf = ({ branch, epoch, version }: Entity): string => `${branch}/${epoch}/${version}`
-
-/** Whether `one` is the same state as `other`, or follows from it. */
-const continues = (one: Entity, other: Entity): boolean => {
-  if (one.branch !== other.branch) return one.origin === stampOf(other)
-  return one.epoch === other.epoch ? one.version >= other.version : one.epoch > other.epoch
-}
+export const stampOf = ({ branch, epoch, version }: Entity): string => `${branch}/${epoch}/${version}`
 
 /** A turn of the event loop may handle a page of each shard, so pages are small. */
 const maxPageRows = 200
@@ -62,6 +64,19 @@ export class ShardReplica {
     return this.entities.size === 0 && this.deduplicationRecords.size === 0
   }
 
+  get hasEntities(): boolean {
+    return this.entities.size > this.tombstones.size
+  }
+
+  isAt(position: Position | undefined): boolean {
+    return this.branch === position?.branch && this.epoch === position.epoch && this.version === position.version
+  }
+
+  /** Whether this replica has all committed changes up to a position. */
+  includes(position: Position): boolean {
+    return isAtOrAfter(this, position)
+  }
+
   beginEpoch(epoch: number, branch: Branch): void {
     this.epoch = epoch
     this.branch = branch
@@ -74,10 +89,10 @@ export class ShardReplica {
     nowMs: number,
   ): void {
     this.version += 1
-    for (const one of written) this.#putLast(one.id, this.#after(one, nowMs))
+    for (const one of written) this.put(one.id, this.#after(one, nowMs))
     for (const id of used) {
       const entity = this.entities.get(id)
-      if (entity !== undefined) this.#putLast(id, { ...entity, usedMs: nowMs })
+      if (entity !== undefined) this.put(id, { ...entity, usedMs: nowMs })
     }
     for (const id of evicted) this.#remove(id)
     if (deduplicationRecord !== undefined)
@@ -145,29 +160,12 @@ export class ShardReplica {
     yield { ...page, isLast: true }
   }
 
-  /**
-   * Adds a page of another replica. Pages of several branches may have the same entity. Then the state that continues the other one stays,
-   * or else the one that was changed later, so a side of a partition that was idle undoes nothing.
-   *
-   * @returns The ids of the entities that have lost commands in this way.
-   */
-  merge({ entities, deduplicationRecords }: Page, nowMs: number): string[] {
-    for (const { usedAgoMs, ...deduplicationRecord } of deduplicationRecords) {
-      const heldNumber = this.deduplicationRecords.get(deduplicationRecord.caller)?.deduplicationRecord.number ?? 0
-      if (deduplicationRecord.number > heldNumber)
-        this.deduplicationRecords.set(deduplicationRecord.caller, { deduplicationRecord, usedMs: nowMs - usedAgoMs })
-    }
-    const conflicts: string[] = []
-    for (const row of entities) {
-      const arrived = entityOf(row, nowMs)
-      const held = this.entities.get(row.id)
-      if (held === undefined || continues(arrived, held)) this.#putLast(row.id, arrived)
-      else if (!continues(held, arrived)) {
-        conflicts.push(row.id)
-        if (arrived.changedMs > held.changedMs) this.#putLast(row.id, arrived)
-      }
-    }
-    return conflicts
+  /** Stores an entity as the most recently used one. */
+  put(id: string, entity: Entity): void {
+    this.#remove(id)
+    this.entities.set(id, entity)
+    if (entity.events.length > 0 || hasTimers(entity) || entity.usedKeys.length > 0) this.scheduled.set(id, entity)
+    else if (entity.state === null) this.tombstones.add(id)
   }
 
   #stateOf(id: string): string | null {
@@ -183,13 +181,6 @@ export class ShardReplica {
     const isFirstInBranch = before !== undefined && before.branch !== branch
     const origin = isFirstInBranch ? stampOf(before) : before?.origin
     return { branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs, ...record }
-  }
-
-  #putLast(id: string, entity: Entity): void {
-    this.#remove(id)
-    this.entities.set(id, entity)
-    if (entity.events.length > 0 || hasTimers(entity) || entity.usedKeys.length > 0) this.scheduled.set(id, entity)
-    else if (entity.state === null) this.tombstones.add(id)
   }
 
   #remove(id: string): void {
@@ -210,11 +201,4 @@ const rowOf = (id: string, entity: Entity, nowMs: number): EntityRow => {
   const changedAgoMs = Math.floor(nowMs - entity.changedMs)
   const usedAgoMs = Math.floor(nowMs - entity.usedMs)
   return { id, ...encodeRecord(entity), branch, epoch, version, origin, changedAgoMs, usedAgoMs }
-}
-
-const entityOf = (row: EntityRow, nowMs: number): Entity => {
-  const { branch, epoch, version, origin } = row
-  const changedMs = nowMs - row.changedAgoMs
-  const usedMs = nowMs - row.usedAgoMs
-  return { branch, epoch, version, origin, changedMs, usedMs, ...decodeRecord(row) }
 }

@@ -1,23 +1,10 @@
-import {
-  catchError,
-  concat,
-  defer,
-  distinctUntilChanged,
-  endWith,
-  map,
-  type Observable,
-  of,
-  repeat,
-  startWith,
-  Subject,
-  takeWhile,
-  tap,
-} from 'rxjs'
-import { type Emit, handle, perform } from '../../../core/lib/operators.js'
+import { catchError, distinctUntilChanged, map, type Observable, of, startWith, Subject, tap } from 'rxjs'
+import { type Emit, handle } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
 import type { ReplicatedContext } from '../context.js'
 import { backupIn, replicasIn, nameOf, type ReplicaSet } from '../../cluster/replica-set.js'
-import { ShardReplica } from './shard-replica.js'
+import { ReplicaBuilder } from './replica-builder.js'
+import type { Position, ShardReplica } from './shard-replica.js'
 import { Owner } from './owner.js'
 import { QuorumTimeout } from './quorum-timeout.js'
 import { type Answer, done, refused, type RequestOf } from '../../cluster/rpcs.js'
@@ -45,7 +32,7 @@ export class Shard {
   config: ShardConfig | undefined
   /** The replica set of an unfinished `install` that this process has sent. The backup may already have accepted it. */
   offeredReplicaSet: ReplicaSet | undefined
-  /** Exists while this process is the owner or the backup in that configuration. */
+  /** Exists while this process is the owner or the backup in that configuration, or keeps a spare. */
   replica: ShardReplica | undefined
   /** Exists while this process serves the shard. */
   owner: Owner | undefined
@@ -82,9 +69,28 @@ export class Shard {
     return this.offeredReplicaSet === undefined ? accepted : [...accepted, this.offeredReplicaSet]
   }
 
-  /** Whether a failover may need this process. */
-  get isVoter(): boolean {
-    return this.replicaSets.some((replicaSet) => replicaSet.includes(this.context.placement.self))
+  /** Whether a failover may need the vote or the replica of this process. */
+  get isNeeded(): boolean {
+    const { self } = this.context.placement
+    return this.replica !== undefined || this.replicaSets.some((replicaSet) => replicaSet.includes(self))
+  }
+
+  /** Whether this process has a replica although it is neither the owner nor the backup: see `Evacuation`. */
+  get hasSpare(): boolean {
+    return (
+      this.replica !== undefined && !replicasIn(this.config?.replicaSet ?? []).includes(this.context.placement.self)
+    )
+  }
+
+  /** Whether failovers are waiting for a quorum. */
+  get isBlocked(): boolean {
+    return this.quorumTimeout.wait !== undefined
+  }
+
+  get head(): Head | undefined {
+    if (this.replica === undefined) return undefined
+    const { branch, epoch, version, isEmpty } = this.replica
+    return { process: this.context.placement.self, branch, epoch, version, isEmpty }
   }
 
   /** Whether a command or a subscriber waits for this process to serve the shard. */
@@ -136,11 +142,14 @@ export class Shard {
   }
 
   /** Builds the replica for an installation. It reuses the local replica if that equals the only source. Errors if a read fails. */
-  replicaFor$({ config, sources }: Installation): Observable<ShardReplica> {
-    const { replica: own } = this
-    const isOwn = ({ branch, epoch, version }: Head): boolean =>
-      own?.branch === branch && own.epoch === epoch && own.version === version
-    return own !== undefined && sources.length === 1 && sources.every(isOwn) ? of(own) : this.#read$(config, sources)
+  replicaFor$({ config: { shard, epoch }, branch, sources }: Installation): Observable<ShardReplica> {
+    const { replica, context } = this
+    if (sources.length === 1 && replica?.isAt(sources[0])) return of(replica)
+    const pageSources = sources.map(({ process, rank }) => ({
+      rank,
+      page$: () => context.messages.request$(nameOf(process), pageTopic, { shard, epoch }),
+    }))
+    return new ReplicaBuilder({ branch, epoch, version: 0 }, pageSources, context).build$()
   }
 
   /** Completes an installation with the result of `replicaFor$`. */
@@ -209,6 +218,23 @@ export class Shard {
     return refused
   }
 
+  /** A spare may replace only an older replica of its own branch. A failover that is not blocked copies the replica itself. */
+  needsSpare(position: Position): boolean {
+    const isNewer = !this.#hasOtherBranchThan(position.branch) && !this.replica?.includes(position)
+    return isNewer && this.isBlocked && !this.#isClosed
+  }
+
+  /** Keeps the replica of a leaving process, with its configuration. */
+  keepSpare(replica: ShardReplica, config: ShardConfig): Answer {
+    if (!this.needsSpare(replica)) return refused
+    // The last vote of this process did not mention the spare. A higher promise stops any failover that relies on it.
+    this.#enterEpoch(Math.max(this.promised, config.epoch) + 1)
+    this.replica = replica
+    if (config.epoch > (this.config?.epoch ?? 0)) this.config = config
+    this.#changed.next()
+    return done
+  }
+
   resign(): void {
     if (this.owner === undefined) return
     this.owner.stop()
@@ -233,28 +259,11 @@ export class Shard {
   }
 
   #vote(): Vote {
-    const { config, replica } = this
+    const { config, head } = this
     const { placement } = this.context
     const { wait } = this.quorumTimeout
     if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
-    if (replica === undefined) return { config, wait }
-    const { branch, epoch, version, isEmpty } = replica
-    return { config, head: { process: placement.self, branch, epoch, version, isEmpty }, wait }
-  }
-
-  /** Reads the sources one after the other, page by page, and emits the combined replica. */
-  #read$({ shard, epoch }: InEpoch, sources: readonly Head[]): Observable<ShardReplica> {
-    const { messages, scheduler, losses } = this.context
-    const replica = new ShardReplica()
-    const pagesOf$ = ({ process }: Head): Observable<Page> =>
-      defer(() => messages.request$(nameOf(process), pageTopic, { shard, epoch })).pipe(
-        repeat(),
-        takeWhile(({ isLast }) => !isLast, true),
-      )
-    const add = (page: Page): void => {
-      const conflicts = replica.merge(page, scheduler.now())
-      if (conflicts.length > 0) losses.noteConflicts(conflicts)
-    }
-    return concat(...sources.map(pagesOf$)).pipe(perform(add), endWith(replica))
+    if (head === undefined) return { config, wait }
+    return { config, head, lostVoters: config.replicaSet.filter((voter) => !placement.live.includes(voter)), wait }
   }
 }
