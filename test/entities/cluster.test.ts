@@ -10,14 +10,12 @@ import { RequestError } from '../../src/messages/index.js'
 describe('the choice of voters', () => {
   /** `a1` is a ready process in the zone `a`. The suffix `?` marks a starting process, and `!` a leaving one. */
   const parse = (processes: string): LiveProcess[] =>
-    processes
-      .split(' ')
-      .map((process) => ({
-        process,
-        zone: process[0]!,
-        isReady: !process.endsWith('?'),
-        isEnding: process.endsWith('!'),
-      }))
+    processes.split(' ').map((process) => ({
+      process,
+      zone: process[0]!,
+      isReady: !process.endsWith('?'),
+      isEnding: process.endsWith('!'),
+    }))
 
   test.each([
     ['a1 b1 c1? d1!', 'a1 b1'],

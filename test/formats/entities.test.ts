@@ -1,6 +1,6 @@
 import { Subject, throwError } from 'rxjs'
 import { EntityNode } from '../../src/entities/entity-node.js'
-import { type Commands, Refusal } from '../../src/entities/index.js'
+import { type Commands, Refusal, replicatedMemory } from '../../src/entities/index.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'
 import { decodeCall, encodeCall } from '../../src/entities/runtime/commands.js'
 import { entitiesFormat } from '../../src/entities/cluster/registration.js'
@@ -103,11 +103,11 @@ describe('the traffic of entities', () => {
     })
   }
 
-  const expectExamples = (traffic: EntityTraffic, title: string): void => {
+  const expectExamples = (traffic: EntityTraffic, title: string, otherTopics: readonly string[] = []): void => {
     const examples = golden[title] as unknown as Record<string, readonly Exchange[]>
     for (const [topic, exchanges] of Object.entries(examples))
       for (const exchange of exchanges) expect(traffic.byTopic.get(topic)).toContainEqual(exchange)
-    expect(Object.keys(examples)).toEqual(expect.arrayContaining([...traffic.byTopic.keys()]))
+    expect([...Object.keys(examples), ...otherTopics]).toEqual(expect.arrayContaining([...traffic.byTopic.keys()]))
   }
 
   test('with a backup has the golden examples, and no other topic or RPC', async () => {
@@ -128,6 +128,17 @@ describe('the traffic of entities', () => {
     await games.cluster.advanceByAsync(2000)
     await useEntity(games)
     expectExamples(traffic, 'with a backup')
+  })
+
+  test('without a quorum has the golden examples [slow]', async () => {
+    const traffic = new EntityTraffic()
+    const games = new Games({ ...release, store: replicatedMemory({ quorumTimeoutMs: 5000 }) }, ['a', 'b'])
+    await play(games, [['refuse']])
+    games.cluster.crash('b')
+    games.start('c')
+    games.cluster.leave('a')
+    await games.cluster.advanceByAsync(10_000)
+    expectExamples(traffic, 'without a quorum', Object.keys(golden['with a backup'] as object))
   })
 
   test('with a store has the golden examples, and no other topic or RPC', async () => {

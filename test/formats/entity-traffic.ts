@@ -15,6 +15,7 @@ type Send = (peer: string, topic: Topic, request: never) => Observable<unknown>
 /** The numbers that depend on a clock or on chance, and what stands for them in the examples. */
 const fixedNumbers: Readonly<Record<string, number>> = {
   epoch: 1_700_000_000_000,
+  fromEpoch: 1_700_000_000_000,
   atMs: 1_700_000_000_000,
   branch: 7,
   sequence: 1_700_000_000_000_000,

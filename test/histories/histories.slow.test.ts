@@ -2,6 +2,8 @@ import { drawPlan, faultKinds } from './plan.js'
 import { describeHistory } from './report.js'
 import { runHistory } from './run.js'
 import { together } from './workload.js'
+import { entities } from './workloads/entities.js'
+import { entityMerges } from './workloads/entity-merges.js'
 import { workloads } from './workloads/index.js'
 import { socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
@@ -9,7 +11,8 @@ import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
 
 // The workloads with a store run a second cluster or kill all processes, so they have histories of their own.
-const all = together(workloads.filter(({ name }) => !name.startsWith('stored-')))
+// The workload for merges reports losses, which the others forbid.
+const all = together(workloads.filter(({ name }) => !name.startsWith('stored-') && name !== entityMerges.name))
 
 // `npm run histories` runs more seeds, and each workload alone.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
@@ -63,6 +66,25 @@ test.each([1, 4, 8].map(drawPlan))(
     expect(history.counts.get('committed writes')).toBeGreaterThan(0)
   },
 )
+
+test.each([
+  {
+    situation: 'a crash in a deploy without a surge',
+    workload: entities,
+    seed: 85,
+    count: 'reports of a possible loss, with nothing lost',
+  },
+  {
+    situation: 'the return of an isolated process',
+    workload: entityMerges,
+    seed: 22,
+    count: 'commands lost on the isolated side',
+  },
+])('entities in memory keep their promises through $situation', async ({ workload, seed, count }) => {
+  const history = await runHistory(workload, seed)
+  expect(history.violations.length === 0 ? '' : describeHistory(workload, history)).toBe('')
+  expect([...history.counts.keys()]).toContain(count)
+})
 
 test('a seed always gives the same history', async () => {
   const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)

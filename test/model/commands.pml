@@ -1,6 +1,6 @@
 /* The steps of a command: src/entities/replicated/shards/owner.ts, and `append` of src/entities/replicated/shards/shard.ts. */
 
-/* The owner changes its own replica first. Only an owner without a backup confirms at once. */
+/* The owner changes its own replica first. Only an owner without a backup commits at once. */
 #define CAN_APPLY(n) (process[n].serves != NONE && HAS_REPLICA(process[n]) && command[COMMANDS - 1].status == UNUSED)
 hidden byte newCommand;
 inline apply(n) {

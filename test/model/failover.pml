@@ -5,7 +5,7 @@
 
 /*
  * A shortcut. No failover reads what the highest epoch writes, and a backup or a delay could only keep it from
- * confirming. So the last failover has a replica set of one, and serves in the step in which it decides.
+ * committing. So the last failover has a replica set of one, and serves in the step in which it decides.
  */
 #define IS_LAST(t) (t == FAILOVERS && t != SHARED_EPOCH)
 
@@ -43,16 +43,17 @@ inline promise(t, n) {
 
 inline raisePromise(t, n) {
   process[n].promised = EPOCH(t);
+  process[n].hasWithdrawn = false;
   process[n].serves = (RULE(promiseStopsOwner) -> NONE : process[n].serves)
 }
 
-/* Within an epoch, the released configuration is the newer one. */
-#define HAS_NEWER_CONFIG(a, b) (EPOCH(a.config) > EPOCH(b.config) || (a.config == b.config && a.isReleased))
+/* Within an epoch, the chosen configuration is the newer one. */
+#define HAS_NEWER_CONFIG(a, b) (EPOCH(a.config) > EPOCH(b.config) || (a.config == b.config && a.isChosen))
 inline countConfig(found, vote) {
   if
   :: HAS_NEWER_CONFIG(vote, found) && (RULE(newestConfigCounts) || found.config == NONE) ->
     found.config = vote.config;
-    found.isReleased = vote.isReleased
+    found.isChosen = vote.isChosen
   :: else
   fi
 }
@@ -131,7 +132,7 @@ inline decide(t, n) {
   /* No later step reads these fields. Clearing them lets equal states meet. */
   failover[t].config = NONE;
   failover[t].named = 0;
-  failover[t].isReleased = false;
+  failover[t].isChosen = false;
   failover[t].finding = MUST_WAIT;
   if
   :: IS_LAST(t) -> finishAtOnce(t, n)
@@ -142,18 +143,20 @@ inline decide(t, n) {
 hidden byte canAllAccept;
 inline finishAtOnce(t, n) {
   canAllAccept = true;
-  for (i : 0 .. NAMES - 1) { canAllAccept = canAllAccept && (REACHES(t, i) || !HAS(failover[t].voted, i)) }
+  for (i : 0 .. NAMES - 1) {
+    canAllAccept = canAllAccept && ((REACHES(t, i) && !process[i].hasWithdrawn) || !HAS(failover[t].voted, i))
+  }
   if
   :: canAllAccept -> install(t, n); serve(t, n)
   :: else
   fi
 }
 
-inline adoptConfig(t, n, released) {
+inline adoptConfig(t, n, chosen) {
   process[n].config = t;
   process[n].hasOffered = false;
   process[n].promisedReplicaSets = 0;
-  process[n].isReleased = released || failover[t].former == 0;
+  process[n].isChosen = chosen || failover[t].former == 0;
   if
   :: !HAS(failover[t].replicas, n) || !REACHES(t, n) -> dropReplica(n)
   :: else
@@ -197,25 +200,25 @@ inline acceptConfig(t, n) {
 inline serve(t, n) {
   printf("process %d serves failover %d with rows {%d}\n", n, t, process[n].replica.rows);
   process[n].serves = t;
-  process[n].isReleased = true;
+  process[n].isChosen = true;
   failover[t].phase = SERVED;
   setReplica(failover[t].replica, NONE, failover[t].replica.branch, 0, process[n].replica.rows);
   lastServed = (t > lastServed -> t : lastServed);
   checkProperties()
 }
 
-#define MAY_RELEASE(t) \
+#define IS_CHOSEN(t) \
   (failover[t].phase == SERVED || (failover[t].phase == DECIDED && HAS_INSTALLED(t) && !RULE(learnFollowsServe)))
-#define HAS_LEARNED(t, n) (process[n].config == t && process[n].isReleased)
+#define HAS_LEARNED(t, n) (process[n].config == t && process[n].isChosen)
 #define HAS_OTHER_BRANCH(t, n) (HAS_REPLICA(process[n]) && process[n].replica.branch != failover[t].replica.branch)
 
 /*
- * The release of the former replica sets, from the owner or as the answer to a catch-up request. Any process may learn it, even one that
+ * The chosen configuration, from the owner or as the answer to a catch-up request. Any process may learn it, even one that
  * the failover has never asked.
  */
 #define CAN_LEARN(t, n) \
-  (MAY_RELEASE(t) && !IS_LAST(t) && !IS_GIVEN(t) && !HAS_LEARNED(t, n) && \
-   (process[n].promised <= EPOCH(t) || !RULE(learnChecksEpoch)) && \
+  (IS_CHOSEN(t) && !IS_LAST(t) && !IS_GIVEN(t) && !HAS_LEARNED(t, n) && \
+   (process[n].promised < EPOCH(t) || IS_PROMISED(t, n) || !RULE(learnChecksEpoch)) && \
    (!HAS_OTHER_BRANCH(t, n) || !RULE(learnChecksBranch)))
 hidden byte rowsBefore;
 inline learn(t, n) {

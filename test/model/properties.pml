@@ -23,7 +23,7 @@ hidden byte equalHeadsHaveEqualRows, failoverFindsLastServed;
 
 hidden byte committed, stale, rowsInReplicas;
 
-/* Only a new owner or a confirmation can break these properties. */
+/* Only a new owner or a commit can break these properties. */
 inline checkProperties() {
   CHECK(commandsHaveOneOrder, !IS_COMMITTED(0) || !IS_COMMITTED(1) || HAS(command[1].rows, 0));
   for (committed : 0 .. COMMANDS - 1) {
@@ -42,7 +42,7 @@ inline checkLaterOwners(c) {
   }
 }
 
-/* An owner that lacks the command cannot confirm a read, because its backup refuses. */
+/* An owner that lacks the command cannot answer a read, because its backup refuses. */
 inline checkReads(c) {
   for (i : 0 .. NAMES - 1) {
     stale = (HAS(process[i].replica.rows, c) -> NONE : process[i].serves);

@@ -36,7 +36,9 @@ mtype = {
 
   /* leaves.pml */
   voterStays,
-  offeredReplicaSetCounts
+  offeredReplicaSetCounts,
+  spareIsNewer,
+  spareWithdrawsVote
 }
 
 /* Whether a rule applies in this variant. WITHOUT is 0 if all of them do. */

@@ -40,6 +40,7 @@ inline endEpoch() {
   for (i : 0 .. NAMES - 1) {
     knownReplicaSets = knownReplicaSets | REPLICA_SETS_OF(process[i]);
     process[i].promised = 0;
+    process[i].hasWithdrawn = false;
     process[i].serves = NONE
   }
   for (i : 1 .. current) { clearFailover(i) }

@@ -7,10 +7,11 @@
  *
  * A request and its answer are one step. So are all pages of an install, because a replica does not change after a
  * promise. Refusals and owners that resign are left out, because they only remove behaviour. No failover
- * runs out of quorum timeout, and a merge of two branches keeps all rows.
+ * reaches the quorum timeout, and a merge of two branches keeps all rows.
  *
  * Each variant in variants.ts sets these constants:
  *   NAMES, FAILOVERS, COMMANDS, RESTARTS, LEAVES   the bounds: at most 5, 5, 2, 3 and 2
+ *   SPARES         how often a process may take a spare replica from one of the first three
  *   FIRST_REPLICA_SET     failover 1 is complete, and its replica set has this size; 0 for a new shard
  *   MAX_REPLICA_SET       the most members that a later replica set may have: 1, 2 or 3
  *   SHARED_EPOCH   this failover has the same epoch as the one before it; 0 for none
@@ -51,6 +52,11 @@ proctype Name(byte n) {
   :: d_step { CAN_APPEND(1, n) -> append(1, n) }
   :: d_step { CAN_RESTART(n) -> restart(n) }
   :: d_step { CAN_LEAVE(n) -> leave(n) }; break
+#if SPARES > 0
+  :: d_step { CAN_KEEP_SPARE(0, n) -> keepSpare(0, n) }
+  :: d_step { CAN_KEEP_SPARE(1, n) -> keepSpare(1, n) }
+  :: d_step { CAN_KEEP_SPARE(2, n) -> keepSpare(2, n) }
+#endif
 #if RUNS == SORTED_BY_EPOCH
   STEPS_OF_FAILOVER(current, n)
   :: d_step { n == 0 && CAN_END_EPOCH -> endEpoch() }
@@ -80,7 +86,7 @@ inline completeFirstFailover() {
   for (i : 0 .. FIRST_REPLICA_SET - 1) {
     process[i].promised = 1;
     process[i].config = 1;
-    process[i].isReleased = true;
+    process[i].isChosen = true;
     process[i].replica.installedBy = HAS(failover[1].replicas, i);
     process[i].replica.branch = HAS(failover[1].replicas, i)
   }

@@ -35,6 +35,7 @@ const constantsOf = ({ bounds, without }: Variant): string[] => [
   `-DCOMMANDS=${bounds.commands}`,
   `-DRESTARTS=${bounds.restarts}`,
   `-DLEAVES=${bounds.leaves}`,
+  `-DSPARES=${bounds.spares}`,
   `-DFIRST_REPLICA_SET=${bounds.firstReplicaSet}`,
   `-DMAX_REPLICA_SET=${bounds.maxReplicaSet}`,
   `-DSHARED_EPOCH=${bounds.sharedEpoch}`,

@@ -24,8 +24,9 @@ typedef Replica {
 typedef Process {
   unsigned generation : 2;
   unsigned promised : 3;     /* An epoch. */
+  unsigned hasWithdrawn : 1; /* It has taken a spare since, so its promise lies just above that epoch. */
   unsigned config : 3;       /* The failover whose configuration it has. */
-  unsigned isReleased : 1;   /* That configuration no longer has the former replica sets. */
+  unsigned isChosen : 1;   /* That configuration no longer has the former replica sets. */
   unsigned hasOffered : 1;   /* It has offered a replica set to a backup: `offeredReplicaSet`. */
   unsigned promisedReplicaSets : 5; /* The names in the replica sets that it has promised, while it has no configuration. */
   unsigned serves : 3;       /* The failover that has made it the owner. */
@@ -55,7 +56,7 @@ typedef Failover {
   unsigned accepted : 5;
   unsigned finding : 2;
   unsigned config : 3;       /* The newest configuration among the votes. */
-  unsigned isReleased : 1;
+  unsigned isChosen : 1;
   unsigned isMerge : 1;      /* The votes have replicas of several branches. */
   unsigned isForgotten : 1;  /* Only the properties read it. */
   Replica replica;                 /* The newest replica among the votes, with which the new owner begins. */
@@ -77,7 +78,7 @@ typedef Command {
 Process process[NAMES];
 Failover failover[FAILOVERS + 1];
 Command command[2];          /* In the order in which owners apply them. */
-byte restarts, leaves;
+byte restarts, leaves, spares;
 byte haveLeft;               /* A set of names. They do not start again. */
 byte lastServed;             /* Only the properties read it. */
 
@@ -89,11 +90,11 @@ hidden byte i, j;
 #define HAS_BACKUP(t) (failover[t].replicas != ONLY(failover[t].owner))
 
 /* The failovers whose replica sets are in the configuration that a process has, or that a failover has found. */
-#define REPLICA_SETS_OF(it) (it.config == NONE -> 0 : ONLY(it.config) | (it.isReleased -> 0 : failover[it.config].former))
+#define REPLICA_SETS_OF(it) (it.config == NONE -> 0 : ONLY(it.config) | (it.isChosen -> 0 : failover[it.config].former))
 
 /* A request is for one process, and not for a later one with the same name: src/entities/cluster/rpc-batcher.ts. */
 #define REACHES(t, n) (failover[t].generation[n] == process[n].generation)
-#define IS_PROMISED(t, n) (process[n].promised == EPOCH(t))
+#define IS_PROMISED(t, n) (process[n].promised == EPOCH(t) && !process[n].hasWithdrawn)
 
 /* The model assumes that a failover that waits for all members knows all of them. */
 #define HAS_HEARD_ALL(t) ((failover[t].voted | haveLeft) == ALL_NAMES)
@@ -113,8 +114,9 @@ inline dropReplica(n) {
 inline endProcess(n) {
   process[n].generation = process[n].generation + RULE(restartIsNewProcess);
   process[n].promised = 0;
+  process[n].hasWithdrawn = false;
   process[n].config = NONE;
-  process[n].isReleased = false;
+  process[n].isChosen = false;
   process[n].hasOffered = false;
   process[n].promisedReplicaSets = 0;
   process[n].serves = NONE;

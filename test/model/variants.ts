@@ -7,6 +7,7 @@ export interface Bounds {
   readonly commands: number
   readonly restarts: number
   readonly leaves: number
+  readonly spares: number
   readonly firstReplicaSet: number
   readonly maxReplicaSet: number
   readonly sharedEpoch: number
@@ -28,6 +29,7 @@ const defaults: Bounds = {
   commands: 1,
   restarts: 0,
   leaves: 0,
+  spares: 0,
   firstReplicaSet: 3,
   maxReplicaSet: 3,
   sharedEpoch: 0,
@@ -56,9 +58,11 @@ export const variants: readonly Variant[] = [
   holds('new-shard', { names: 2, restarts: 2, firstReplicaSet: 0 }),
   holds('younger-members', youngerMembers),
   holds('two-leaves', { leaves: 2, firstReplicaSet: 2 }),
+  holds('spare', { spares: 1, restarts: 1, firstReplicaSet: 2 }),
   holds('clock-ahead', clockAhead),
   holds('sorted-four-names', { ...sorted, names: 4, restarts: 1 }),
   long(holds('younger-replica-sets', { firstReplicaSet: 0 })),
+  long(holds('two-spares', { spares: 2, commands: 2 })),
   long(holds('three-names-two-restarts', { commands: 2, restarts: 2 })),
   long(holds('sorted-four-failovers', { ...sorted, failovers: 4, restarts: 2, firstReplicaSet: 2 })),
   long(holds('sorted-five-failovers', { ...sorted, failovers: 5, restarts: 1, firstReplicaSet: 1, maxReplicaSet: 1 })),
@@ -102,4 +106,6 @@ export const variants: readonly Variant[] = [
 
   failsWithout('voterStays', loneOwner),
   failsWithout('offeredReplicaSetCounts', loneOwner),
+  failsWithout('spareIsNewer', { spares: 2, failovers: 2 }),
+  failsWithout('spareWithdrawsVote', { spares: 1 }),
 ]

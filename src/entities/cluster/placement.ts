@@ -56,6 +56,8 @@ export class Placement {
   self: Process = ''
   /** The live registered processes, including those that are starting or leaving. */
   live: readonly Process[] = []
+  /** The names of all live members, including those that only send commands. */
+  liveMembers: readonly PeerName[] = []
   /** The live processes from which the replica sets are chosen. */
   candidates: readonly Process[] = []
   /** The two candidates that poll a database for due rows. They are the same for all types, which share one query. */
@@ -226,6 +228,9 @@ export class Placement {
     this.incompatiblePeers = this.#findIncompatiblePeers()
     const live = alive.flatMap((member) => this.#asLive(member) ?? [])
     this.live = live.map(({ process }) => process)
+    this.liveMembers = [...this.gossip.members.values()]
+      .filter(({ status }) => status === 'alive')
+      .map(({ name }) => name)
     this.isSelfLive = this.live.includes(this.self)
     this.isSelfEnding = live.some(({ process, isEnding }) => process === this.self && isEnding)
     this.isMinority = failed.length >= alive.length

@@ -100,7 +100,7 @@ const Vote = struct(
   {
     config: ShardConfig,
     head: Head,
-    /** A process with a replica lists the voters of its replica set that it does not see as live. */
+    /** The voters in `config.replicaSet` that this process does not see as live. */
     lostVoters: t.readonlyArray(Process),
     /** A process without a configuration lists the members that may have one, because the proposer may not know them all. */
     mayKnowMore: t.readonlyArray(t.string),

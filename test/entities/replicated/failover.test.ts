@@ -95,7 +95,7 @@ describe('a failover', () => {
     const { branch } = network.shard(a).head!
     expect(network.failOver([d, e])).toBe(true)
     expect(network.sent.join()).toBe(
-      'prepare e,prepare a,prepare b,prepare c,install e,accept a,accept b,learn a,learn b,learn c,learn e',
+      'prepare a,prepare b,prepare e,install e,accept a,accept b,learn a,learn b,learn c,learn e',
     )
     expect([a, b, d, e].map((process) => network.stateOn(process))).toEqual([null, null, '1', '1'])
     expect([network.shard(d).head!.branch, network.shard(d).replicaSets, network.reports]).toEqual([
@@ -113,7 +113,7 @@ describe('a failover', () => {
     network.deliver()
     const { owner, config, isNeeded } = network.shard(d)
     expect([owner, isNeeded, network.stateOn(a)]).toEqual([undefined, true, '1'])
-    expect(config?.formerReplicaSets).toEqual(rpc === 'install' ? undefined : [[a, b, c]])
+    expect(config?.formerReplicaSets).toEqual(rpc === 'install' ? [] : [[a, b, c]])
   })
 
   test('installs nothing without the promise of the new backup', () => {
@@ -248,7 +248,7 @@ describe('a merge', () => {
     network.shard(c).mustAskAll = true
     network.failOver([c, a])
     expect(network.reports).toMatch(/entities-conflict.*"x"/)
-    expect(network.stateOn(a)).toBe(network.stateOn(c))
+    expect(network.stateOn(a)).toEqual(network.stateOn(c))
     return network
   }
 
@@ -262,6 +262,29 @@ describe('a merge', () => {
   ])('of $sides keeps the side with a quorum, or else the later change', ({ sides, state, forks }) => {
     const network = merged(sides)
     expect([network.stateOn(c), network.shard(c).config!.forks?.length ?? 0]).toEqual([state, forks])
+  })
+
+  test('comes before the first command of a caller from the other side', () => {
+    const network = ShardNetwork.serving()
+    Object.assign(network.view, { live: [c], liveMembers: ['c'] })
+    expect(network.failOver([c], 4000)).toBe(true)
+    expect([network.add(c, '2'), network.shard(c).owner, network.shard(c).mustAskAll]).toEqual([
+      [refused],
+      undefined,
+      true,
+    ])
+  })
+
+  test('waits for the replicas that a witness from the other side sees as live', () => {
+    const network = ShardNetwork.serving()
+    network.view.live = [d]
+    network.failOver([d], 4000)
+    network.view.live = [a, b, c, d]
+    network.unreachable = [a, b]
+    expect(network.failOver([d, c], 100)).toBe(false)
+    network.view.live = [c, d]
+    network.cluster.advanceBy(500)
+    expect(network.shard(d).owner).toBeDefined()
   })
 
   test('lets lossy entities combine both states, under a new stamp', () => {

@@ -37,6 +37,7 @@ export class ShardNetwork {
   /** The placement of all processes. Only the live ones answer RPCs. */
   readonly view = {
     live: [a, b, c, d, e],
+    liveMembers: ['caller'],
     candidates: [] as Process[],
     missing: [] as string[],
     awaited: [] as string[],
@@ -55,6 +56,8 @@ export class ShardNetwork {
   sent: string[] = []
   /** RPCs with this name wait for `deliver`. */
   delays = ''
+  /** Live processes that refuse all RPCs. */
+  unreachable: Process[] = []
   readonly #delayed: (() => unknown)[] = []
   readonly #reports: string[] = []
   readonly #shared: ReplicatedContext
@@ -139,7 +142,10 @@ export class ShardNetwork {
 
   #ask(to: Process, name: string, request: unknown, respond: Callback): void {
     const key = `${name} ${nameOf(to)}`
-    const deliver = () => (this.view.live.includes(to) ? this.#handlers.get(key)!(request, respond) : respond(refused))
+    const deliver = () =>
+      this.view.live.includes(to) && !this.unreachable.includes(to)
+        ? this.#handlers.get(key)!(request, respond)
+        : respond(refused)
     this.host(to)
     this.sent.push(key)
     if (name === this.delays) this.#delayed.push(deliver)

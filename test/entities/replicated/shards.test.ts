@@ -3,7 +3,6 @@ import { done, fullLength, inDoubt, refused } from '../../../src/entities/cluste
 import { ReplicaBuilder } from '../../../src/entities/replicated/shards/replica-builder.js'
 import { ShardReplica } from '../../../src/entities/replicated/shards/shard-replica.js'
 import { sweepOf } from '../../../src/entities/replicated/shards/sweep.js'
-import { ShardTurn } from '../../../src/entities/replicated/shards/turn.js'
 import { encodeCall } from '../../../src/entities/runtime/commands.js'
 import { a, b, c, d, ShardNetwork, valuesOf } from './shard-network.js'
 
@@ -154,12 +153,17 @@ describe('an owner', () => {
   })
 
   test('ends a turn at the next entity when its change is full, and at any command after 1 MiB of states', () => {
-    const context = new ShardNetwork().contextOf(a)
     const countOf = (ids: string[]): number => {
       const calls = ids.map((id, i) =>
         encodeCall({ id, name: 'add', input: i === 0 ? 'x'.repeat(fullLength) : '', mayExceedEventLimit: false }),
       )
-      return (JSON.parse(new ShardTurn(new ShardReplica(), context).run(calls)) as unknown[]).length
+      let results = '[]'
+      ShardNetwork.serving()
+        .shard(a)
+        .owner!.run({ shard: 0, caller: b, number: 1, calls }, (answer) => {
+          if (answer.kind === 'done') results = answer.response.results
+        })
+      return (JSON.parse(results) as unknown[]).length
     }
     expect([countOf(['x', 'x', 'y', 'x']), countOf(Array<string>(20).fill('x'))]).toEqual([2, 16])
   })

@@ -53,7 +53,7 @@ export const entities: Workload = {
   actEveryMs: 250,
   // The rest of a leave, and then the quorum timeout.
   settleMs: 90_000,
-  // With the default, about one history in a thousand loses both copies: on the slowest links, a fault delays a handover by more.
+  // With the default, about one history in a thousand loses both replicas: on the slowest links, a fault delays a handover by more.
   leaveTimeoutMs: (latencyMs) => (latencyMs > 80 ? 60_000 : undefined),
   begin: (history) =>
     runEntities(history, {
@@ -81,7 +81,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
   const seen = new Map<Process, Map<string, List>>()
   let events = 0
   let attachment = ''
-  /** These violations count unless the history has lost both copies of an entity. */
+  /** These violations count unless the history has lost both replicas of an entity. */
   const suspicions: Parameters<History['violate']>[] = []
   const suspect: History['violate'] = (...violation) => suspicions.push(violation)
   /** Commands that timed out although they began after the fault. Only the wait for a lost process excuses them. */
@@ -176,7 +176,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
       }
       auctions.check()
       const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-      if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
+      if (isLossReported && suspicions.length > 0 && hasLostBothReplicas(history))
         return history.count('partitions of two processes that outlasted a leave, and reported a loss')
       if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
       else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
@@ -199,8 +199,8 @@ const endedWithoutHandover = (process: Process): boolean => process.wasKilled ||
 
 const isPairCutOff = ({ fault }: History): boolean => fault?.kind === 'partition' && fault.victims.length === 2
 
-/** The deploy can end both holders of an entity while a partition keeps them from all others. */
-const hasLostBothHolders = (history: History): boolean =>
+/** The deploy can end both replicas of an entity while a partition keeps them from all others. */
+const hasLostBothReplicas = (history: History): boolean =>
   isPairCutOff(history) && history.fault!.victims.some(endedWithoutHandover)
 
 /**
@@ -208,8 +208,10 @@ const hasLostBothHolders = (history: History): boolean =>
  * slowest links, they can also time out before a fault is detected, and a crash can precede the first failover.
  */
 const mayLackVoters = (history: History): boolean => {
+  // Without a surge, one of the two remaining processes may crash.
+  const hadTwoVoters = history.plan.deploy === 'no surge' && history.plan.size === 3
   const isSlow = history.fault !== undefined && history.plan.latencyMs > 80
-  return (isPairCutOff(history) || isSlow) && history.processes.some(endedWithoutHandover)
+  return (isPairCutOff(history) || isSlow || hadTwoVoters) && history.processes.some(endedWithoutHandover)
 }
 
 const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>

@@ -108,6 +108,7 @@ export class Failover {
     const epoch = Math.max(this.#rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
     const request = { shard: shard.number, epoch }
     const replicaSet = placement.replicaSetOf(shard.number)
+    shard.knownMembers = placement.liveMembers
     const phase = new PreparePhase({
       replicaSet,
       live: placement.live,
@@ -152,6 +153,10 @@ export class Failover {
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
+    if (phase.lacksOtherBranch && !this.context.isLossy) {
+      this.shard.mustAskAll = true
+      return { kind: 'retry' }
+    }
     // This comes first, so that the quorum timeout also runs while the new backup is unreachable.
     const decision = this.#decideOnVoters(phase)
     return replicasIn(replicaSet).every((replica) => present.includes(replica)) ? decision : { kind: 'retry' }
@@ -177,7 +182,7 @@ export class Failover {
   #decideWhileBlocked(config: ShardConfig | undefined, awaited: readonly PeerName[]): Decision {
     const { shard } = this
     const { placement, quorumTimeoutMs, isLossy, reports } = this.context
-    const reason = `these processes do not answer: ${awaited.join(', ')}`
+    const reason = `these processes do not answer: ${[...awaited].sort().join(', ')}`
     const waitedMs = shard.quorumTimeout.noteBlocked(config?.epoch ?? 0)
     const hasWaitedEnough = waitedMs >= quorumTimeoutMs || (isLossy && awaited.every((name) => placement.isGone(name)))
     // The larger side of a partition may continue without a loss, so the smaller side begins a branch only when a
@@ -212,8 +217,8 @@ export class Failover {
   }
 
   #bypassedAfter({ config, needed }: PreparePhase): readonly PeerName[] | undefined {
-    const names = new Set([...(config?.bypassed ?? []), ...needed])
-    const bypassed = this.context.placement.missing.filter((name) => names.has(name))
+    const { missing } = this.context.placement
+    const bypassed = [...new Set([...needed, ...missing.filter((name) => config?.bypassed?.includes(name))])]
     return bypassed.length > 0 ? bypassed : undefined
   }
 

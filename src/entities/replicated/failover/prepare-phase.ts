@@ -96,6 +96,20 @@ export class PreparePhase {
     return this.config !== undefined && this.#absentVoters.every((voter) => this.#hasRestarted(voter))
   }
 
+  /**
+   * Whether a process from the other side of the last fork has promised, but none of the live replicas that it follows.
+   * That happens while a partition heals. Serving now would run that side's commands on the wrong branch.
+   */
+  get lacksOtherBranch(): boolean {
+    const lastFork = this.config?.forks?.at(-1)
+    if (lastFork === undefined) return false
+    return [...this.#votes.values()].some(({ config, lostVoters = [] }) => {
+      if (config === undefined || config.forks?.some(({ branch }) => branch === lastFork.branch)) return false
+      const replicas = replicasIn(config.replicaSet).filter((process) => !lostVoters.includes(process))
+      return replicas.length > 0 && !replicas.some((process) => this.#votes.has(process))
+    })
+  }
+
   noteAsked(process: Process): void {
     this.#asked.add(process)
     this.#unanswered.add(process)

@@ -1,7 +1,7 @@
 import { EMPTY, first, map, merge, type Observable, startWith, Subject, switchMap, take, takeUntil } from 'rxjs'
 import type { ReplicatedContext } from '../context.js'
 import type { Deregistration } from '../../cluster/registration.js'
-import { backupIn, shardCount, shardOf } from '../../cluster/replica-set.js'
+import { backupIn, nameOf, shardCount, shardOf } from '../../cluster/replica-set.js'
 import type { Owner } from './owner.js'
 import { Shard } from './shard.js'
 import { refused, type RequestOf } from '../../cluster/rpcs.js'
@@ -114,9 +114,16 @@ export class ShardHost {
   }
 
   #run(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {
-    const { owner, config } = this.#at(batch.shard)
+    const shard = this.#at(batch.shard)
+    const { owner, config } = shard
     if (owner === undefined) return respond(refused)
-    const lacksQuorum = config?.bypassed?.some((name) => this.context.placement.mayBeCutOff(name))
+    if (config?.bypassed === undefined) return owner.run(batch, respond)
+    // A new caller may come from the side with the quorum. The merge would discard a command that ran on this branch.
+    if (!shard.knownMembers.includes(nameOf(batch.caller))) {
+      shard.resignForMerge()
+      return respond(refused)
+    }
+    const lacksQuorum = config.bypassed.some((name) => this.context.placement.mayBeCutOff(name))
     if (!lacksQuorum) return owner.run(batch, respond)
     owner.run(batch, (answer) =>
       respond(answer.kind === 'done' ? { ...answer, response: { ...answer.response, lacksQuorum } } : answer),

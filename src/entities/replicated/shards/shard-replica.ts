@@ -1,11 +1,4 @@
-import {
-  absent,
-  applyDiff,
-  encodeRecord,
-  type EntityRecord,
-  hasEffect,
-  hasTimers,
-} from '../../runtime/record.js'
+import { absent, applyDiff, encodeRecord, type EntityRecord, hasEffect, hasTimers } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
 import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
 import type { Process } from '../../cluster/replica-set.js'

@@ -38,6 +38,8 @@ export class Shard {
   owner: Owner | undefined
   /** Whether the next failover must ask all processes, because one of them may have another branch. */
   mustAskAll = false
+  /** The members that were live when the last failover of this process began. */
+  knownMembers: readonly PeerName[] = []
   readonly quorumTimeout: QuorumTimeout
   /** The voters that were proposed to this process before it had a configuration. They may have accepted one. */
   readonly #promisedVoters = new Set<PeerName>()
@@ -213,8 +215,7 @@ export class Shard {
     if (owner === undefined || config === undefined || replica === undefined) return refused
     const canLearn = epoch <= config.epoch && (branch === undefined || branch === replica.branch)
     if (canLearn) return { kind: 'done', response: { config, branch: replica.branch } }
-    this.mustAskAll = true
-    this.resign()
+    this.resignForMerge()
     return refused
   }
 
@@ -233,6 +234,11 @@ export class Shard {
     if (config.epoch > (this.config?.epoch ?? 0)) this.config = config
     this.#changed.next()
     return done
+  }
+
+  resignForMerge(): void {
+    this.mustAskAll = true
+    this.resign()
   }
 
   resign(): void {
@@ -263,7 +269,6 @@ export class Shard {
     const { placement } = this.context
     const { wait } = this.quorumTimeout
     if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
-    if (head === undefined) return { config, wait }
     return { config, head, lostVoters: config.replicaSet.filter((voter) => !placement.live.includes(voter)), wait }
   }
 }

@@ -2,7 +2,7 @@
 import { replicatedMemory } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { NEVER } from 'rxjs'
-import { CounterFleet, ids } from './counter-fleet.js'
+import { CounterFleet, ids } from '../counter-fleet.js'
 
 /** Adds to all counters, and returns a function that says how many of them have answered so far. */
 const addInBackground = (fleet: CounterFleet, host: string): (() => number) => {

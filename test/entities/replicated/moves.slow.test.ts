@@ -1,5 +1,5 @@
 import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
-import { CounterFleet, ids } from './counter-fleet.js'
+import { CounterFleet, ids } from '../counter-fleet.js'
 
 /** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
 const longestWaitMs = async (fleet: CounterFleet, host: string, forMs: number): Promise<number> => {
@@ -113,7 +113,7 @@ test('new processes on the small side of a partition do not make it a majority',
 })
 
 describe('beyond the guarantee', () => {
-  test('entities that have lost both copies start again after the quorum timeout, and that is reported', async () => {
+  test('entities that have lost both replicas start again after the quorum timeout, and that is reported', async () => {
     const fleet = new CounterFleet(['a', 'b', 'c'], { store: replicatedMemory({ quorumTimeoutMs: 15_000 }) })
     await fleet.addToAll('a')
     for (const host of ['a', 'b']) fleet.crash(host)

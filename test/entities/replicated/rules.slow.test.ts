@@ -1,14 +1,12 @@
 // Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
 import { replicatedMemory } from 'grapevine-rx/entities'
-import { createMessages } from 'grapevine-rx/messages'
 import { timer } from 'rxjs'
-import type { Answer } from '../../src/entities/cluster/rpcs.js'
-import { CounterFleet, ids } from './counter-fleet.js'
+import { CounterFleet, ids } from '../counter-fleet.js'
 import { interruptMove, type Plan } from './interrupted-move.js'
 
 test.each<[string, Plan]>([
   [
-    'a batch is applied once, and a failover needs a promise, a majority and the newest replica',
+    'a batch is applied once, and a failover needs a promise, a quorum and the newest replica',
     { afterMs: 15, fault: 'partition', victims: ['a'] },
   ],
   [
@@ -113,56 +111,4 @@ test('a process that has handed over takes nothing back while it waits for anoth
   await cluster.advanceByAsync(3500)
   const counts = cluster.gossip('a').namespace('entities').get('shards')
   expect([counts, cluster.names]).toEqual([{ counter: { owned: 0, backedUp: 0, withoutBackup: 0 } }, ['a']])
-})
-
-describe('a process refuses', () => {
-  const config = (epoch: number, process: string) => ({
-    shard: 0,
-    epoch,
-    replicaSet: ['another owner', process],
-    formerReplicaSets: [],
-  })
-
-  /** Makes a process the backup of a shard, as an owner would. `ask` returns the kind of the answer. */
-  const backup = async () => {
-    const fleet = new CounterFleet(['a'])
-    const { cluster } = fleet
-    const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities' })
-    const gossip = cluster.gossip('a')
-    const { process } = gossip.namespace('entities').get('process/counter') as { process: string }
-    const ask = async (kind: string, request: object, to = process): Promise<unknown> => {
-      const answers$ = messages.request<Answer[]>(gossip.name, 'counter/rpcs', { to, kind, requests: [request] })
-      return (await cluster.settle(answers$))[0]?.kind
-    }
-    // With this registration gone, the process does not take the shard back.
-    gossip.namespace('entities').delete('process/counter')
-    const epoch = Number.MAX_SAFE_INTEGER - 10
-    await ask('prepare', { shard: 0, epoch, replicaSet: [] })
-    expect(await ask('install', { config: config(epoch, process), branch: 1, sources: [] })).toBe('done')
-    return { ask, epoch, process }
-  }
-
-  test('a change that follows a lost one', async () => {
-    const { ask, epoch } = await backup()
-    const append = (version: number) => ask('append', { shard: 0, epoch, version, change: {} })
-    expect([await append(1), await append(3)]).toEqual(['done', 'refused'])
-  })
-
-  test('the configuration of an epoch below its promise', async () => {
-    const { ask, epoch, process } = await backup()
-    const accept = (other: number) => ask('accept', config(other, process))
-    expect([await accept(epoch), await accept(epoch - 1)]).toEqual(['done', 'refused'])
-  })
-
-  test('a release below its promise, or one that would drop the replica of another branch', async () => {
-    const { ask, epoch, process } = await backup()
-    const learn = (other: number, branch: number) => ask('learn', { config: config(other, process), branch })
-    const answers = [await learn(epoch - 1, 1), await learn(epoch + 1, 2), await learn(epoch + 1, 1)]
-    expect(answers).toEqual(['refused', 'refused', 'done'])
-  })
-
-  test('a step for an earlier process with its name', async () => {
-    const { ask, epoch, process } = await backup()
-    expect(await ask('prepare', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBe('refused')
-  })
 })

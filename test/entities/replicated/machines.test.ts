@@ -1,8 +1,8 @@
 import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
 import { NEVER } from 'rxjs'
-import { CounterFleet, ids } from './counter-fleet.js'
+import { CounterFleet, ids } from '../counter-fleet.js'
 
-describe('with holders on three machines', () => {
+describe('with hosts on three machines', () => {
   test('switching one off loses no committed command, and commands go on within 10 s [slow]', async () => {
     const fleet = new CounterFleet([])
     fleet.startOnMachines(['m1', 'm2', 'm3'])
@@ -53,14 +53,14 @@ test('the peers of a process know that it can vote before they could see its pre
   expect(['a', 'b', 'c', 'd'].filter(knowsIt)).toEqual(['a', 'b', 'c', 'd'])
 })
 
-test('holders that were all given the same zone report that', async () => {
+test('hosts that were all given the same zone report that', async () => {
   const fleet = new CounterFleet([])
   fleet.startOnMachines(['m1'])
   expect([await fleet.addToAll('m1a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
 })
 
 describe('when a side returns from a partition that has outlasted the quorum timeout [slow]', () => {
-  /** Two of six processes are cut off. They have both copies of some entities. */
+  /** Two of six processes are cut off. They have both replicas of some entities. */
   const cutOff = async (): Promise<CounterFleet> => {
     const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e', 'f'], {
       store: replicatedMemory({ quorumTimeoutMs: 8000 }),
@@ -71,18 +71,24 @@ describe('when a side returns from a partition that has outlasted the quorum tim
     return fleet
   }
 
-  test('an idle side undoes nothing, also of the commands that arrive while it returns', async () => {
+  test('each entity keeps the commands of the side with its quorum, and those that arrive during the merge', async () => {
     const fleet = await cutOff()
     await fleet.addToAll('a', 1000)
+    await fleet.addToAll('e', 100)
     fleet.cluster.network.heal()
+    await fleet.until(
+      () =>
+        fleet.cluster.gossip('a').peers.get('e:7000')?.status === 'alive' &&
+        fleet.cluster.gossip('a').peers.get('f:7000')?.status === 'alive',
+    )
     const commands: Promise<number>[] = []
     for (let i = 0; i < 20; i++) {
-      commands.push(...ids.map((id) => fleet.on('a').dispatch(id, 'add', 1000)))
+      commands.push(...ids.map((id) => fleet.on('a').dispatch(id, 'add', 10_000)))
       await fleet.cluster.advanceByAsync(500)
     }
     await fleet.settle(commands)
-    // 21,000 are the entities that the larger side has begun again.
-    expect(await fleet.addToAll('f', 0)).toEqual([21_000, 21_003])
+    expect(await fleet.addToAll('f', 0)).toEqual([200_103, 201_003])
+    expect(fleet.problems).toContain('entities-conflict')
   })
 
   test('an entity that neither side has changed gets its state back, and is no conflict', async () => {
@@ -104,7 +110,7 @@ test('a process that is cut off and gets no command begins no branch [slow]', as
   expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], []])
 })
 
-test('a caller reports the shard whose holders have all restarted, because no holder can know', async () => {
+test('a caller reports the shard whose hosts have all restarted, because no host can know', async () => {
   const fleet = new CounterFleet([], { role: 'store' })
   fleet.start('gateway')
   fleet.start('a', undefined, { options: { roles: ['store'] } })
@@ -212,3 +218,34 @@ test('a command that crashes its owner is tried on two processes [slow]', async 
   await cluster.advanceByAsync(10_000)
   expect(victims).toHaveLength(2)
 })
+
+test('a process that was cut off alone overwrites nothing, although its changes are later [slow]', async () => {
+  const fleet = new CounterFleet(['a', 'b', 'c', 'd', 'e'], { store: replicatedMemory({ quorumTimeoutMs: 3000 }) })
+  fleet.cluster.network.partition(['e'])
+  expect([await fleet.addToAll('a'), await fleet.addToAll('e', 100)]).toEqual([[1], [100]])
+  fleet.cluster.network.heal()
+  await fleet.cluster.advanceByAsync(20_000)
+  expect(await fleet.addToAll('e', 0)).toEqual([1])
+})
+
+test.each(['leave', 'close'])(
+  'the last replica survives a %s that ends before the quorum timeout, and a second deploy [slow]',
+  async (how) => {
+    const fleet = new CounterFleet(['a', 'b'], {
+      timeoutMs: 3000,
+      store: replicatedMemory({ quorumTimeoutMs: 20_000 }),
+    })
+    const end = (host: string) =>
+      fleet.cluster.settle(
+        how === 'close' ? fleet.on(host).close() : fleet.cluster.gossip(host).leave({ timeoutMs: 3000 }),
+      )
+    await fleet.addToAll('a')
+    fleet.crash('b')
+    fleet.startAll(['c'], 3000)
+    await end('a')
+    fleet.startAll(['d', 'e'], 3000)
+    await end('c')
+    await fleet.cluster.advanceByAsync(20_000)
+    expect([await fleet.addToAll('d'), fleet.messagesOf('not-handed-over')]).toEqual([[2], []])
+  },
+)

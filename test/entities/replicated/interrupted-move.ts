@@ -1,4 +1,4 @@
-import { CounterFleet } from './counter-fleet.js'
+import { CounterFleet } from '../counter-fleet.js'
 
 const ids = Array.from({ length: 40 }, (_, i) => `counter-${i}`)
 
