@@ -2,7 +2,7 @@ import { distinctUntilChanged, filter, ignoreElements, map, Observable, take, ta
 import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { PeerName } from '../core/state/messages/message.js'
-import { aText, checkValue } from '../lib/arguments.js'
+import { aString, checkValue } from '../lib/arguments.js'
 import { GossipError, UnknownKeyError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { NodeParts } from './lifecycle.js'
@@ -64,7 +64,7 @@ export const namespaces = (parts: NodeParts, { zone, settings }: Config): Gossip
     cluster: settings.cluster,
     isZoneSet: zone !== undefined,
     report: (diagnostic) => {
-      checkValue('the message of a diagnostic', diagnostic.message, aText)
+      checkValue('the message of a diagnostic', diagnostic.message, aString)
       driver.report(diagnostic)
     },
     scheduler,

@@ -1,7 +1,7 @@
 import { defer } from 'rxjs'
 import { type Gossip, LifecycleError } from '../index.js'
-import { checkNode, checkValue, textLike } from '../lib/arguments.js'
-import { delayReadyIfStarting } from '../lib/readiness.js'
+import { checkNode, checkValue, stringLike } from '../lib/arguments.js'
+import { delayReadyIfStarting } from '../api/readiness.js'
 import type { EntitiesOptions } from './checked-options.js'
 import { EntityNode } from './entity-node.js'
 import { checkId } from './runtime/commands.js'
@@ -31,7 +31,7 @@ export function createEntities<S, C extends Commands<S, V>, V = NoSchema>(
   options: EntitiesOptions<S, C, V>,
 ): Entities<S, C, V> {
   checkNode('createEntities', gossip)
-  checkValue('the type of entities', type, textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
+  checkValue('the type of entities', type, stringLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
   const entities = open<S, C, V>(gossip, type, settingsOf(options as AnyOptions))
   if (options.delaysReady !== false)
     delayReadyIfStarting(

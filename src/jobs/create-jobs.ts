@@ -4,7 +4,7 @@ import {
   aFlag,
   aFunction,
   anObject,
-  aText,
+  aString,
   checkNode,
   checkOptions,
   checkValue,
@@ -13,7 +13,7 @@ import {
   wholeNumberIn,
 } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
-import { delayReadyIfStarting } from '../lib/readiness.js'
+import { delayReadyIfStarting } from '../api/readiness.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { MapReplica } from '../shared-map/replica.js'
@@ -46,7 +46,7 @@ export class JobError extends GossipError {
  */
 export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
-  checkOptions('createJobs', options, { file: aText, store: aStore, delaysReady: aFlag })
+  checkOptions('createJobs', options, { file: aString, store: aStore, delaysReady: aFlag })
   const { file, store, delaysReady = true } = options
   if (file !== undefined && store !== undefined)
     throw new ConfigError(
@@ -106,7 +106,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
             'give the job the same name on all nodes',
         )
       }
-      checkOptions('schedule', options, { ...jobRules, timezone: aText, catchUpMs: numberIn(0) })
+      checkOptions('schedule', options, { ...jobRules, timezone: aString, catchUpMs: numberIn(0) })
       const schedule = new Schedule(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
       return register(name, work, options, schedule)
     },
@@ -150,4 +150,4 @@ const closedError = ({ refusal }: MapReplica): Error =>
 
 const jobsPerTurn = 50
 const maxNameBytes = 200
-const jobRules = { role: aText, retry: anObject, maxAttempts: wholeNumberIn(1), timeoutMs: numberIn(1, maxTimerMs) }
+const jobRules = { role: aString, retry: anObject, maxAttempts: wholeNumberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

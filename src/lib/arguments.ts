@@ -61,10 +61,10 @@ export const wholeNumberIn = (min: number, max = Infinity): Rule =>
 const rangeOf = (min: number, max: number): string =>
   max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`
 
-export const textLike = (description: string, pattern: RegExp): Rule =>
+export const stringLike = (description: string, pattern: RegExp): Rule =>
   where(description, (value) => typeof value === 'string' && pattern.test(value))
 
-export const aText = textLike('a non-empty string', /./s)
+export const aString = stringLike('a non-empty string', /./s)
 export const aFlag = where('true or false', (value) => typeof value === 'boolean')
 export const aFunction = where('a function', (value) => typeof value === 'function')
 export const anObject = where('an object', (value) => typeof value === 'object' && value !== null)

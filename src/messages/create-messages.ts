@@ -2,7 +2,7 @@ import type { Observable } from 'rxjs'
 import { internalsOf } from '../api/internals.js'
 import { unreserved } from '../api/namespace.js'
 import { type Gossip, ValueError } from '../index.js'
-import { checkNode, checkOptions, textLike, where, wholeNumberIn } from '../lib/arguments.js'
+import { checkNode, checkOptions, stringLike, where, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
@@ -72,7 +72,7 @@ const openMessages = (
 ): Messages => {
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
-    namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
+    namespace: stringLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
     schema: where(
       'an object with a validator or a { request, response } of validators for each topic',
       isMessageSchema,

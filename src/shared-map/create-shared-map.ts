@@ -1,9 +1,9 @@
 import { expiresInMs } from '../api/expiry.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
-import { aFlag, aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
+import { aFlag, aString, checkNode, checkOptions, checkValue, numberIn, stringLike, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
-import { delayReadyIfStarting } from '../lib/readiness.js'
+import { delayReadyIfStarting } from '../api/readiness.js'
 import { StoreClient } from '../storage/store-client.js'
 import { aStore } from '../storage/store.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
@@ -93,7 +93,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   }
 }
 
-const aName = textLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
+const aName = stringLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
 
 const optionRules = {
   schema: where(
@@ -101,7 +101,7 @@ const optionRules = {
     (schema) => isCodec(schema) || isSchemaByKey(schema),
   ),
   store: aStore,
-  file: aText,
+  file: aString,
   maxMapBytes: numberIn(1),
   delaysReady: aFlag,
 }

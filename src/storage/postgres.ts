@@ -1,4 +1,4 @@
-import { checkOptions, textLike } from '../lib/arguments.js'
+import { checkOptions, stringLike } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { reasonOf } from '../lib/show.js'
 import { isPermissionDenied, type PostgresPool, provesNoCommit, type Query, queryOf } from './postgres-driver.js'
@@ -56,7 +56,7 @@ export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions 
   }
 }
 
-const aSchemaName = textLike('up to 63 letters, digits, "_" or "-", without the prefix "pg_"', /^(?!pg_)[\w-]{1,63}$/)
+const aSchemaName = stringLike('up to 63 letters, digits, "_" or "-", without the prefix "pg_"', /^(?!pg_)[\w-]{1,63}$/)
 
 const setUp = async (query: Query, sql: Statements, schema: string): Promise<void> => {
   try {

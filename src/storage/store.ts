@@ -1,4 +1,4 @@
-import { aText, hasMethod, where } from '../lib/arguments.js'
+import { aString, hasMethod, where } from '../lib/arguments.js'
 import type { Awaitable } from '../lib/awaited.js'
 import { GossipError } from '../lib/errors.js'
 import { reasonOf } from '../lib/show.js'
@@ -127,4 +127,4 @@ export const aStore = where('a store such as postgresStore(pool), with the metho
   ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
 )
 
-export const storeOptionRules = { shareWith: aText, adoptFrom: aText }
+export const storeOptionRules = { shareWith: aString, adoptFrom: aString }

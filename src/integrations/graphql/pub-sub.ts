@@ -4,7 +4,7 @@ import * as t from 'io-ts'
 import { merge, Subject, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
-import { aFunction, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
+import { aFunction, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
 import { Format, versionOf } from '../../lib/format.js'
 import { messageOf } from '../../lib/show.js'
 import { createAdapterMessages } from '../../messages/create-messages.js'
@@ -69,7 +69,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     super()
     checkNode('createPubSub', gossip)
     checkOptions('createPubSub', options, {
-      failsOn: textLike('"loss", "possible-loss" or "never"', /^(loss|possible-loss|never)$/),
+      failsOn: stringLike('"loss", "possible-loss" or "never"', /^(loss|possible-loss|never)$/),
       reviver: aFunction,
     })
     this.#options = options

@@ -2,7 +2,7 @@ import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../index.js'
-import { delayReadyIfStarting } from '../../lib/readiness.js'
+import { delayReadyIfStarting } from '../../api/readiness.js'
 import { Gate } from '../gate.js'
 
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent

@@ -4,7 +4,7 @@ import { RateLimiter } from '../../core/lib/pacing.js'
 import { createLossyEntities } from '../../entities/create-entities.js'
 import { type CommandContext, type Entities, EntityError, replicatedMemory } from '../../entities/index.js'
 import type { Gossip, Namespace } from '../../index.js'
-import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
+import { checkNode, checkOptions, checkValue, numberIn, stringLike } from '../../lib/arguments.js'
 import { reasonOf, show } from '../../lib/show.js'
 import { Allowance } from './allowance.js'
 import {
@@ -69,7 +69,11 @@ export class Counters<S extends Counter, C extends CounterCommand> {
     private readonly algorithm: Algorithm<S, C>,
   ) {
     checkNode(algorithm.factory, gossip)
-    checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
+    checkValue(
+      'the name of a rate limit',
+      name,
+      stringLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/),
+    )
     checkOptions(algorithm.factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
     // In a deploy on a busy machine, the move of a counter takes several hundred milliseconds.
     this.#timeoutMs = options.timeoutMs ?? 1000

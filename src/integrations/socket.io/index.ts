@@ -6,7 +6,7 @@
  */
 import type { Adapter } from 'socket.io-adapter'
 import { type Gossip, LifecycleError } from '../../index.js'
-import { aFlag, anything, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
+import { aFlag, anything, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
 import { createAdapterMessages } from '../../messages/create-messages.js'
 import type { MessagesOptions } from '../../messages/index.js'
 import { createParts, GossipAdapter } from './adapter.js'
@@ -51,7 +51,7 @@ export interface AdapterFactory extends AsyncDisposable {
 export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): AdapterFactory => {
   checkNode('createAdapter', gossip)
   checkOptions('createAdapter', options, {
-    name: textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/),
+    name: stringLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/),
     routeByRoom: aFlag,
     maxPayloadBytes: anything,
     maxUnackedBytes: anything,

@@ -1,4 +1,5 @@
-import type { Gossip, Work } from '../index.js'
+import type { Work } from './lifecycle-types.js'
+import type { Gossip } from './types.js'
 
 /**
  * Calls `delayReady` if the node still accepts that: before `start`, and while it waits for other work. Otherwise it does nothing.
