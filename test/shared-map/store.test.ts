@@ -1,4 +1,6 @@
+import { firstValueFrom } from 'rxjs'
 import { ConfigError } from '../../src/index.js'
+import { createMessages } from '../../src/messages/index.js'
 import { rowTypeOf } from '../../src/shared-map/bucket-rows.js'
 import { bucketOf } from '../../src/shared-map/entry-table.js'
 import { rowFormat } from '../../src/shared-map/format.js'
@@ -213,7 +215,9 @@ describe('the identity of the store of a map', () => {
 
   it('refuses a joining process with another store, and keeps its node unready', async () => {
     const a = join('a')
+    setFate({ requestMs: 200, replyMs: 200 }, other)
     const b = open('b', other)
+    cluster.advanceBy(500)
     b.set('ofB', 1)
     await expect(cluster.settle(b.ready())).rejects.toThrow(ConfigError)
     await expect(cluster.settle(cluster.gossip('b').ready())).rejects.toThrow(/uses another store/)
@@ -230,6 +234,16 @@ describe('the identity of the store of a map', () => {
     cluster.advanceBy(1100)
     await expect(b.replicated()).rejects.toThrow(ConfigError)
     expect(rowOf('x', other)).toBeUndefined()
+  })
+
+  it('checks the store id in RPCs, because gossip may not show it yet', async () => {
+    const a = join('a')
+    a.set('x', 1)
+    const b = createMessages(cluster.start('b', { seeds: ['a'] }), { namespace: 'map:flags' })
+    const ask = (topic: string, value: unknown) => cluster.settle(firstValueFrom(b.request('a:7000', topic, value)))
+    expect(await ask('compare', { root: 0, id: 1, storeId: 'other' })).not.toHaveProperty('hashes')
+    b.answer('compare', () => ({ id: 1, wallMs: 0, storeId: 'other' }))
+    await expect(ask('fetch', 1)).rejects.toThrow(/uses another store/)
   })
 
   it('reports processes with different stores that meet later, and keeps their entries apart', async () => {
