@@ -1,0 +1,235 @@
+import { type DeadLetter, type EventContext, Refusal } from 'grapevine-rx/entities'
+import { NEVER, timer } from 'rxjs'
+import { registryOf } from '../../src/entities/inspection/registry.js'
+import { StoredGames } from './database/stored-games.js'
+import { backends, commands, type Game, type GameOptions, Games } from './games.js'
+
+const idsOf = (length: number): string[] => Array.from({ length }, (_, i) => `g${i}`)
+
+const announce = (games: Games, ids: readonly string[], texts: readonly string[]) =>
+  games.cluster.settle(Promise.all(ids.map((id) => games.latest.dispatch(id, 'announce', texts))))
+
+const deadLettersOf = (games: Games): Promise<DeadLetter[]> => {
+  const collect = async (): Promise<DeadLetter[]> => {
+    const letters: DeadLetter[] = []
+    for await (const letter of games.latest.deadLetters.list()) letters.push(letter)
+    return letters
+  }
+  return games.cluster.settle(collect())
+}
+
+const refuse = (): never => {
+  throw new Refusal('DECLINED', 'no funds', { left: 0 })
+}
+
+describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => {
+  type Handle = (text: string, context: EventContext<typeof commands>) => unknown
+  const setUp = (hosts: string[], handle: Handle, options: GameOptions = {}) => {
+    const calls: (EventContext<typeof commands> & { text: string })[] = []
+    const news = ({ text }: { text: string }, context: EventContext<typeof commands>): unknown => {
+      calls.push({ ...context, text })
+      return handle(text, context)
+    }
+    const games = new Games({ ...optionsOf(), onEvent: { news }, ...options }, hosts)
+    const textsOf = (id: string): string =>
+      calls
+        .filter((call) => call.id === id)
+        .map(({ text }) => text)
+        .join()
+    return { games, calls, textsOf, wait$: (ms: number) => timer(ms, games.cluster.scheduler) }
+  }
+
+  test('a dead letter keeps its error, is no entity, and can be retried once or discarded', async () => {
+    const { games, calls, textsOf } = setUp(['a'], (text) => text === 'pay' && refuse(), { idleMs: 1000 })
+    const { deadLetters } = games.latest
+    await announce(games, ['x'], ['pay', 'refund'])
+    await games.cluster.advanceByAsync(2000)
+    const { key, sequence } = calls[0]!
+    const error = { name: 'Refusal', code: 'DECLINED', message: 'no funds', data: { left: 0 } }
+    expect(await deadLettersOf(games)).toMatchObject([
+      { key, id: 'x', event: { text: 'pay' }, reason: 'refused', error },
+    ])
+    expect([await games.ids(), games.messagesOf('entities-dead-letter')]).toEqual([[], [expect.stringContaining(key)]])
+    expect(await games.settle(Promise.all([deadLetters.retry(key), deadLetters.retry(key)]))).toEqual([true, false])
+    await games.cluster.advanceByAsync(500)
+    expect([textsOf('x'), calls[2]]).toMatchObject(['pay,refund,pay', { key, sequence, attempt: 1 }])
+    expect([await games.settle(deadLetters.discard(key)), await games.settle(deadLetters.retry(key))]).toEqual([
+      true,
+      false,
+    ])
+  })
+
+  test('the last process delivers what it can while it leaves, and waits for no retry', async () => {
+    const { games, textsOf, wait$ } = setUp(['a'], (text) =>
+      text === 'bad' ? Promise.reject(new Error(text)) : wait$(50),
+    )
+    await announce(games, ['x'], ['1', '2', 'bad', '3'])
+    const startMs = games.nowMs
+    await games.leave('a')
+    expect([textsOf('x'), games.nowMs - startMs < 400]).toEqual(['1,2,bad', true])
+    expect(games.messagesOf('not-handed-over')).toHaveLength(optionsOf().store === undefined ? 1 : 0)
+  })
+
+  test('a drain waits for a running handler, and the last process starts none that its timeout would cut off', async () => {
+    const { games, textsOf, wait$ } = setUp(['a'], () => wait$(400))
+    const gossip = games.cluster.gossip('a')
+    await announce(games, ['x'], ['1', '2', '3'])
+    await games.settle(gossip.drain({ timeoutMs: 1000 }))
+    expect([textsOf('x'), games.messagesOf('leave-timeout')]).toEqual(['1,2', []])
+    expect(registryOf(gossip).effectCounters.get('game')!.of('news')).toMatchObject({ running: 0, succeeded: 2 })
+    await games.cluster.advanceByAsync(1000)
+    expect(registryOf(gossip).effects.get('game')!.oldestAges().eventMs).toBeGreaterThanOrEqual(1800)
+  })
+
+  test('a read and a command wait for a timer that must be announced first', async () => {
+    const { games } = setUp(['a'], () => undefined)
+    const { dispatch } = games.latest
+    const both = Promise.all([
+      dispatch('x', 'start', -60_000).then(() => games.latest.read('x')),
+      dispatch('y', 'start', -60_000).then(() => dispatch('y', 'note', 'late')),
+    ])
+    expect(await games.settle(both)).toMatchObject([{ log: ['finished'] }, 2])
+  })
+
+  test('deploys and a scale-up run each event once and in order, while handlers dispatch [slow]', async () => {
+    const { games, textsOf, wait$ } = setUp(
+      ['a', 'b'],
+      async (text, { id, dispatch }) => {
+        await wait$(2000).forEach(() => undefined)
+        await dispatch(id, 'note', text)
+      },
+      { handlerConcurrency: 8 },
+    )
+    await announce(games, idsOf(40), ['1', '2', '3'])
+    await games.deploy('n')
+    games.start('extra')
+    await games.deploy('m')
+    await games.cluster.advanceByAsync(15_000)
+    for (const id of idsOf(40)) expect([textsOf(id), await games.logOf(id)]).toEqual(['1,2,3', ['1', '2', '3']])
+  })
+
+  test('an entity that gets commands without a pause moves under its handler [slow]', async () => {
+    const { games, textsOf, wait$ } = setUp(['a'], () => wait$(1500))
+    await announce(games, ['x'], ['1', '2'])
+    games.start('b')
+    await games.ready('b')
+    games.cluster.leave('a')
+    while (games.cluster.names.includes('a')) await games.cluster.settle(games.latest.dispatch('x', 'start', 1e6))
+    await games.cluster.advanceByAsync(10_000)
+    expect([textsOf('x'), games.messagesOf('leave-timeout')]).toEqual(['1,2', []])
+  })
+
+  test('a deploy keeps the count of attempts, the order and the dead letters [slow]', async () => {
+    const { games, calls } = setUp(['a', 'b'], (text) => text === 'bad' && Promise.reject(new Error(text)), {
+      retry: { maxRetries: 3 },
+    })
+    await announce(games, ['x'], ['bad', 'good'])
+    await games.deploy('n')
+    await games.cluster.advanceByAsync(12_000)
+    await games.deploy('m')
+    expect(calls.map(({ text, attempt }) => text + attempt).join()).toBe('bad1,bad2,bad3,bad4,good1')
+    expect(await deadLettersOf(games)).toMatchObject([{ reason: 'failed', attempts: 4 }])
+  })
+
+  test('a process that never becomes ready runs no handler, and holds no event back [slow]', async () => {
+    const { games, calls } = setUp(['a'], () => undefined)
+    const news = jest.fn()
+    games.cluster.prepare('b').delayReady('a broken release', NEVER)
+    games.create('b', { onEvent: { news } })
+    games.cluster.run('b')
+    await games.cluster.advanceByAsync(3000)
+    await announce(games, idsOf(20), ['1'])
+    await games.cluster.advanceByAsync(100)
+    expect([calls.length, news.mock.calls]).toEqual([20, []])
+  })
+
+  test('a list has all of 250 dead letters, and large ones are kept or reported as dropped [slow]', async () => {
+    const { games } = setUp(['a'], refuse)
+    await announce(games, idsOf(250), ['small'])
+    await games.cluster.advanceByAsync(1000)
+    expect(await deadLettersOf(games)).toHaveLength(250)
+    await announce(games, idsOf(5), ['"'.repeat(500_000)])
+    await games.cluster.advanceByAsync(1000)
+    const letters = await deadLettersOf(games)
+    expect([letters.length === 255, games.messagesOf('entities-lost').length]).toEqual(
+      optionsOf().store ? [true, 0] : [false, 1],
+    )
+  })
+})
+
+describe.each([
+  { backend: 'with a backup', create: () => new Games({}, []), hosts: ['a', 'b', 'c', 'd', 'e', 'f', 'g'] },
+  { backend: 'with a store', create: () => new StoredGames({}, []), hosts: ['a'] },
+])('$backend,', ({ create, hosts }) => {
+  test.each(['handler', 'timer'])(
+    'a %s that kills its process is quarantined alone, and can be retried [slow]',
+    async (killer) => {
+      const games = create()
+      const { cluster } = games
+      const paid = new Set<string>()
+      let crashes = 0
+      let isRepaired = false
+      const start = (host: string): void => {
+        let isDead = false
+        const work = (kind: string, id: string): void => {
+          if (kind !== killer || id !== 'bad' || isRepaired || isDead) return
+          isDead = true
+          crashes += 1
+          dead.add(host)
+          cluster.scheduler.schedule(() => games.crash(host))
+          cluster.scheduler.schedule(() => start(`${host}x`), 2000)
+        }
+        const finish = (game: Game, _?: unknown, about?: { id: string }) => {
+          work('timer', about!.id)
+          return { ...commands.finish(game), ...commands.announce(game, ['first', 'pay']) }
+        }
+        const news = async ({ text }: { text: string }, { id }: { id: string }): Promise<void> => {
+          if (text === 'first') return
+          await timer(id === 'bad' ? 500 : 2000, cluster.scheduler).forEach(() => work('handler', id))
+          await (isDead ? NEVER.forEach(() => undefined) : Promise.resolve(paid.add(id)))
+        }
+        games.start(host, { commands: { ...commands, finish }, onEvent: { news } })
+      }
+      const dead = new Set<string>()
+      if (games instanceof StoredGames) games.fateOf = ({ host }) => (dead.has(host) ? 'hangs' : undefined)
+      hosts.forEach(start)
+      await cluster.advanceByAsync(5000)
+      await games.settle(Promise.all(['bad', ...idsOf(20)].map((id) => games.latest.dispatch(id, 'start', 1000))))
+      await cluster.advanceByAsync(150_000)
+      const letters = await deadLettersOf(games)
+      expect([letters, paid.size, crashes]).toMatchObject([
+        [{ id: 'bad', reason: 'quarantined' }],
+        20,
+        killer === 'timer' ? 4 : 5,
+      ])
+      expect(games.messagesOf('entities-dead-letter')).toEqual([expect.stringContaining('"bad"')])
+      isRepaired = true
+      await games.settle(games.latest.deadLetters.retry(letters[0]!.key))
+      await games.until(() => paid.has('bad'))
+      expect(await deadLettersOf(games)).toEqual([])
+    },
+  )
+})
+
+test('a backlog in a database drains at the pace of its receiver with three writes for an event, beside other kinds [slow]', async () => {
+  const count = 8000
+  const other = { ...commands, ping: () => ({ events: [{ kind: 'ping' }] }) }
+  const games = new StoredGames({ commands: other }, ['a'])
+  await announce(games, idsOf(count), ['mail'])
+  await games.settle(games.latest.dispatch('x', 'ping' as 'finish'))
+  const news = jest.fn(() => timer(200, games.cluster.scheduler))
+  const ping = jest.fn()
+  games.replaceAll({ onEvent: { news, ping } })
+  await games.until(() => news.mock.calls.length > 0)
+  await games.cluster.advanceByAsync(1000)
+  expect([ping.mock.calls.length, await games.timed(games.note('ax', 'y', 'line'))]).toEqual([
+    1,
+    { result: 1, seconds: 0 },
+  ])
+  await games.cluster.advanceByAsync((count / 32) * 200)
+  const rowsIn = (method: string): number =>
+    games.calls.filter((call) => call.method === method).flatMap(({ ids }) => ids.filter((id) => /^g\d/.test(id)))
+      .length
+  expect([news.mock.calls.length, rowsIn('save')]).toEqual([count, 3 * count])
+  expect(rowsIn('load')).toBeLessThan(2.2 * count)
+})

@@ -1,0 +1,285 @@
+import fc from 'fast-check'
+import { checkId } from '../../../src/entities/runtime/commands.js'
+import { toJsonString } from '../../../src/entities/runtime/json-string.js'
+import { itemsOf, writeToBucket } from '../../../src/entities/runtime/outbox/dead-letter-bucket.js'
+import { appendEvents } from '../../../src/entities/runtime/outbox/events.js'
+import {
+  absent,
+  applyDiff,
+  decodeRecord,
+  diffRecords,
+  encodeRecord,
+  type EntityRecord,
+  hasEffect,
+  isEmptyDiff,
+} from '../../../src/entities/runtime/record.js'
+import { Alarms } from '../../../src/entities/runtime/timers/alarms.js'
+import type { Outcome } from '../../../src/entities/types.js'
+import { self, TestRuntime } from './test-runtime.js'
+
+type Times = { readonly a?: number; readonly b?: number }
+
+/** An entity whose state holds the times of the timers `a` and `b`. By default, a timer ends when it runs. */
+const withTimers = (
+  state: Times,
+  nowMs: number,
+  runA = ({ b }: Times): Outcome<Times> => ({ state: b === undefined ? {} : { b } }),
+) => {
+  const fired: string[] = []
+  const logged = (name: string, run: typeof runA) => (times: unknown) => {
+    fired.push(name)
+    return run(times as Times)
+  }
+  const runtime = new TestRuntime({
+    commands: { a: logged('a', runA), b: logged('b', ({ a }) => ({ state: a === undefined ? {} : { a } })) },
+    timers: { a: (times) => (times as Times).a, b: (times) => (times as Times).b },
+  })
+  runtime.run({ state })
+  runtime.advanceBy(nowMs)
+  return { runtime, fired }
+}
+
+const dueMsAfterTurn = (runtime: TestRuntime): number => {
+  const activation = runtime.activate()
+  activation.fireTimers()
+  return activation.dueMs
+}
+
+const events = [{ kind: 'mail' }]
+const outboxOf = (length: number) => ({
+  events: [{ key: 'k', kind: 'stuck', json: 'x'.repeat(length - 1), sequence: 0, atMs: 0 }],
+})
+const limit = 256 * 1024
+const fromHandler = { mayExceedEventLimit: true }
+
+describe('timers', () => {
+  test.each([
+    [9, []],
+    [10, ['b']],
+    [20, ['b', 'a']],
+  ])('run at their time rounded up, the earliest first (at %i ms)', (nowMs, names) => {
+    const { runtime, fired } = withTimers({ a: 20, b: 9.2 }, nowMs)
+    expect([runtime.run(), fired]).toEqual(['ok', names])
+  })
+
+  test.each([
+    [10, 1010],
+    [5010, 10_010],
+    [100_000, 160_000],
+  ])('that do not advance fail, block nothing, and back off from %i to %i ms', (nowMs, retryMs) => {
+    const { runtime, fired } = withTimers({ a: 10, b: 10 }, nowMs, () => ({ events }))
+    expect([runtime.run(), [...fired], runtime.recordOf().events, dueMsAfterTurn(runtime)]).toEqual([
+      'ok',
+      ['a', 'b'],
+      [],
+      retryMs,
+    ])
+  })
+
+  test.each([
+    [11_000, 'deferred', 0],
+    [11_001, 'ok', 1],
+  ])('that are %i runs behind run 1,000 times in a turn, and a deletion is %s', (nowMs, result, reportCount) => {
+    const { runtime, fired } = withTimers({ a: 0 }, nowMs, ({ a }) => ({ state: { a: a! + 1 } }))
+    expect([runtime.run({ delete: true }), fired.length, runtime.reports.length]).toEqual([result, 1000, reportCount])
+  })
+
+  test('of a large state run less often in a turn, and other commands are refused meanwhile', () => {
+    const padding = 'x'.repeat(1_000_000)
+    const { runtime, fired } = withTimers({ a: 0 }, 10, ({ a }) => ({ state: { a: a! + 1, padding } }))
+    expect([runtime.run(), fired.length]).toEqual(['OVERLOADED', 5])
+  })
+
+  test('that a full outbox blocks are reported, and only handlers and deletions pass them', () => {
+    const { runtime } = withTimers({ a: 10 }, 10, () => ({ state: {}, events }))
+    runtime.edit(outboxOf(limit))
+    expect(dueMsAfterTurn(runtime)).toBe(1010)
+    expect([runtime.run(), runtime.run({}, fromHandler), runtime.run({ delete: true })]).toEqual([
+      'OVERLOADED',
+      'ok',
+      'ok',
+    ])
+    expect([runtime.recordOf().timers, runtime.reports[0]]).toEqual([
+      {},
+      expect.stringContaining('"a" of "x" is blocked'),
+    ])
+  })
+
+  test('that delete their entity ignore a full outbox', () => {
+    const { runtime } = withTimers({ a: 10 }, 10, () => ({ delete: true, events }))
+    runtime.edit(outboxOf(limit))
+    expect([runtime.run(), runtime.recordOf().state]).toEqual(['ok', null])
+  })
+
+  test('share one alarm, which follows the earliest time and checks the clock every 10 s', () => {
+    const runtime = new TestRuntime()
+    const alarms = new Alarms(runtime.context)
+    const rings: string[] = []
+    const wait = () => alarms.next$().subscribe(() => rings.push(`${runtime.scheduler.now()} ${alarms.takeDue()}`))
+    wait()
+    alarms.set('late', 50_000)
+    alarms.set('removed', 20)
+    alarms.set('early', 10)
+    alarms.set('removed', Infinity)
+    runtime.advanceBy(10)
+    wait()
+    runtime.advanceBy(10_000)
+    expect(rings).toEqual(['10 early', '10010 undefined'])
+  })
+})
+
+describe('a timer that was due before its owner changed', () => {
+  const processes = ['p2 a', 'p3 b', 'p4 c']
+  const inherited = (attemptCount: number, runA?: () => Outcome<Times>) => {
+    const { runtime, fired } = withTimers({ a: 10, b: 100_000 }, 10, runA)
+    const attempts = processes.slice(0, attemptCount).map((process) => ({ process, atMs: 10 }))
+    runtime.placement.changedMs = 10
+    if (attemptCount > 0) runtime.edit({ suspectTimers: [{ name: 'a', dueMs: 10, attempts }] })
+    return { runtime, fired }
+  }
+
+  test('runs only after its announcement is committed, and commands wait for it', () => {
+    const { runtime, fired } = inherited(0)
+    expect([runtime.run(), runtime.recordOf().suspectTimers]).toMatchObject([
+      'deferred',
+      [{ attempts: [{ process: self }] }],
+    ])
+    runtime.activate('x', true).fireTimers()
+    expect(fired).toEqual([])
+    expect([runtime.run(), fired, runtime.recordOf().suspectTimers]).toEqual(['ok', ['a'], []])
+  })
+
+  test('is announced only once if it keeps failing, and loses its count', () => {
+    const { runtime } = inherited(2, () => ({}))
+    expect([runtime.run(), runtime.run()]).toEqual(['deferred', 'ok'])
+    const record = runtime.recordOf()
+    expect([runtime.run(), runtime.recordOf() === record, record.suspectTimers[0]?.attempts]).toEqual(['ok', true, []])
+  })
+
+  test.each([
+    [1, 'deferred'],
+    [2, 'OVERLOADED'],
+  ])('runs in isolation only at its last attempt (%i before it)', (attemptCount, result) => {
+    const { runtime } = inherited(attemptCount)
+    runtime.edit(runtime.recordOf(), 'y')
+    expect([runtime.run(), runtime.run({}, { id: 'y' }), runtime.run()]).toEqual(['deferred', result, 'ok'])
+    runtime.advanceBy(1)
+    expect([runtime.run({}, { id: 'y' }), runtime.context.isolation.hasRoom]).toEqual(['ok', true])
+  })
+
+  test('is not quarantined for the attempts of a process that stays alive', () => {
+    const { runtime } = inherited(3)
+    runtime.placement.live.push(processes[2]!)
+    runtime.advanceBy(29_999)
+    expect(runtime.run()).toBe('OVERLOADED')
+    runtime.advanceBy(1)
+    expect(runtime.run()).toBe('deferred')
+  })
+
+  test('is quarantined after three lost attempts, until a command changes its time', () => {
+    const { runtime, fired } = inherited(3)
+    expect([runtime.run(), runtime.run(), dueMsAfterTurn(runtime), fired]).toEqual(['ok', 'ok', 100_000, []])
+    runtime.advanceBy(5)
+    expect([runtime.deadLetters, runtime.reports]).toMatchObject([
+      [{ kind: 'a' }],
+      [expect.stringContaining('"a" of "x" is quarantined')],
+    ])
+    runtime.run({ state: { a: 11 } })
+    expect([runtime.run(), fired, runtime.recordOf().suspectTimers]).toEqual(['ok', ['a'], []])
+  })
+})
+
+test.each([
+  ['an event', limit - 1, '1', { events }, {}, 'ok'],
+  ['an event', limit, '1', { events }, {}, 'OVERLOADED'],
+  ["a handler's event", 8 * limit - 1, '1', { events }, fromHandler, 'ok'],
+  ["a handler's event", 8 * limit, '1', { events }, fromHandler, 'OVERLOADED'],
+  ['a change', 8 * limit, '1', { state: 2 }, {}, 'ok'],
+  ['a deletion', 8 * limit, '1', { delete: true, events }, {}, 'ok'],
+  ['a second deletion', limit, null, { delete: true, events }, {}, 'OVERLOADED'],
+  ['a creation', 8 * limit - 1, null, { state: 1 }, {}, 'ok'],
+  ['a creation', 8 * limit, null, { state: 1 }, {}, 'OVERLOADED'],
+])('the bound of an outbox applies to %s at %i characters', (_, length, state, outcome, call, result) => {
+  const runtime = new TestRuntime()
+  runtime.edit({ state, ...outboxOf(length) })
+  expect(runtime.run(outcome, call)).toBe(result)
+})
+
+test('only a returned state creates an entity, and an invalid outcome changes nothing', () => {
+  const runtime = new TestRuntime()
+  const badEvents = ['', 'x'.repeat(201), '\0', 1].map((kind) => ({ state: 1, events: [{ kind }] }))
+  for (const outcome of [{ state: 1, delete: true }, { delete: 1 }, { count: 1 }, [], ...badEvents])
+    expect(runtime.run(outcome as never)).toBe('HANDLER_FAILED')
+  expect([runtime.run(), runtime.recordOf()]).toEqual(['ok', absent])
+  expect([runtime.run({ state: 0 }), runtime.recordOf().state]).toEqual(['ok', '0'])
+})
+
+test('ids and values are limited in characters and in bytes', () => {
+  for (const id of ['x'.repeat(1000), 'é'.repeat(1000), '😀']) checkId(id, 'a call')
+  for (const id of ['', 'x'.repeat(1001), '€'.repeat(667), '\0', '\ud83d'])
+    expect(() => checkId(id, 'a call')).toThrow('an id must')
+  const largest = `${'€'.repeat(349_524)}xx`
+  expect(Buffer.byteLength(toJsonString(largest))).toBe(1024 * 1024)
+  expect(() => toJsonString(`${largest}x`)).toThrow('the limit is')
+})
+
+describe('a record', () => {
+  const newEvents = (length: number) => Array.from({ length }, () => ({ key: 'k', kind: 'mail', json: '{}' }))
+  const overTheWire = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T
+  const before = appendEvents({ ...absent, state: '1' }, newEvents(3), 0)
+  const changes: EntityRecord = {
+    state: null,
+    timers: { a: 1 },
+    events: before.events.slice(1),
+    lastSequence: 9,
+    delivery: { failures: 1 },
+    suspectTimers: [{ name: 'a', dueMs: 1, attempts: [] }],
+    usedKeys: [{ key: 'k', fingerprint: 'f', expiresAtMs: 1, result: '{}' }],
+  }
+
+  test.each(Object.entries(changes))(
+    'keeps a change of %s in its encoding and in its diff',
+    (field, value: unknown) => {
+      const after = { ...before, [field]: value }
+      const diff = overTheWire(diffRecords(before, after))
+      expect([decodeRecord(overTheWire(encodeRecord(after))), applyDiff(before, diff)]).toEqual([after, after])
+      expect([Object.keys(diff), isEmptyDiff(diff), hasEffect(diff)]).toEqual([
+        [field],
+        false,
+        ['state', 'usedKeys'].includes(field),
+      ])
+    },
+  )
+
+  test('has a diff that carries only its new events', () => {
+    fc.assert(
+      fc.property(fc.nat(3), fc.nat(2), (removed, added) => {
+        const after = appendEvents({ ...before, events: before.events.slice(removed) }, newEvents(added), 0)
+        const diff = diffRecords(before, after)
+        expect([applyDiff(before, diff), diff.events?.added.length, hasEffect(diff)]).toEqual([after, added, added > 0])
+      }),
+      { numRuns: 40 },
+    )
+  })
+})
+
+test('a bucket of dead letters compares versions, and drops its oldest letters but never the newest', () => {
+  let state: string | null = null
+  const write = (key: string, length: number): string => {
+    const event = { key, kind: 'mail', json: 'x'.repeat(length) }
+    const letter = { id: 'x', event, reason: 'failed', error: { name: '', message: '' }, attempts: 1, atMs: 0 } as const
+    const result = writeToBucket(state, { key, expectedVersion: 0, version: 1, letter })
+    state = result.state
+    return `${result.reply.isSaved} ${result.reply.droppedCount} ${itemsOf(state)
+      .map((item) => item.letter.event.key)
+      .join('')}`
+  }
+  expect([write('a', 65_000), write('a', 1), write('b', 65_000), write('c', 1000), write('d', 200_000)]).toEqual([
+    'true 0 a',
+    'false 0 a',
+    'true 0 ab',
+    'true 1 bc',
+    'true 2 d',
+  ])
+  expect(writeToBucket(state, { key: 'd', expectedVersion: 1, version: 2 }).state).toBeNull()
+})

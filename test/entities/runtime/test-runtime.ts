@@ -1,0 +1,106 @@
+import { defer, map, of, throwError, timer, VirtualTimeScheduler } from 'rxjs'
+import type { Answer } from '../../../src/entities/cluster/rpcs.js'
+import type { EntitiesContext } from '../../../src/entities/context.js'
+import { replicatedMemory } from '../../../src/entities/replicated-memory.js'
+import { Reports } from '../../../src/entities/reports.js'
+import { Activation, deferred } from '../../../src/entities/runtime/activation.js'
+import type { Call } from '../../../src/entities/runtime/commands.js'
+import type { RuntimeContext } from '../../../src/entities/runtime/context.js'
+import type { Abandonment } from '../../../src/entities/runtime/outbox/dead-letter-storage.js'
+import { EffectCounter } from '../../../src/entities/runtime/outbox/effect-counter.js'
+import { OutboxRelay } from '../../../src/entities/runtime/outbox/outbox-relay.js'
+import { absent, type EntityRecord } from '../../../src/entities/runtime/record.js'
+import { Semaphore } from '../../../src/entities/runtime/semaphore.js'
+import { systemCommandName } from '../../../src/entities/runtime/system-commands.js'
+import { TimerGuard } from '../../../src/entities/runtime/timers/timer-guard.js'
+import { type AnyOptions, settingsOf } from '../../../src/entities/settings.js'
+import type { Outcome } from '../../../src/entities/types.js'
+
+export const self = 'p1 self'
+
+/** The command `apply` returns its input as its outcome. */
+export const callOf = (outcome: Outcome<unknown>, fields: Partial<Call> = {}): Call => ({
+  id: 'x',
+  name: 'apply',
+  mayExceedEventLimit: false,
+  input: outcome,
+  ...fields,
+})
+
+/** The runtime of one process in virtual time, without a cluster. Its backend is a map, and a system command takes 1 ms. */
+export class TestRuntime {
+  readonly scheduler = new VirtualTimeScheduler()
+  readonly context: EntitiesContext
+  readonly records = new Map<string, EntityRecord>()
+  readonly reports: string[] = []
+  readonly deadLetters: (Abandonment & { readonly kind: string })[] = []
+  readonly placement = { self, live: [self], changedMs: -1, isOwnerOf: () => true, isGone: () => false }
+  /** What another runner answers about its claim. */
+  runnerAnswer: Answer<boolean> = { kind: 'done', response: true }
+  isBackendDown = false
+
+  constructor(options: Partial<AnyOptions> = {}) {
+    const { scheduler } = this
+    const commands = { apply: (_: unknown, outcome: Outcome<unknown>) => outcome, ...options.commands }
+    let lastKey = 0
+    const runtime: RuntimeContext = {
+      ...settingsOf({ initial: 0, store: replicatedMemory(), ...options, commands }),
+      type: 'test',
+      scheduler,
+      clock: () => ({ wallMs: scheduler.now(), monotonicMs: scheduler.now() }),
+      random: () => 0,
+      newKey: () => `k${++lastKey}`,
+      placement: this.placement as never,
+      rpcs: { answer: () => undefined, ask$: () => of(this.runnerAnswer) } as never,
+      messages: undefined as never,
+      dispatch: undefined as never,
+      reports: new Reports('test', { scheduler, report: ({ message }) => this.reports.push(message) }),
+      isolation: new Semaphore(() => 1),
+      effectCounter: new EffectCounter(),
+      addDeadLetter$: (_, { kind }, why) =>
+        timer(1, scheduler).pipe(map(() => this.deadLetters.push({ kind, ...why }))),
+      send$: (id, input) => {
+        const reply$ = timer(1, scheduler).pipe(map(() => this.run({}, { id, name: systemCommandName, input })))
+        return defer(() => (this.isBackendDown ? throwError(() => new Error('down')) : reply$))
+      },
+    }
+    this.context = { ...runtime, relay: new OutboxRelay(runtime), timerGuard: new TimerGuard(runtime) }
+    this.context.relay.setMode({ kind: 'ready' })
+  }
+
+  recordOf(id = 'x'): EntityRecord {
+    return this.records.get(id) ?? absent
+  }
+
+  edit(fields: Partial<EntityRecord>, id = 'x'): void {
+    this.records.set(id, { ...this.recordOf(id), ...fields })
+  }
+
+  activate(id = 'x', isAnnouncing = false): Activation {
+    const ownership = { sinceMs: this.placement.changedMs, isAnnouncing }
+    return new Activation(this.recordOf(id), { id, nowMs: this.scheduler.now() }, ownership, this.context)
+  }
+
+  /** Commits a turn with one command. Returns its reply, the code of its failure, `'deferred'` or `'ok'`. */
+  run(outcome: Outcome<unknown> = {}, fields: Partial<Call> = {}): unknown {
+    const call = callOf(outcome, fields)
+    const activation = this.activate(call.id)
+    const result = activation.run(call)
+    activation.finish()
+    this.records.set(call.id, activation.record)
+    activation.end(true)
+    if (result === deferred) return 'deferred'
+    const { reply, code } = JSON.parse(result) as { reply?: unknown; code?: string }
+    return reply ?? code ?? 'ok'
+  }
+
+  emit(id: string, ...kinds: string[]): unknown {
+    return this.run({ events: kinds.map((kind) => ({ kind })) }, { id })
+  }
+
+  advanceBy(ms: number): void {
+    this.scheduler.schedule(() => undefined, ms)
+    this.scheduler.maxFrames = this.scheduler.now() + ms
+    this.scheduler.flush()
+  }
+}
