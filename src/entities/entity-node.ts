@@ -80,8 +80,8 @@ export class EntityNode {
   }
 
   /**
-   * Resolves when the node has joined, and its peers have its registration. A deploy then stops the predecessor, and peers that did not know
-   * this process yet would put two voters into one zone.
+   * Resolves when the node has joined, and its peers have its registration. A deploy stops the predecessor only then.
+   * Otherwise peers that do not know this process yet could put two replicas into one zone.
    */
   async ready(): Promise<void> {
     const refuse = (): never => {
@@ -101,7 +101,7 @@ export class EntityNode {
     if (this.#refusal !== undefined) throw this.#refusal
   }
 
-  /** Hands the shards over, for at most `timeoutMs`, and ends. */
+  /** Finishes the running handlers and hands the entities over, for at most `timeoutMs`. Then it closes. */
   close(): void {
     if (this.#subscriptions.closed) return
     const { placement, timeoutMs, scheduler } = this.context

@@ -167,14 +167,11 @@ describe.each([
       const games = create()
       const { cluster } = games
       const paid = new Set<string>()
-      let crashes = 0
+      const dead = new Set<string>()
       let isRepaired = false
       const start = (host: string): void => {
-        let isDead = false
         const work = (kind: string, id: string): void => {
-          if (kind !== killer || id !== 'bad' || isRepaired || isDead) return
-          isDead = true
-          crashes += 1
+          if (kind !== killer || id !== 'bad' || isRepaired || dead.has(host)) return
           dead.add(host)
           cluster.scheduler.schedule(() => games.crash(host))
           cluster.scheduler.schedule(() => start(`${host}x`), 2000)
@@ -186,18 +183,17 @@ describe.each([
         const news = async ({ text }: { text: string }, { id }: { id: string }): Promise<void> => {
           if (text === 'first') return
           await timer(id === 'bad' ? 500 : 2000, cluster.scheduler).forEach(() => work('handler', id))
-          await (isDead ? NEVER.forEach(() => undefined) : Promise.resolve(paid.add(id)))
+          await (dead.has(host) ? NEVER.forEach(() => undefined) : Promise.resolve(paid.add(id)))
         }
         games.start(host, { commands: { ...commands, finish }, onEvent: { news } })
       }
-      const dead = new Set<string>()
       if (games instanceof StoredGames) games.fateOf = ({ host }) => (dead.has(host) ? 'hangs' : undefined)
       hosts.forEach(start)
       await cluster.advanceByAsync(5000)
       await games.settle(Promise.all(['bad', ...idsOf(20)].map((id) => games.latest.dispatch(id, 'start', 1000))))
       await cluster.advanceByAsync(150_000)
       const letters = await deadLettersOf(games)
-      expect([letters, paid.size, crashes]).toMatchObject([
+      expect([letters, paid.size, dead.size]).toMatchObject([
         [{ id: 'bad', reason: 'quarantined' }],
         20,
         killer === 'timer' ? 4 : 5,
@@ -209,6 +205,25 @@ describe.each([
       expect(await deadLettersOf(games)).toEqual([])
     },
   )
+})
+
+test('an event stays until its dead letter is saved, and that survives a failed retry and a resent write', async () => {
+  const news = jest.fn().mockImplementationOnce(refuse)
+  const games = new StoredGames({ onEvent: { news }, timeoutMs: 600 }, ['a'])
+  games.fateOf = ({ method, type }) => (method === 'save' && type !== 'game' ? 'refused' : undefined)
+  await announce(games, ['x'], ['pay'])
+  await games.cluster.advanceByAsync(1100)
+  expect(games.database.rowOf('game', 'x')?.meta).toContain('pay')
+  games.fateOf = () => undefined
+  await games.cluster.advanceByAsync(2000)
+  const { key } = (await deadLettersOf(games))[0]!
+  const row = games.database.rowOf('grapevine-rx:dead-letters:game', key)
+  expect(row?.state).toBe('{"id":"x","kind":"news","reason":"refused"}')
+  games.fateOf = ({ type }) => (type === 'game' ? 'refused' : undefined)
+  expect(await games.settle(games.latest.deadLetters.retry(key))).toBeInstanceOf(Error)
+  games.failNextSave('resent')
+  expect([await games.settle(games.latest.deadLetters.retry(key)), await deadLettersOf(games)]).toEqual([true, []])
+  expect(news).toHaveBeenCalledTimes(2)
 })
 
 test('a backlog in a database drains at the pace of its receiver with three writes for an event, beside other kinds [slow]', async () => {

@@ -7,7 +7,7 @@ const old: GameOptions = { commands: oldCommands as typeof commands, timers: {} 
 const ids = Array.from({ length: 12 }, (_, i) => `game-${i}`)
 
 describe.each(backends)('releases of entities $backend', ({ optionsOf }) => {
-  test('an older release never confirms a command that it lacks', async () => {
+  test('an older release never commits a command that it lacks', async () => {
     const games = new Games({ ...optionsOf(), ...old })
     games.start('new', { commands })
     await games.cluster.advanceByAsync(1000)
@@ -62,7 +62,7 @@ describe.each(backends)('releases of entities $backend', ({ optionsOf }) => {
     expect([await games.logOf('x'), games.messagesOf('entities-bug').length]).toEqual([['A'], 1])
   })
 
-  test('a command cannot confirm a state that migrate rejects, which nothing could repair', async () => {
+  test('a command cannot commit a state that migrate rejects, which nothing could repair', async () => {
     const migrate = (stored: Game): Game => {
       if (stored.log.includes('odd')) throw new Error('unknown shape')
       return stored

@@ -142,3 +142,20 @@ export type OrderChecks = [
   Expect<Equal<typeof refund, Promise<number | undefined>>>,
   Expect<Equal<typeof order$, Observable<Order | undefined>>>,
 ]
+
+export const payments = createEntities(gossip, 'order', {
+  store,
+  initial: 0,
+  commands: {
+    place: () => ({ events: [{ kind: 'charge', cents: 1 }] }),
+    paid: (_, cents: number) => ({ state: cents, reply: cents }),
+  },
+  onEvent: {
+    charge: async ({ cents }, { id, dispatch }) => {
+      // @ts-expect-error -- the dispatch of a handler checks the input
+      await dispatch(id, 'paid', 'all')
+      return (await dispatch(id, 'paid', cents)).toFixed()
+    },
+  },
+})
+export const unpaid: AsyncIterable<{ event: { cents: number } | undefined }> = payments.deadLetters.list()

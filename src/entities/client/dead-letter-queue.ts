@@ -108,8 +108,10 @@ export class DeadLetterQueue implements DeadLetters {
     return { key, expectedVersion, version: versionAfter(expectedVersion, this.context), letter }
   }
 
-  #save(write: LetterWrite): Promise<boolean> {
-    return this.#resultOf(this.storage.save$(write))
+  /** A database client that resends a write gets a conflict with itself, so a conflict is checked against the stored version. */
+  async #save(write: LetterWrite): Promise<boolean> {
+    const isSaved = await this.#resultOf(this.storage.save$(write))
+    return isSaved || (await this.#resultOf(this.storage.load$(write.key))).version === write.version
   }
 
   /** Yields to the event loop first, because a store may answer synchronously. */

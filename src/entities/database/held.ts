@@ -7,12 +7,12 @@ import type { StoreRow } from '../../storage/store.js'
 import type { Database } from './database.js'
 import { decodeRow, noRow } from './row.js'
 
-/** The process must answer a look-up in time, also if its store does not. */
+/** The process must answer an inspection in time, even if its store does not. */
 const maxLoadMs = lookUpTimeoutMs - 1000
 
 /**
- * An entity for a look-up. The owner reads the row, and so does the next process, in case the owner hangs. The read takes no turn,
- * because the queue of turns may be the problem.
+ * Loads an entity for inspection. The owner reads the row, and so does the next process, in case the owner hangs. The
+ * read bypasses the turn queue, because that queue may be the problem.
  */
 export const heldInStore$ = (id: string, database: Database, context: EntitiesContext): Observable<HeldEntity> => {
   const { placement, scheduler } = context

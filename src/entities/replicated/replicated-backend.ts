@@ -107,7 +107,8 @@ export class ReplicatedBackend implements Backend {
   end(): void {
     this.#context.losses.flush()
     if (this.#host.hasUnsavedEntities) {
-      const detail = 'this process ends, and no other process has taken all of them'
+      const detail =
+        'this process ends, and no other process has taken all of them; their states, waiting events and dead letters may be lost'
       this.#context.reports.warn('not-handed-over', detail)
     }
     if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)

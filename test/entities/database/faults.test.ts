@@ -11,7 +11,7 @@ const noteAll = async (games: StoredGames, host: string): Promise<unknown[]> => 
   ...new Set(await Promise.all(ids.map((id) => games.note(host, id, host)))),
 ]
 
-describe('with a store, no committed command is lost or doubled, and none waits for quorum timeout, when', () => {
+describe('with a store, no committed command is lost or doubled, and none waits for a quorum, when', () => {
   test('all processes are killed', async () => {
     const games = new StoredGames()
     await games.settle(noteAll(games, 'a'))
@@ -57,7 +57,7 @@ describe('with a store, no committed command is lost or doubled, and none waits 
     expect(games.storedLogOf('x')).toHaveLength(30)
   })
 
-  test('a save arrives after its timeout, and after its repetition', async () => {
+  test('a save arrives after its timeout, and after its retry', async () => {
     const games = new StoredGames()
     games.failNextSave({ requestMs: 6000, replyMs: 1 })
     expect(await games.settle(games.note('a', 'x', 'once'))).toBe(1)

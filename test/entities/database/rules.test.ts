@@ -33,7 +33,7 @@ test('a turn that writes nothing reads the row before it answers', async () => {
   expect(await games.settle(games.on('a').read('x'))).toMatchObject({ log: ['a', 'z'] })
 })
 
-test('a row keeps the deduplication record of a batch, so its repetition gets the same replies', async () => {
+test('a row keeps the deduplication record of a batch, so its retry gets the same replies', async () => {
   const games = new StoredGames()
   games.failNextSave('reply lost')
   const replies = await games.settle(Promise.all([games.note('a', 'x', 'one'), games.note('a', 'x', 'two')]))
@@ -57,7 +57,7 @@ describe('a batch whose original waits in a paused owner', () => {
     return { caller, other, resume }
   }
 
-  test('writes its deduplication record in the repetition, even if that changes nothing', async () => {
+  test('writes its deduplication record in the retry, even if that changes nothing', async () => {
     const note = (game: Game, line: string) => {
       if (line === 'late' && game.log.length === 1) throw new Refusal('NOT_YET')
       return commands.note(game, line)
@@ -90,7 +90,7 @@ describe('a batch whose original waits in a paused owner', () => {
   })
 })
 
-test('one batch is in flight for each caller and entity, so a later command waits for the repetitions of an earlier one', async () => {
+test('one batch is in flight for each caller and entity, so a later command waits for the retries of an earlier one', async () => {
   const games = new StoredGames()
   games.fateOf = ({ writes }) =>
     writes[0]?.state?.includes('["one"') === true && games.saves.length < 8 ? 'refused' : undefined
@@ -161,7 +161,7 @@ test.each(['a', 'b', 'c'])(
 )
 
 describe('the events of a row are delivered', () => {
-  test('only by a process that changes it or finds it due', async () => {
+  test('only by the runner that has claimed them, and not by a reader', async () => {
     const reader = jest.fn()
     const games = new StoredGames(
       withNews(() => NEVER),

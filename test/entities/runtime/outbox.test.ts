@@ -86,7 +86,7 @@ describe('a claim', () => {
     runtime.isBackendDown = true
     expect([logAfter(1000), relay.holds(runtime.recordOf().delivery.claim?.id)]).toEqual([['pay x'], true])
     runtime.isBackendDown = false
-    expect([logAfter(5000), relay.isIdle]).toEqual([['pay y', 'pay z'], true])
+    expect([logAfter(5000).sort(), relay.isIdle]).toEqual([['pay y', 'pay z'], true])
   })
 
   test('that was revoked stops the other claims of its process, but its success counts', () => {

@@ -49,6 +49,9 @@ export class Delivery {
   #phase: Phase = { kind: 'pending' }
   /** The last committed record that has this claim. */
   #record = absent
+  /** The characters of its events, and the index of the first one that is not done. */
+  #eventsLength = 0
+  #nextIndex = 0
   #doneUpTo = 0
   #isStopped = false
   #isCommitting = false
@@ -77,6 +80,9 @@ export class Delivery {
   /** Takes a committed record that has this claim. Only committed events may start. */
   update(record: EntityRecord): void {
     this.#record = record
+    this.#eventsLength = lengthOfEvents(record.events)
+    this.#nextIndex = 0
+    this.#skipDoneEvents()
     if (this.#phase.kind === 'pending') this.#enqueue(this.#nextEvent as WaitingEvent)
     else if (this.#phase.kind === 'idle') this.#continue()
   }
@@ -95,7 +101,11 @@ export class Delivery {
   }
 
   get #nextEvent(): WaitingEvent | undefined {
-    return this.#record.events.find(({ sequence }) => sequence > this.#doneUpTo)
+    return this.#record.events[this.#nextIndex]
+  }
+
+  #skipDoneEvents(): void {
+    while ((this.#nextEvent?.sequence ?? Infinity) <= this.#doneUpTo) this.#nextIndex += 1
   }
 
   #enqueue(event: WaitingEvent): void {
@@ -115,9 +125,9 @@ export class Delivery {
       handlerPermit.unsubscribe()
       return this.#end(released)
     }
-    const { events, delivery } = this.#record
+    const { delivery } = this.#record
     const { failures = 0, crashes = 0 } = this.#doneUpTo === 0 ? delivery : {}
-    const isCrowded = lengthOfEvents(events) >= maxEventsLength / 2
+    const isCrowded = this.#eventsLength >= maxEventsLength / 2
     const startMs = context.scheduler.now()
     const attempt = attempt$({ id, event, failures, crashes, isCrowded }, context).subscribe((result) => {
       handlerPermit.unsubscribe()
@@ -130,6 +140,7 @@ export class Delivery {
     this.host.attemptEnded(durationMs)
     if (result.kind === 'failed') return this.#end(result)
     this.#doneUpTo = sequence
+    this.#skipDoneEvents()
     // After a crash, each event gets a claim of its own, so that the next crash counts against the right event.
     const isSuspect = sequence <= (this.#record.delivery.suspectUpTo ?? 0)
     if (isSuspect || this.#isStopped) return this.#end(released)
@@ -137,7 +148,7 @@ export class Delivery {
     this.#phase = { kind: 'idle' }
     this.#continue()
     // The outbox has room again only after the commit.
-    const isFillingUp = lengthOfEvents(this.#record.events) >= maxEventsLength / 4
+    const isFillingUp = this.#eventsLength >= maxEventsLength / 4
     if (durationMs >= slowHandlerMs || isFillingUp || this.host.isDraining) this.#commit()
     else this.#commitLater()
   }
