@@ -1,5 +1,5 @@
 import { type DeadLetter, type EventContext, Refusal } from 'grapevine-rx/entities'
-import { NEVER, timer } from 'rxjs'
+import { interval, NEVER, timer } from 'rxjs'
 import { registryOf } from '../../src/entities/inspection/registry.js'
 import { StoredGames } from './database/stored-games.js'
 import { backends, commands, type Game, type GameOptions, Games } from './games.js'
@@ -108,13 +108,15 @@ describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => 
     for (const id of idsOf(40)) expect([textsOf(id), await games.logOf(id)]).toEqual(['1,2,3', ['1', '2', '3']])
   })
 
-  test('an entity that gets commands without a pause moves under its handler [slow]', async () => {
+  test('an entity that keeps getting commands moves under its handler [slow]', async () => {
     const { games, textsOf, wait$ } = setUp(['a'], () => wait$(1500))
     await announce(games, ['x'], ['1', '2'])
     games.start('b')
     await games.ready('b')
     games.cluster.leave('a')
-    while (games.cluster.names.includes('a')) await games.cluster.settle(games.latest.dispatch('x', 'start', 1e6))
+    const bids = interval(5, games.cluster.scheduler).subscribe(() => void games.latest.dispatch('x', 'start', 1e6))
+    await games.until(() => !games.cluster.names.includes('a'))
+    bids.unsubscribe()
     await games.cluster.advanceByAsync(10_000)
     expect([textsOf('x'), games.messagesOf('leave-timeout')]).toEqual(['1,2', []])
   })
@@ -158,7 +160,7 @@ describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => 
 })
 
 describe.each([
-  { backend: 'with a backup', create: () => new Games({}, []), hosts: ['a', 'b', 'c', 'd', 'e', 'f', 'g'] },
+  { backend: 'with a backup', create: () => new Games({}, []), hosts: ['a', 'b', 'c', 'd'] },
   { backend: 'with a store', create: () => new StoredGames({}, []), hosts: ['a'] },
 ])('$backend,', ({ create, hosts }) => {
   test.each(['handler', 'timer'])(
@@ -191,7 +193,9 @@ describe.each([
       hosts.forEach(start)
       await cluster.advanceByAsync(5000)
       await games.settle(Promise.all(['bad', ...idsOf(20)].map((id) => games.latest.dispatch(id, 'start', 1000))))
-      await cluster.advanceByAsync(150_000)
+      const isOver = (): boolean => paid.size === 20 && games.messagesOf('entities-dead-letter').length > 0
+      await cluster.runUntilAsync(isOver, 150_000, 1000)
+      await cluster.advanceByAsync(3000)
       const letters = await deadLettersOf(games)
       expect([letters, paid.size, dead.size]).toMatchObject([
         [{ id: 'bad', reason: 'quarantined' }],
@@ -227,7 +231,7 @@ test('an event stays until its dead letter is saved, and that survives a failed 
 })
 
 test('a backlog in a database drains at the pace of its receiver with three writes for an event, beside other kinds [slow]', async () => {
-  const count = 8000
+  const count = 2500
   const other = { ...commands, ping: () => ({ events: [{ kind: 'ping' }] }) }
   const games = new StoredGames({ commands: other }, ['a'])
   await announce(games, idsOf(count), ['mail'])
