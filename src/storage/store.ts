@@ -33,7 +33,8 @@ export interface Store extends StoreOptions {
    * Writes each row that has its `expectedVersion`, and returns the ids of those rows once they are durable. The comparison and the write
    * of a row are one atomic step. The rows have different ids, and need no common transaction.
    *
-   * If it fails, the rows may have been written, unless the error is a {@link NotSavedError}.
+   * If it fails, the rows may have been written, unless the error is a {@link NotSavedError}. A client may resend a save and return the
+   * second result, if the first attempt can no longer take effect by then.
    */
   save(type: string, writes: readonly StoreWrite[]): Awaitable<readonly string[]>
   /**

@@ -1,71 +1,200 @@
-import { type StoreWrite, NotSavedError, postgresStore } from 'grapevine-rx/storage'
+import { ConfigError } from 'grapevine-rx'
+import { NotSavedError, postgresStore, type SqlStore, type Store, type StoreWrite } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
 import pg from 'pg'
-import { usePostgres } from '../support/postgres.js'
+import postgres from 'postgres'
+import { neverDue } from '../../src/storage/store.js'
+import { blockWith } from '../docs/support.js'
+import { reservePorts } from '../support/ports.js'
+import { drivers, endPools, poolOfGuide } from '../support/postgres-pools.js'
+import { PostgresServer, startPgBouncer } from '../support/postgres-server.js'
+import type { RunningProcess } from '../support/processes.js'
 
-const { connectionString, admin } = usePostgres()
-// With this setting, the server would round a version that is read as a float.
-const pool = new pg.Pool({ connectionString, options: '-c extra_float_digits=0' })
-const store = postgresStore(pool)
+jest.setTimeout(60_000)
 
-afterAll(() => pool.end())
+let ports: Record<'PostgreSQL' | 'PgBouncer' | 'closed', number>
+let server: PostgresServer
+let pgBouncer: RunningProcess
+let admin: pg.Client
+
+const urlOf = (target: keyof typeof ports, role = 'postgres'): string =>
+  `postgresql://${role}@127.0.0.1:${ports[target]}/postgres`
 
 const write = (id: string, expectedVersion = 0, state = '1'): StoreWrite => ({
   id,
   expectedVersion,
   version: expectedVersion + 1,
   state,
-  dueMs: null,
-  eventKind: null,
-  eventDueMs: null,
   meta: '{}',
+  ...neverDue,
 })
 
-test('several connections create the table at once, and a later call keeps its rows', async () => {
-  await Promise.all(Array.from({ length: 8 }, () => store.setUp()))
-  await store.save('kept', [write('a')])
-  await store.setUp()
-  expect(await store.list('kept', '', 10)).toEqual(['a'])
-})
+const dropTables = () => admin.query('DROP SCHEMA IF EXISTS grapevine CASCADE')
 
-test('the store keeps the rules of a store', () => expect(checkStore(store)).resolves.toBe(undefined))
+const beforeEachInsert = (statement: string) =>
+  admin.query(`
+    CREATE FUNCTION grapevine.fault() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ${statement}; RETURN NEW; END';
+    CREATE TRIGGER fault BEFORE INSERT ON grapevine.rows FOR EACH ROW EXECUTE FUNCTION grapevine.fault()`)
 
-test('a manual UPDATE raises the version, so a save from a cache cannot undo it', async () => {
-  await store.save('manual', [write('a')])
-  await admin.query(`UPDATE grapevine.rows SET state = '7' WHERE type = 'manual'`)
-  expect(await store.save('manual', [write('a', 1)])).toEqual([])
-  expect(await store.load('manual', ['a'])).toMatchObject([{ version: 2, state: '7' }])
-})
-
-test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
-  await store.save('locked', [write('a'), write('b')])
-  await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE type = 'locked' AND id = 'a'`)
-  expect(await store.save('locked', [write('a', 1), write('b', 1)])).toEqual(['b'])
-  expect(await store.save('locked', [write('a', 1)])).toEqual([])
-  await expect(store.save('locked', [write('a')])).rejects.toThrow(NotSavedError)
-  await admin.query('ROLLBACK')
-})
-
-test('a save with a rejected row says that it has written nothing', async () => {
-  await admin.query(`ALTER TABLE grapevine.rows ADD CHECK (state::text <> '13')`)
-  await store.save('rejected', [write('a')])
-  await expect(store.save('rejected', [write('b'), write('a', 1, '13')])).rejects.toThrow(NotSavedError)
-  expect(await store.load('rejected', ['a', 'b'])).toMatchObject([{ id: 'a', version: 1 }])
-})
-
-test('a save that cannot connect says that it has written nothing', async () => {
-  const unreachable = postgresStore(new pg.Pool({ host: '/no/such/folder' }))
-  await expect(unreachable.save('down', [write('a')])).rejects.toThrow(NotSavedError)
-})
-
-test('a single client is refused, because it may be in a transaction', () => {
-  expect(() => postgresStore(admin)).toThrow('must be a Pool')
-})
-
-test('a save whose connection ends leaves its outcome open', async () => {
+beforeAll(async () => {
+  const port = await reservePorts()
+  ports = { PostgreSQL: port, PgBouncer: port + 1, closed: port + 2 }
+  server = new PostgresServer({ port })
+  await server.start()
+  pgBouncer = await startPgBouncer(server, ports.PgBouncer)
+  admin = new pg.Client(server.connectionString)
+  await admin.connect()
+  // With this `extra_float_digits`, the server would round a version that is read as a float.
   await admin.query(`
-    CREATE FUNCTION quit() RETURNS trigger LANGUAGE plpgsql
-      AS 'BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10); RETURN NEW; END';
-    CREATE TRIGGER quit BEFORE INSERT ON grapevine.rows FOR EACH ROW WHEN (NEW.type = 'cut') EXECUTE FUNCTION quit()`)
-  await expect(store.save('cut', [write('a')])).rejects.toMatchObject({ code: '57P01' })
+    ALTER ROLE postgres SET extra_float_digits = 0;
+    CREATE ROLE app LOGIN;
+    CREATE ROLE isolated LOGIN SUPERUSER;
+    ALTER ROLE isolated SET default_transaction_isolation = serializable`)
+})
+
+afterEach(async () => {
+  await endPools()
+  await dropTables()
+})
+
+afterAll(async () => {
+  await admin.end()
+  await pgBouncer.end('SIGKILL')
+  await server.remove()
+})
+
+describe.each(drivers)('with the package %s', (driver) => {
+  const storeAt = (...address: Parameters<typeof urlOf>): SqlStore =>
+    postgresStore(poolOfGuide(driver, urlOf(...address)))
+
+  test.each(['PostgreSQL', 'PgBouncer'] as const)('the store keeps the rules of a store on %s', (target) =>
+    expect(checkStore(storeAt(target))).resolves.toBe(undefined),
+  )
+
+  describe('setUp', () => {
+    test.each([
+      ['PostgreSQL', 'postgres'],
+      ['PostgreSQL', 'isolated'],
+      ['PgBouncer', 'postgres'],
+    ] as const)('runs on several connections to %s at once, as the role %s', async (target, role) => {
+      const store = storeAt(target, role)
+      for (let round = 0; round < 3; round++) {
+        await dropTables()
+        await Promise.all(Array.from({ length: 6 }, () => store.setUp()))
+        expect(await store.save('any', [write('a')])).toEqual(['a'])
+      }
+    })
+
+    test('needs only the rights of the guide once an operator has run its SQL', async () => {
+      const store = storeAt('PostgreSQL', 'app')
+      await expect(store.setUp()).rejects.toMatchObject({
+        code: 'CONFIG',
+        message: expect.stringContaining('setUpSql') as string,
+      })
+      for (let i = 0; i < 2; i++) await admin.query(store.setUpSql)
+      for (const start of ['GRANT', 'ALTER ROLE']) await admin.query(blockWith('docs/guides/database.md', start))
+      await expect(checkStore(store)).resolves.toBe(undefined)
+    })
+
+    test('keeps each schema apart, and keeps its rows at a later call', async () => {
+      const store = storeAt('PostgreSQL')
+      const other = postgresStore(poolOfGuide(driver, urlOf('PostgreSQL')), { schema: `Staging-${driver}` })
+      await other.setUp()
+      await other.save('kept', [write('a')])
+      await Promise.all([store.setUp(), other.setUp()])
+      expect([await store.list('kept', '', 10), await other.list('kept', '', 10)]).toEqual([[], ['a']])
+    })
+  })
+
+  describe('and existing tables,', () => {
+    let store: SqlStore
+
+    beforeEach(async () => {
+      store = storeAt('PostgreSQL')
+      await store.setUp()
+      await store.save('any', [write('a'), write('b')])
+    })
+
+    test('setUp refuses a later version by name', async () => {
+      await admin.query('UPDATE grapevine.schema_version SET version = 2')
+      await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
+    })
+
+    test('a manual UPDATE raises the version, so a save from a cache cannot undo it', async () => {
+      await admin.query(`UPDATE grapevine.rows SET state = CASE id WHEN 'a' THEN '7'::json END`)
+      expect(await store.save('any', [write('a', 1)])).toEqual([])
+      expect(await store.load('any', ['a'])).toMatchObject([{ version: 2, state: '7' }])
+      expect(await store.list('any', '', 10)).toEqual(['a'])
+    })
+
+    test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
+      await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE id = 'a'`)
+      expect(await store.save('any', [write('a', 1), write('b', 1)])).toEqual(['b'])
+      expect(await store.save('any', [write('a', 1)])).toEqual([])
+      await expect(store.save('any', [write('a')])).rejects.toThrow(NotSavedError)
+      await admin.query('ROLLBACK')
+    })
+
+    test.each(['check_violation', 'disk_full'])(
+      'a save that meets %s says that it has written nothing',
+      async (error) => {
+        await beforeEachInsert(`RAISE ${error}`)
+        await expect(store.save('any', [write('a', 1), write('c')])).rejects.toThrow(NotSavedError)
+        expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
+      },
+    )
+
+    test('a save whose connection ends leaves its outcome open', async () => {
+      await beforeEachInsert('PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10)')
+      await expect(store.save('any', [write('c')])).rejects.not.toBeInstanceOf(NotSavedError)
+    })
+  })
+
+  test('a save that cannot connect says that it has written nothing', () =>
+    expect(storeAt('closed').save('any', [write('a')])).rejects.toThrow(NotSavedError))
+})
+
+test('a single connection is refused, because it may be in a transaction', async () => {
+  const sql = postgres(server.connectionString)
+  expect(() => postgresStore(admin)).toThrow(ConfigError)
+  expect(() => postgresStore(sql)).not.toThrow()
+  await expect(sql.begin((transaction) => postgresStore(transaction))).rejects.toThrow(ConfigError)
+  await sql.end()
+})
+
+describe('the server reads only a few pages for each row of a call', () => {
+  const batchSize = 16
+  const writes = (length: number, expectedVersion: number): StoreWrite[] =>
+    Array.from({ length }, (_, i) => ({
+      ...write(`id-${i}`, expectedVersion, `"${'x'.repeat(200)}"`),
+      eventKind: 'mail',
+      eventDueMs: i,
+    }))
+
+  const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> => {
+    type Explained = { 'QUERY PLAN': [{ Plan: Record<`Shared ${'Hit' | 'Read'} Blocks`, number> }] }
+    let pages = NaN
+    const query = async (text: string, values?: unknown[]) => {
+      const { rows } = await admin.query<Explained>(`EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ${text}`, values)
+      const [{ Plan: plan }] = rows[0]!['QUERY PLAN']
+      pages = plan['Shared Hit Blocks'] + plan['Shared Read Blocks']
+      return { rows: [] }
+    }
+    await call(postgresStore({ query }))
+    return pages / batchSize
+  }
+
+  test.each(['analyzed', 'new'])('if the type is %s', async (type) => {
+    const store = postgresStore(poolOfGuide('pg', server.connectionString))
+    await store.setUp()
+    await admin.query('ALTER TABLE grapevine.rows SET (autovacuum_enabled = false)')
+    await store.save('analyzed', writes(5000, 0))
+    await admin.query('ANALYZE grapevine.rows')
+    await store.save('new', writes(3000, 0))
+    const batch = writes(batchSize, 1)
+    const ids = batch.map(({ id }) => id)
+    expect(await pagesPerRow((one) => one.load(type, ids))).toBeLessThan(5)
+    expect(await pagesPerRow((one) => one.due([type], 10_000, batchSize))).toBeLessThan(2)
+    expect(await pagesPerRow((one) => one.save(type, batch))).toBeLessThan(25)
+  })
 })

@@ -55,6 +55,17 @@ const checks = {
     admin.exec('ROLLBACK')
     assert.deepEqual(await store.save('busy', [write('a')]), ['a'])
   },
+
+  async 'a save that waits for another process leaves the event loop free'(store, admin) {
+    admin.exec('BEGIN IMMEDIATE')
+    setImmediate(() => admin.exec('ROLLBACK'))
+    assert.deepEqual(await store.save('waiting', [write('a')]), ['a'])
+  },
+
+  async 'setUp refuses a later version by name'(store, admin) {
+    admin.exec('UPDATE grapevine_schema_version SET version = 2')
+    await assert.rejects(store.setUp(), /has version 2 .* only version 1/)
+  },
 }
 
 async function checkAll() {

@@ -17,5 +17,7 @@ test('the store for SQLite passes its checks on Node 22', () => {
     'a manual UPDATE raises the version',
     'a save with a rejected row says that it has written nothing',
     'a save gives up while another process writes, and works afterwards',
+    'a save that waits for another process leaves the event loop free',
+    'setUp refuses a later version by name',
   ])
 }, 120_000)

@@ -1,53 +1,135 @@
-import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { appendFileSync, chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { execaSync } from 'execa'
+import { execa } from 'execa'
 import { RunningProcess } from './processes.js'
 
-/** PostgreSQL refuses to run as root. */
+/** PostgreSQL and PgBouncer refuse to run as root. */
 const user = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined
 
 const program = (name: string): string =>
   `/usr/lib/postgresql/${Math.max(...readdirSync('/usr/lib/postgresql').map(Number))}/bin/${name}`
 
-/** Debian's PostgreSQL, with a new database in a temporary folder. */
+const newFolder = (): string => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-postgres-'))
+  if (user !== undefined) chownSync(folder, user.uid, user.gid)
+  return folder
+}
+
+export interface PostgresOptions {
+  /** Without a port, the server listens only on a Unix socket. */
+  readonly port?: number
+  /** An IPv4 address of this network namespace, such as that of a test's bridge. The server trusts its /24. Default: loopback. */
+  readonly host?: string
+  /** Only a benchmark needs it. */
+  readonly fsync?: boolean
+}
+
+/** Debian's PostgreSQL, with a new database in a temporary folder. `killProcesses` leaves it running. */
 export class PostgresServer {
   readonly connectionString: string
-  readonly #folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-postgres-'))
-  readonly #flags: readonly string[]
-  #process: RunningProcess | undefined
+  /** Holds the data and the Unix socket. */
+  readonly folder = newFolder()
+  readonly port: number
+  readonly #host: string
+  readonly #fsync: boolean
+  #primary: RunningProcess | undefined
+  #standby: RunningProcess | undefined
+  #primaryData = 'data'
 
-  /** Without a port on loopback, it listens on a Unix socket. Only a benchmark needs `fsync`. */
-  constructor({ port, fsync = false }: { readonly port?: number; readonly fsync?: boolean } = {}) {
-    const host = port === undefined ? '' : '127.0.0.1'
-    this.#flags = ['-D', 'data', '-k', this.#folder, '-h', host, '-p', String(port ?? 5432), '-c', `fsync=${fsync}`]
+  constructor({ port, host = '127.0.0.1', fsync = false }: PostgresOptions = {}) {
+    this.port = port ?? 5432
+    this.#host = port === undefined ? '' : host
+    this.#fsync = fsync
     this.connectionString =
       port === undefined
-        ? `postgresql://postgres@localhost/postgres?host=${this.#folder}`
+        ? `postgresql://postgres@localhost/postgres?host=${this.folder}`
         : `postgresql://postgres@${host}:${port}/postgres`
   }
 
   /** Resolves when it accepts connections. After a `stop`, it has its rows again. */
   async start(): Promise<void> {
-    if (this.#process === undefined) this.#createDatabase()
-    // `killProcesses` must not end the server, because it outlives the processes that use it.
-    this.#process = new RunningProcess(program('postgres'), this.#flags, { cwd: this.#folder, ...user })
-    await this.#process.prints('ready to accept connections')
+    if (this.#primary === undefined) await this.#createDatabase()
+    this.#primary = this.#serve(this.#primaryData, this.#host, this.port)
+    await this.#primary.prints('ready to accept connections')
   }
 
   /** Ends the server as a crash would: without a checkpoint, and without waiting for its clients. */
   async stop(): Promise<void> {
-    await this.#process?.end('SIGQUIT')
+    await this.#primary?.end('SIGQUIT')
+  }
+
+  /** Restarts the server with a synchronous standby, which replicates over the Unix socket. Each commit then waits for that standby. */
+  async addStandby(): Promise<void> {
+    if (existsSync(join(this.folder, 'standby'))) throw new Error('a server gets only one standby')
+    const source = ['-h', this.folder, '-p', String(this.port), '-U', 'postgres']
+    await this.#run('pg_basebackup', [
+      ...source,
+      '-D',
+      'standby',
+      '--write-recovery-conf',
+      '--checkpoint=fast',
+      '--no-sync',
+    ])
+    await this.stop()
+    appendFileSync(join(this.folder, 'data/postgresql.conf'), "synchronous_standby_names = '*'\n")
+    await this.start()
+    this.#standby = this.#serve('standby', '', this.port + 1)
+    await this.#standby.prints('started streaming')
+  }
+
+  /** Crashes the standby, so that no further commit returns. */
+  async stopStandby(): Promise<void> {
+    await this.#standby?.end('SIGQUIT')
+  }
+
+  /** Crashes the primary for good, and promotes the standby at the same address. */
+  async failOver(): Promise<void> {
+    await this.stop()
+    await this.stopStandby()
+    this.#primaryData = 'standby'
+    this.#primary = this.#serve('standby', this.#host, this.port)
+    await this.#primary.prints(/ready to accept read.only connections/)
+    await this.#run('pg_ctl', ['promote', '-D', 'standby'])
   }
 
   async remove(): Promise<void> {
-    await this.stop()
-    rmSync(this.#folder, { recursive: true })
+    await Promise.all([this.stop(), this.stopStandby()])
+    rmSync(this.folder, { recursive: true })
   }
 
-  #createDatabase(): void {
-    if (user !== undefined) chownSync(this.#folder, user.uid, user.gid)
-    const flags = ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync', '--no-locale']
-    execaSync(program('initdb'), flags, { cwd: this.#folder, ...user })
+  async #createDatabase(): Promise<void> {
+    await this.#run('initdb', ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync', '--no-locale'])
+    if (this.#host !== '')
+      appendFileSync(join(this.folder, 'data/pg_hba.conf'), `host all all ${this.#host}/24 trust\n`)
   }
+
+  #serve(data: string, host: string, port: number): RunningProcess {
+    const flags = ['-D', data, '-k', this.folder, '-h', host, '-p', String(port), '-c', `fsync=${this.#fsync}`]
+    return new RunningProcess(program('postgres'), flags, { cwd: this.folder, ...user })
+  }
+
+  async #run(name: string, flags: readonly string[]): Promise<void> {
+    await execa(program(name), flags, { cwd: this.folder, ...user })
+  }
+}
+
+/** Starts Debian's PgBouncer in transaction mode on loopback. All its clients share two connections to the server. */
+export const startPgBouncer = async (server: PostgresServer, port: number): Promise<RunningProcess> => {
+  const settings = [
+    '[databases]',
+    `postgres = host=${server.folder} port=${server.port} user=postgres`,
+    '[pgbouncer]',
+    'listen_addr = 127.0.0.1',
+    `listen_port = ${port}`,
+    'unix_socket_dir =',
+    'auth_type = any',
+    'pool_mode = transaction',
+    'default_pool_size = 2',
+    'server_round_robin = 1',
+  ]
+  writeFileSync(join(server.folder, 'pgbouncer.ini'), settings.join('\n'))
+  const pgBouncer = new RunningProcess('/usr/sbin/pgbouncer', ['pgbouncer.ini'], { cwd: server.folder, ...user })
+  await pgBouncer.prints('process up')
+  return pgBouncer
 }

@@ -2,7 +2,7 @@
 import { createGossip } from 'grapevine-rx'
 import { createEntities, type EntityError } from 'grapevine-rx/entities'
 import { postgresStore } from 'grapevine-rx/storage'
-import pg from 'pg'
+import { poolOfGuide } from '../../support/postgres-pools.js'
 
 /** Appends a token to a ledger. With `closeAfterMs`, a timer then emits an event. */
 export interface Order {
@@ -27,7 +27,7 @@ const gossip = createGossip({
   port: Number(port),
   seeds: [`127.0.0.1:${seedPort}`],
 })
-const store = postgresStore(new pg.Pool({ connectionString }))
+const store = postgresStore(poolOfGuide('pg', connectionString!))
 const ledgers = createEntities(gossip, 'ledger', {
   initial: { tokens: [] as number[], closesAtMs: null as number | null },
   commands: {
