@@ -25,6 +25,7 @@ export default {
   moduleNameMapper: {
     '^execa$': '<rootDir>/test/support/execa.cjs',
     '^fast-check$': '<rootDir>/test/support/fast-check.cjs',
+    '^postgres$': '<rootDir>/test/support/postgres-js.cjs',
     // Each test file loads all of its modules again. This build of RxJS is one module instead of two hundred.
     '^rxjs$': `${import.meta.dirname}/node_modules/rxjs/dist/bundles/rxjs.umd.js`,
     '^rxjs/testing$': '<rootDir>/test/support/rxjs-testing.cjs',

@@ -161,7 +161,6 @@ export const diagnosticKinds = table({
     isFromUserCode: true,
     redacted: ({ key }) => `the handler of an event of the entities ${JSON.stringify(key)} has failed`,
   },
-  'entities-mixed': { severity: 'error', redacted: false },
   'entities-dead-letter': {
     severity: 'error',
     isFromUserCode: true,

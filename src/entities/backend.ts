@@ -1,4 +1,5 @@
 import type { Observable } from 'rxjs'
+import type { IdentityVerdict } from '../storage/identity.js'
 import type { CommandQueue } from './client/command-queue.js'
 import type { EntityRecord } from './runtime/record.js'
 import type { Failure } from './runtime/commands.js'
@@ -12,6 +13,8 @@ import type { DeadLetterStorage } from './runtime/outbox/dead-letter-storage.js'
  * committed. The database backend and the replicated backend share everything else.
  */
 export interface Backend {
+  /** With a store: emits once whether this node may use it. The process registers only afterwards. */
+  readonly identity$?: Observable<IdentityVerdict>
   /** The queue of this process for the commands of an entity. */
   commandQueueOf(id: string): CommandQueue
   /**

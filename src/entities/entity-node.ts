@@ -5,6 +5,7 @@ import {
   first,
   merge,
   type Observable,
+  of,
   startWith,
   Subscription,
   switchMap,
@@ -12,7 +13,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { perform } from '../core/lib/operators.js'
+import { type Emit, handle, perform } from '../core/lib/operators.js'
 import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../index.js'
 import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
@@ -117,7 +118,8 @@ export class EntityNode {
     const lookUp = new LookUp(gossip, this.type, { backend: this.#backend, dispatcher: this.dispatcher }, context)
     const lookUps$ = context.isLossy ? EMPTY : lookUp.serve$()
     const serve$ = this.#keys.membersKnown$.pipe(
-      switchMap(() => merge(placement.follow$(), this.#backend.work$(), lookUps$)),
+      switchMap(() => this.#storeId$()),
+      switchMap((storeId) => merge(placement.follow$(storeId), this.#backend.work$(), lookUps$)),
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
@@ -142,11 +144,26 @@ export class EntityNode {
         isStarting &&= !placement.hasHeardPeers
         if (incompatiblePeer === undefined) return
         reports.noteIncompatiblePeer(incompatiblePeer)
-        if (!mustEnd) return
-        this.#refusal = new ConfigError(incompatiblePeer.message)
-        this.#end()
+        if (mustEnd) this.#refuse(new ConfigError(incompatiblePeer.message))
       }),
     )
+  }
+
+  /** Emits the id for the registration, unless the store refuses this node. */
+  #storeId$(): Observable<string | null> {
+    const { identity$ } = this.#backend
+    if (identity$ === undefined) return of(null)
+    return identity$.pipe(
+      handle((verdict, emit: Emit<string>) => {
+        if (verdict.kind === 'accepted') emit(verdict.storeId)
+        else this.#refuse(verdict.error)
+      }),
+    )
+  }
+
+  #refuse(error: ConfigError): void {
+    this.#refusal = error
+    this.#end()
   }
 
   #registerEffects(): void {

@@ -14,10 +14,13 @@ export type PostgresPool =
 /** Runs one statement, and resolves with its rows. */
 export type Query = <Row>(text: string, values?: unknown[]) => Promise<readonly Row[]>
 
-/** @throws `ConfigError` if the argument is not a pool. */
+/** @throws `ConfigError` if the argument is not a suitable pool. */
 export const queryOf = (pool: PostgresPool): Query => {
   checkValue(subject, pool, aPool)
-  if ('unsafe' in pool) return async (text, values) => (await pool.unsafe(text, values as never[])) as never[]
+  if ('unsafe' in pool) {
+    checkNeverCancels(pool)
+    return async (text, values) => (await pool.unsafe(text, values as never[])) as never[]
+  }
   // Without a listener, the pool ends the process when the server closes an idle connection. The next query reports an outage.
   pool.on?.('error', () => undefined)
   return async (text, values) => rowsOf(await pool.query(text, values)) as never[]
@@ -27,8 +30,19 @@ const subject = 'the first argument of postgresStore'
 
 /** A single connection may be inside a transaction of the application, which could roll back a save that has succeeded. */
 const aPool = where('a Pool of the package "pg", or the result of postgres()', (value) =>
-  hasMethod(value, 'unsafe') ? hasMethod(value, 'begin') : hasMethod(value, 'query') && !('processID' in Object(value)),
+  hasMethod(value, 'unsafe')
+    ? !hasMethod(value, 'savepoint')
+    : hasMethod(value, 'query') && !('processID' in Object(value)),
 )
+
+/** The option of the same name in `pg` is safe, because it abandons a query instead of canceling it. */
+const checkNeverCancels = (sql: object): void => {
+  const timeoutSeconds = Number(fieldsOf(fieldsOf(sql).options).query_timeout ?? 0)
+  if (timeoutSeconds === 0) return
+  throw new ConfigError(
+    'postgresStore cannot use postgres.js with "query_timeout": it cancels the wait for a synchronous standby, and then reports a commit that a failover can lose; set "statement_timeout" on the role instead',
+  )
+}
 
 /** The clients of some ORMs also have a method `query`, with another result. */
 const rowsOf = (result: unknown): unknown[] => {
@@ -53,7 +67,7 @@ export const provesNoCommit = (error: unknown): boolean => {
   // Node tries each address of a host, and collects the errors.
   if (Array.isArray(errors)) return errors.length > 0 && errors.every(provesNoCommit)
   if (syscall === 'connect' || syscall === 'getaddrinfo') return true
-  if (code === 'CONNECT_TIMEOUT' || connectTimeouts.test(String(message))) return true
+  if (code === 'CONNECT_TIMEOUT' || code === 'QUEUE_TIMEOUT' || connectTimeouts.test(String(message))) return true
   // A table that cannot grow rolls the statement back. A write-ahead log that cannot grow is a PANIC, which may follow the commit.
   return code === diskFull ? severity === 'ERROR' : refusals.test(String(code))
 }

@@ -1,4 +1,4 @@
-import { catchError, defer, map, type Observable, of, retry, switchMap, throwError, timer } from 'rxjs'
+import { catchError, defer, map, type Observable, of, retry, switchMap, tap, throwError, timer } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import type { Diagnostic, Gossip, Namespace, PeerName } from '../index.js'
@@ -49,6 +49,8 @@ export class StoreClient {
   readonly timeoutMs: number
   /** Emits once whether this node may use the store. While the store fails, it reports that and retries. */
   readonly identity$: Observable<IdentityVerdict>
+  /** Why the last attempt of `identity$` has failed, until it has emitted. */
+  setUpFailure: FailedCall | undefined
   readonly #node: Namespace
   readonly #store: GuardedStore
   readonly #identity: IdentityCheck
@@ -70,10 +72,15 @@ export class StoreClient {
     identityChecks.set(gossip, checks.set(store, this.#identity))
 
     const reportAndWait$ = (error: unknown, failures: number): Observable<unknown> => {
-      this.#fail('setUp', error)
+      this.setUpFailure = this.#fail('setUp', error)
       return timer(backoffMs(failures, identityBackoff, random), scheduler)
     }
-    this.identity$ = this.#identity.verdict$.pipe(retry({ delay: reportAndWait$ }))
+    this.identity$ = this.#identity.verdict$.pipe(
+      retry({ delay: reportAndWait$ }),
+      tap(() => {
+        this.setUpFailure = undefined
+      }),
+    )
   }
 
   /** The id that the feature publishes, so that its peers can compare their stores. `undefined` until the store has accepted the node. */

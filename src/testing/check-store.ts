@@ -56,7 +56,7 @@ class Table {
   async dueRows(nowMs: number, limit: number, ...others: Table[]): Promise<DueRow[]> {
     const types = [this, ...others].map(({ type }) => type)
     const rows = await firstValueFrom(this.store.due$(types, nowMs, limit))
-    return rows.map(({ type, id, eventKind, dueMs }) => ({ type, id, eventKind, dueMs }))
+    return Array.from(rows, ({ type, id, eventKind, dueMs }) => ({ type, id, eventKind, dueMs }))
   }
 
   async list(afterId: string, limit: number): Promise<string[]> {

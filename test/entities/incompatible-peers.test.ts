@@ -53,7 +53,7 @@ describe.each(backends)('entities $backend', ({ optionsOf }) => {
 })
 
 describe('a process whose voters have gone while it was cut off', () => {
-  const registration = { format: 1, process: '9f2c41d07be3 later:7000', isClosing: false, hasStore: false }
+  const registration = { format: 1, process: '9f2c41d07be3 later:7000', isClosing: false, storeId: null }
 
   test.each<[string, Json, Json | undefined]>([
     ['entities', laterRegistration, undefined],

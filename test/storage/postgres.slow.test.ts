@@ -162,6 +162,10 @@ test('a single connection is refused, because it may be in a transaction', async
   await sql.end()
 })
 
+test('postgres.js is refused with query_timeout, which would cancel the wait for a standby', () => {
+  expect(() => postgresStore(postgres(server.connectionString, { query_timeout: 5 }))).toThrow('"query_timeout"')
+})
+
 describe('the server reads only a few pages for each row of a call', () => {
   const batchSize = 16
   const writes = (length: number, expectedVersion: number): StoreWrite[] =>

@@ -37,7 +37,7 @@ export class Dispatcher {
   readonly becameIdle$ = this.#becameIdle.asObservable()
 
   constructor(
-    private readonly backend: Pick<Backend, 'commandQueueOf'>,
+    private readonly backend: Pick<Backend, 'commandQueueOf' | 'outage'>,
     private readonly counter: CommandCounter,
     private readonly context: EntitiesContext,
     private readonly maxPendingLength = defaultMaxPendingLength,
@@ -135,7 +135,9 @@ export class Dispatcher {
       this.#withSharedTimer.add(command)
       this.#needsSharedTimer.next()
     } else {
-      const timeout$ = timer(timeoutMs, context.scheduler).pipe(map(() => unavailable(context, timeoutMs)))
+      const timeout$ = timer(timeoutMs, context.scheduler).pipe(
+        map(() => this.backend.outage ?? unavailable(context, timeoutMs)),
+      )
       const subscription = merge(timeout$, abortOf$(signal)).subscribe((failure) => abandon(command, failure))
       this.#withOwnTimer.set(command, subscription)
     }
@@ -157,7 +159,7 @@ export class Dispatcher {
     const nowMs = this.context.scheduler.now()
     for (const command of this.#withSharedTimer) {
       if (command.startMs + command.timeoutMs > nowMs) break
-      abandon(command, unavailable(this.context))
+      abandon(command, this.backend.outage ?? unavailable(this.context))
     }
   }
 }

@@ -4,6 +4,7 @@ import type { Gossip, Namespace, PeerName } from '../../index.js'
 import type { Format } from '../../lib/format.js'
 import { show } from '../../lib/show.js'
 import { endpointKey, messagesFormat, readEndpointRegistration } from '../../messages/delivery/registration.js'
+import { otherStoreReport } from '../../storage/store-client.js'
 import { type RegistrationStatus, entitiesFormat } from './registration.js'
 import { messagesNamespace } from './type-messages.js'
 
@@ -17,7 +18,6 @@ export class IncompatiblePeers {
   constructor(
     gossip: Gossip,
     private readonly type: string,
-    private readonly hasStore: boolean,
   ) {
     this.#endpoints = gossip.namespace(`messages:${messagesNamespace}`)
   }
@@ -28,13 +28,16 @@ export class IncompatiblePeers {
   }
 
   /** Returns the reason why a peer is incompatible, or `undefined` if it is compatible. */
-  diagnose(peer: PeerName, published: RegistrationStatus): Report | undefined {
+  diagnose(peer: PeerName, published: RegistrationStatus, ownStoreId: string | null): Report | undefined {
     if (published.kind === 'unreadable') return this.#otherFormat(peer, entitiesFormat, published.version)
     if (published.kind !== 'registration') return undefined
     // Such a peer cannot answer RPCs, so a failover would continue without it after the quorum timeout.
     const endpoint = readEndpointRegistration(this.#endpoints.value(peer, endpointKey))
     if (endpoint?.isUnreadable) return this.#otherFormat(peer, messagesFormat, endpoint.format)
-    return published.registration.hasStore === this.hasStore ? undefined : this.#otherBackend(peer)
+    const { storeId } = published.registration
+    if (storeId === ownStoreId) return undefined
+    if (storeId === null || ownStoreId === null) return this.#otherBackend(peer, ownStoreId !== null)
+    return otherStoreReport({ subject: `the entities ${show(this.type)}`, key: this.type }, peer)
   }
 
   #otherFormat(peer: PeerName, format: Format, version: unknown): Report {
@@ -43,10 +46,10 @@ export class IncompatiblePeers {
   }
 
   /** Entities do not migrate between backends. */
-  #otherBackend(peer: PeerName): Report {
+  #otherBackend(peer: PeerName, hasStore: boolean): Report {
     const message =
-      `the entities ${show(this.type)}: this process has them ${this.hasStore ? 'with' : 'without'} a store, unlike ${peer}; ` +
+      `the entities ${show(this.type)}: this process has them ${hasStore ? 'with' : 'without'} a store, unlike ${peer}; ` +
       'a deploy cannot add or remove "store", so give the new entities another type name, or stop all old processes first'
-    return { kind: 'entities-mixed', message, peer, key: this.type }
+    return { kind: 'store-mismatch', message, peer, key: this.type }
   }
 }

@@ -90,6 +90,7 @@ export class Placement {
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
   readonly #key: string
+  #storeId: string | null = null
   #isClosing = false
   #isDeregistered = false
 
@@ -102,11 +103,11 @@ export class Placement {
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'isLossy' | 'store'>,
+    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'isLossy'>,
   ) {
     this.#key = registrationPrefix + type
     this.#history = new MemberHistory(gossip, keys)
-    this.#incompatiblePeers = new IncompatiblePeers(gossip, type, this.#hasStore)
+    this.#incompatiblePeers = new IncompatiblePeers(gossip, type)
   }
 
   /** The members that may be cut off with a newer replica of any shard. A failed member counts until the quorum timeout. */
@@ -156,8 +157,13 @@ export class Placement {
     return (this.isMinority ? this.missing : this.awaited).includes(name)
   }
 
-  /** Publishes the registration of this process, and keeps the placement up to date. Subscribe once the node knows the members. */
-  follow$(): Observable<never> {
+  /**
+   * Publishes the registration of this process, and keeps the placement up to date. Subscribe once the node knows the members.
+   *
+   * @param storeId `null` with the replicated backend.
+   */
+  follow$(storeId: string | null): Observable<never> {
+    this.#storeId = storeId
     this.self = newProcess(this.gossip.name)
     // A process that starts among incompatible peers closes the type. Until then, its registration would block those
     // peers.
@@ -188,7 +194,7 @@ export class Placement {
     return written$(this.keys, () => {
       const own = this.gossip.members.get(this.gossip.name)
       if (this.#isDeregistered || this.self === '' || own === undefined || !this.#hasRole(own)) return
-      const registration = { process: this.self, isClosing: this.#isClosing, hasStore: this.#hasStore }
+      const registration = { process: this.self, isClosing: this.#isClosing, storeId: this.#storeId }
       this.keys.set(this.#key, encodeRegistration(registration))
     })
   }
@@ -251,10 +257,6 @@ export class Placement {
     this.#changed.next()
   }
 
-  get #hasStore(): boolean {
-    return this.settings.store !== undefined
-  }
-
   #hasRole({ roles }: Peer): boolean {
     const { role } = this.settings
     return role === undefined ? !roles.includes(toolRole) : roles.includes(role)
@@ -266,7 +268,9 @@ export class Placement {
 
   #findIncompatiblePeers(): Report[] {
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
-    return alive.flatMap((peer) => this.#incompatiblePeers.diagnose(peer.name, this.#registrationOf(peer)) ?? [])
+    return alive.flatMap(
+      (peer) => this.#incompatiblePeers.diagnose(peer.name, this.#registrationOf(peer), this.#storeId) ?? [],
+    )
   }
 
   #asLive(member: Peer): LiveProcess | undefined {

@@ -11,7 +11,12 @@ export const entitiesFormat = new Format('entities', 1)
 export const registrationPrefix = 'process/'
 
 /** A process registers only if it has the `role` that its own options name, so a deploy can change that option. */
-const Registration = struct({ process: Process, isClosing: t.boolean, hasStore: t.boolean })
+const Registration = struct({
+  process: Process,
+  isClosing: t.boolean,
+  /** `null` with the replicated backend. */
+  storeId: t.union([t.string, t.null]),
+})
 export type Registration = t.TypeOf<typeof Registration>
 
 /** Replaces the registration when the process closes the type. */

@@ -1,4 +1,5 @@
 import { merge, type Observable } from 'rxjs'
+import type { IdentityVerdict } from '../../storage/identity.js'
 import { CommandQueue } from '../client/command-queue.js'
 import type { EntitiesContext } from '../context.js'
 import type { Backend, HeldEntity, IdList } from '../backend.js'
@@ -17,6 +18,7 @@ import { DeadLetterRows } from './dead-letter-rows.js'
 export class DatabaseBackend implements Backend {
   /** These entities have no shards. */
   readonly deregistration = { sharedShards: [] }
+  readonly identity$: Observable<IdentityVerdict>
   readonly changed$: Observable<unknown>
   readonly idLists: readonly IdList[]
   readonly deadLetters: DeadLetterRows
@@ -35,6 +37,7 @@ export class DatabaseBackend implements Backend {
     this.#server = new Server(database, context)
     this.#caller = new StoreCaller(database, context)
     this.#poller = new Poller(this.#caller, context)
+    this.identity$ = database.client.identity$
     this.changed$ = this.#server.changed$
     this.deadLetters = new DeadLetterRows(database.client, context)
     this.idLists = [this.#caller]

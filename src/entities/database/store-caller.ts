@@ -42,6 +42,8 @@ export class StoreCaller implements IdList {
   /** The last failure of the store, if a call that times out now may have met it. */
   get outage(): (Failure & { readonly cause: string }) | undefined {
     const { scheduler, timeoutMs } = this.context
+    const { setUpFailure } = this.database.client
+    if (setUpFailure !== undefined) return { code: 'STORE_FAILED', cause: setUpFailure.reason }
     const last = this.#lastFailure
     if (last === undefined || scheduler.now() - last.atMs > timeoutMs) return undefined
     return { code: 'STORE_FAILED', cause: last.reason }

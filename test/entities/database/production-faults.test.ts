@@ -1,4 +1,5 @@
-// What real databases and their clients do: failovers, resent saves, restored backups and short outages.
+// What happens to real databases and their clients: failovers, resent saves, restored backups, outages and wrong connection strings.
+import { memoryStore } from 'grapevine-rx/testing'
 import { commands, type Game } from '../games.js'
 import { StoredGames } from './stored-games.js'
 
@@ -100,4 +101,48 @@ test('a state with NUL or a lone surrogate is refused, because it would break qu
   const outcomes = await games.settle(Promise.all(lines.map((line) => games.note('a', 'x', line))))
   expect(outcomes).toEqual(['HANDLER_FAILED', 'HANDLER_FAILED', 'HANDLER_FAILED', 1, 2, 3])
   expect(games.messagesOf('entities-bug')).toEqual([expect.stringContaining('lone surrogate')])
+})
+
+describe('a new process', () => {
+  const refusal = (part: string) => ({ code: 'CONFIG', message: expect.stringContaining(part) as string })
+
+  test('of another cluster is refused, and leaves the due timers of the store alone', async () => {
+    const games = new StoredGames({}, ['a'])
+    await games.settle(games.latest.dispatch('x', 'start', 500))
+    games.cluster.crash('a')
+    games.start('b', {}, { seeds: [], options: { cluster: 'staging' } })
+    expect(await games.settle(games.latest.ready())).toMatchObject(refusal('the cluster "staging" does not use it'))
+    await games.cluster.advanceByAsync(2000)
+    expect(games.storedLogOf('x')).toEqual([])
+  })
+
+  test('with another store is refused, and its peer goes on', async () => {
+    const games = new StoredGames({}, ['a'])
+    games.start('b', { store: memoryStore() })
+    const early = games.note('b', 'x', 'test')
+    expect(await games.settle(games.latest.ready())).toMatchObject(refusal('a:7000 uses another store'))
+    expect([await early, await games.settle(games.note('a', 'x', 'real'))]).toEqual(['CLOSED', 1])
+  })
+
+  test('with another store that meets its peer only later reports that, and exchanges no command [slow]', async () => {
+    const games = new StoredGames({ timeoutMs: 1000 }, ['a'])
+    games.cluster.network.partition(['a'], ['b'])
+    games.start('b', { store: memoryStore() }, { seeds: ['b', 'a'] })
+    await games.settle(games.latest.ready())
+    games.cluster.network.heal()
+    await games.cluster.runUntilAsync(() => games.messagesOf('store-mismatch').length === 2, 30_000)
+    expect(await games.settle(games.note('b', 'x', 'test'))).toBe('UNAVAILABLE')
+  })
+
+  test('names the outage of its store in each error, and becomes ready when the store returns', async () => {
+    const games = new StoredGames({ timeoutMs: 500 }, ['a'])
+    games.fateOf = () => 'refused'
+    games.start('b')
+    const failed = { code: 'STORE_FAILED', message: expect.stringContaining('the database refuses') as string }
+    expect(await games.settle(games.latest.dispatch('x', 'note', 'early'))).toMatchObject(failed)
+    expect(await games.settle(games.latest.read('x'))).toMatchObject(failed)
+    games.fateOf = () => undefined
+    await games.settle(games.latest.ready())
+    expect(await games.settle(games.note('b', 'x', 'late'))).toBe(1)
+  })
 })

@@ -187,7 +187,7 @@ describe('a deploy', () => {
     await games.settle(games.latest.dispatch('x', 'note', 'one'))
     games.cluster.network.heal()
     await games.cluster.advanceByAsync(30_000)
-    expect(games.messagesOf('entities-mixed')).toHaveLength(2)
+    expect(games.messagesOf('store-mismatch')).toHaveLength(2)
     expect(await games.settle(games.on('a').dispatch('x', 'note', 'two'))).toMatchObject({ code: 'UNAVAILABLE' })
     games.cluster.leave('a')
     expect(await games.logOf('x')).toEqual(['one'])

@@ -1,0 +1,138 @@
+import { ConfigError } from 'grapevine-rx'
+import { postgresStore, type Store, type StoreRow } from 'grapevine-rx/storage'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { firstValueFrom, NEVER, type Observable } from 'rxjs'
+import { identityFormat, identityType } from '../../src/storage/identity.js'
+import { StoreClient } from '../../src/storage/store-client.js'
+import { neverDue } from '../../src/storage/store.js'
+import { goldenExamples } from '../formats/golden.js'
+import { SimulatedDatabase } from './simulated-database.js'
+
+const golden = goldenExamples(identityFormat)['a durable identity'] as { storeId: string }
+const write = { id: 'a', expectedVersion: 0, version: 1, state: '1', meta: '{}', ...neverDue }
+
+let cluster: SimulatedCluster
+let database: SimulatedDatabase
+let reports: string[]
+
+beforeEach(() => {
+  cluster = new SimulatedCluster()
+  database = new SimulatedDatabase(cluster.scheduler)
+  reports = []
+})
+
+/** The client of a new node that meets no other. */
+const clientOf = (clusterName: string, overrides: Partial<Store> = {}): StoreClient => {
+  const host = `host-${cluster.names.length}`
+  const gossip = cluster.start(host, { seeds: [], options: { cluster: clusterName } })
+  gossip.diagnostics$.subscribe(({ kind, message }) => kind.startsWith('store') && reports.push(`${kind}: ${message}`))
+  const store = { ...database.storeFor(host, () => cluster.time(host)), ...overrides }
+  return new StoreClient(gossip, store, { subject: 'the notes', timeoutMs: 100 })
+}
+
+const resultOf = <T>(source$: Observable<T>): Promise<T> => cluster.settle(firstValueFrom(source$))
+
+/** The id of the store, or the message of the refusal. */
+const verdictOf = async (client: StoreClient): Promise<string> => {
+  const verdict = await resultOf(client.identity$)
+  return verdict.kind === 'accepted' ? verdict.storeId : verdict.error.message
+}
+
+const storedIdentity = (): unknown => JSON.parse(database.rowOf(identityType, 'identity')?.state ?? 'null')
+
+describe('a new store', () => {
+  test('gets one id from nodes that start together', () => {
+    const clients = [1, 2, 3].map(() => clientOf('production'))
+    for (const { identity$ } of clients) identity$.subscribe()
+    cluster.advanceBy(50)
+    for (const { storeId } of clients) expect(storedIdentity()).toEqual({ ...golden, storeId })
+    expect(reports).toEqual([])
+  })
+
+  test('accepts no node while its id could still be lost in a failover', async () => {
+    database.fateOf = () => 'not durable'
+    const client = clientOf('production')
+    client.identity$.subscribe()
+    cluster.advanceBy(500)
+    database.failOver()
+    database.fateOf = () => undefined
+    const storeId = await verdictOf(client)
+    expect(storedIdentity()).toEqual({ ...golden, storeId })
+  })
+
+  test('is set up again after a failure, but not after a ConfigError', async () => {
+    const setUp = jest.fn().mockReturnValueOnce(NEVER).mockRejectedValue(new ConfigError('wrong version'))
+    const client = clientOf('production', { setUp })
+    expect([await verdictOf(client), await verdictOf(client)]).toEqual(['wrong version', 'wrong version'])
+    expect(reports).toEqual([
+      'store-failed: the notes: "setUp" of the store has failed: it has not answered within 100 ms',
+      'store-mismatch: wrong version',
+    ])
+  })
+
+  test('is refused if its pool is the client of an ORM', async () => {
+    const store = postgresStore({ query: () => Promise.resolve([]) } as never)
+    expect(await verdictOf(clientOf('production', store))).toContain('its "query" returns [] instead of { rows }')
+  })
+})
+
+describe('the store of a cluster', () => {
+  const setIdentity = (identity: object | null): void =>
+    database.edit(identityType, 'identity', { state: identity && JSON.stringify(identity) })
+
+  beforeEach(() => setIdentity(golden))
+
+  test.each([{}, { shareWith: 'other' }, { adoptFrom: 'other' }])(
+    'refuses another cluster with the options %j',
+    async (options) => {
+      const client = clientOf('staging', options)
+      expect(await resultOf(client.save$('notes', [write]))).toMatchObject({ kind: 'store-failed', isInDoubt: false })
+      expect(await verdictOf(client)).toMatch(/belongs to the cluster "production".*"schema".*adoptFrom.*shareWith/)
+      expect([database.rowOf('notes', 'a'), storedIdentity()]).toEqual([undefined, golden])
+    },
+  )
+
+  test('accepts that cluster, and one that shares it, without a write', async () => {
+    database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
+    expect(await verdictOf(clientOf('batch', { shareWith: 'production' }))).toBe(golden.storeId)
+    expect(await verdictOf(clientOf('production'))).toBe(golden.storeId)
+  })
+
+  test('is adopted once, with a new id', async () => {
+    const storeId = await verdictOf(clientOf('staging', { adoptFrom: 'production' }))
+    expect(storeId).not.toBe(golden.storeId)
+    expect(await verdictOf(clientOf('staging', { adoptFrom: 'production' }))).toBe(storeId)
+    expect(await verdictOf(clientOf('production'))).toContain('belongs to the cluster "staging"')
+  })
+
+  test('is refused if its identity has a later format', async () => {
+    setIdentity({ format: 2 })
+    expect(await verdictOf(clientOf('production'))).toMatch(/has version 2 .* only version 1/)
+  })
+
+  test.each([
+    ['lost its id', null],
+    ['a new id', { ...golden, storeId: 'other' }],
+  ])('is reported within a minute if it has %s', async (change, identity) => {
+    await verdictOf(clientOf('production'))
+    setIdentity(identity)
+    cluster.advanceBy(60_100)
+    expect(reports).toEqual([expect.stringContaining(`store-mismatch: the store has ${change}`)])
+  })
+
+  test.each([
+    ['each row must be an object, not null', null],
+    ['the column "version" must be a number, not 1n', { ...write, version: 1n }],
+    ['the column "state" must be a string or null, not {}', { ...write, state: {} }],
+  ])('is told that %s', async (problem, row) => {
+    const client = clientOf('production', { load: () => [row as unknown as StoreRow] })
+    expect(await resultOf(client.load$('notes', ['a']))).toMatchObject({
+      reason: `"load" of the store has failed: ${problem}`,
+    })
+  })
+})
+
+test('two writes after the same version get different ones, also if that version is ahead of the clock', () => {
+  const client = clientOf('production')
+  expect(client.nextVersion(2 ** 52)).not.toBe(client.nextVersion(2 ** 52))
+})

@@ -1,0 +1,5 @@
+// Jest gives this module to every test that imports postgres.js, which is ESM only. See execa.cjs.
+const realProcess = require('node:vm').runInThisContext('process')
+const nativeRequire = realProcess.getBuiltinModule('node:module').createRequire(module.filename)
+
+module.exports = new Proxy({}, { get: (_, name) => nativeRequire('postgres')[name] })
