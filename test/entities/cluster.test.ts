@@ -62,7 +62,7 @@ describe('a placement', () => {
       see(name, status, { ...values.get('a'), process: `1 ${name}` })
     for (const name of 'abcd') see(name, 'alive')
     const placement = new Placement(gossip as never, keys as never, 'type', { quorumTimeoutMs: 1000, isLossy } as never)
-    placement.follow$().subscribe()
+    placement.follow$(null).subscribe()
     for (const name of 'bc') register(name)
     return { placement, see, register, members, time }
   }
