@@ -26,7 +26,7 @@ import { type TurnRequest, type ReadResponse, newCacheEntry, type CacheEntry } f
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
 import { followTopic, submitRpc, wakeRpc, type Submission, type SubmitResponse } from './rpcs.js'
-import { nextRetryMs } from '../runtime/outbox/events.js'
+import { isRetryMisdated, nextRetryMs } from '../runtime/outbox/events.js'
 
 type Notification = ResponseOf<typeof followTopic>
 
@@ -210,10 +210,12 @@ export class Server implements TurnListener {
 
   /** Evicts the entries that are idle, or whose entities have moved to another owner. */
   #sweep(): void {
-    const { scheduler, idleMs, timeoutMs } = this.context
+    const { scheduler, idleMs, timeoutMs, clock, retry } = this.context
     const nowMs = scheduler.now()
     for (const entry of this.#entries.values()) {
-      const { id, usedMs } = entry
+      const { id, usedMs, row = noRow } = entry
+      // Neither an alarm nor a poll would find this row in time.
+      if (this.#canServe && isRetryMisdated(row.record, clock().wallMs, retry)) this.#read(entry)
       if (this.#busy.has(entry) || this.#notifications.isObserved(id)) continue
       if (this.#isClaimedHere(entry)) continue
       if (nowMs - usedMs >= idleMs || (nowMs - usedMs > timeoutMs && !this.context.placement.isOwnerOf(id)))

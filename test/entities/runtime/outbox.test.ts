@@ -215,6 +215,15 @@ describe('a handler', () => {
     expect(runtime.context.effectCounter.of('pay')).toEqual({ running: 0, succeeded: 0, retries: 2, deadLetters: 1 })
   })
 
+  test.each([
+    [12_000, []],
+    [12_001, ['pay x']],
+  ])('is retried at once if only a wrong clock explains a retry in %i ms', (retryAtMs, log) => {
+    const { inherit, logAfter } = setUp()
+    inherit('x', { failures: 2, retryAtMs })
+    expect(logAfter(1)).toEqual(log)
+  })
+
   test('that refuses gets no retry, and the next event waits for the dead letter', () => {
     const { runtime, logAfter } = setUp({}, () => {
       throw new Refusal('NO')

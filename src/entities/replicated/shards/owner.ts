@@ -36,8 +36,7 @@ import type { ShardChange } from '../shard-data.js'
 
 const maxSweepIntervalMs = 30_000
 const maxAlarmsPerTurn = 200
-/** An entity with events gets a turn at this interval, in case the command that should have woken it has failed. */
-const recheckEventsMs = 30_000
+
 /** Without `waitForBackup`, the changes of this period share one request. A request costs more CPU than ten changes. */
 const lateBackupMs = 100
 
@@ -55,6 +54,8 @@ export class Owner {
   /** The turns that the backup has not acknowledged yet, and the entities for which they announce a timer. */
   readonly #openTurns = new Set<ShardTurn>()
   readonly #announcing = new Map<string, ShardTurn>()
+  /** Each sweep gives these entities a turn, in case their wake has failed or the clock has jumped back. */
+  readonly #withEvents = new Set<string>()
   readonly #work: Subscription
   /** The total length of the changes that the backup has not acknowledged yet, in characters. */
   #uncommittedLength = 0
@@ -162,10 +163,11 @@ export class Owner {
   #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
     const change = turn.finish()
     const { nowMs } = turn
-    // Rounding keeps the alarm of a busy entity from moving with each command.
-    const recheckMs = nowMs - (nowMs % recheckEventsMs) + recheckEventsMs
+
     for (const [id, { record, dueMs, isAnnouncing }] of turn.activations) {
-      this.#alarms.set(id, record.events.length === 0 ? dueMs : Math.min(dueMs, nextRetryMs(record, nowMs), recheckMs))
+      this.#alarms.set(id, Math.min(dueMs, nextRetryMs(record, nowMs)))
+      if (record.events.length > 0) this.#withEvents.add(id)
+      else this.#withEvents.delete(id)
       if (isAnnouncing && !this.#announcing.has(id)) this.#announcing.set(id, turn)
     }
     this.#openTurns.add(turn)
@@ -221,6 +223,7 @@ export class Owner {
 
   /** Sweeps in small parts, one in each turn of the event loop. */
   #sweep$(): Observable<unknown> {
+    for (const id of this.#withEvents) this.#alarms.set(id, 0)
     const part$ = defer(() => {
       const change = sweepOf(this.replica, (id) => this.#committed.isObserved(id), this.context)
       if (change === undefined) return of({ hasMore: false })

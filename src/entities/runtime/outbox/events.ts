@@ -1,6 +1,7 @@
 /** The events in the outbox of one entity, and the bounds of that outbox. */
 import type { EntityRecord } from '../record.js'
 import type { NewEvent, WaitingEvent } from '../record-parts.js'
+import type { RetryPolicy } from '../../../lib/retry.js'
 
 /** An outbox of this many characters accepts no further event. The limit is low because each write of a row carries its outbox. */
 export const maxEventsLength = 256 * 1024
@@ -25,3 +26,12 @@ export const firstEventMs = ({ events, delivery }: EntityRecord): number =>
 /** The time of a retry that is still to come, in Unix ms, or `Infinity`. An event that is due already waits for room instead. */
 export const nextRetryMs = ({ delivery: { retryAtMs = 0 } }: EntityRecord, nowMs: number): number =>
   retryAtMs > nowMs ? retryAtMs : Infinity
+
+const maxClockSkewMs = 10_000
+
+/** Whether a retry is further away than the policy allows. A clock that was ahead has set it, so it is due now. */
+export const isRetryMisdated = ({ delivery }: EntityRecord, nowMs: number, retry: RetryPolicy): boolean => {
+  const { retryAtMs, failures = 1 } = delivery
+  const withoutJitter = (): number => 0
+  return retryAtMs !== undefined && retryAtMs - nowMs > retry.delayMs(failures, withoutJitter) + maxClockSkewMs
+}

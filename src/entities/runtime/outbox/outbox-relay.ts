@@ -6,6 +6,7 @@ import { endOfClaim$, holdsClaimRpc } from './claim-check.js'
 import { Delivery, type DeliveryHost } from './delivery.js'
 import type { RuntimeContext } from '../context.js'
 import type { Claim } from '../record-parts.js'
+import { isRetryMisdated } from './events.js'
 
 /** Whether a process may start handlers. */
 export type RelayMode =
@@ -78,11 +79,13 @@ export class OutboxRelay implements DeliveryHost {
    * Returns a new claim if this process should deliver the events of a record. The caller adds it to the record, and
    * then calls `committed` or `cancel`. An entity for which there is no room is woken later.
    */
-  tryClaim(id: string, { events: [event], delivery }: EntityRecord, nowMs: number): Claim | undefined {
+  tryClaim(id: string, record: EntityRecord, nowMs: number): Claim | undefined {
     const { capacity, context } = this
-    const { claim, retryAtMs = 0, crashes = 0 } = delivery
+    const { claim, retryAtMs = 0, crashes = 0 } = record.delivery
+    const [event] = record.events
     if (claim !== undefined) this.#check(id, claim)
-    if (claim !== undefined || event === undefined || retryAtMs > nowMs) return undefined
+    if (claim !== undefined || event === undefined) return undefined
+    if (retryAtMs > nowMs && !isRetryMisdated(record, nowMs, context.retry)) return undefined
     const candidate = { id, kind: event.kind, crashes }
     if (!isQuarantined(event, crashes) && !capacity.checkHandler(candidate)) return undefined
     const permit = capacity.tryAcquire(candidate)
