@@ -67,7 +67,7 @@ export interface StoreRow {
   readonly meta: string
   /** When the row next needs a process, for example for a timer. `null` if it needs none. */
   readonly dueMs: number | null
-  /** The kind of the first event in the row's outbox, within the limits of an id. `null` if no event waits. */
+  /** Names the queue of the first event in the row's outbox, usually by its kind. It is no longer than an id. `null` if no event waits. */
   readonly eventKind: string | null
   /** When that event next needs a process. It is `null` exactly if `eventKind` is. */
   readonly eventDueMs: number | null

@@ -75,6 +75,8 @@ const startSecondCluster = (history: History, run: Run): void => {
   const { cluster } = history
   const host = 'elsewhere'
   const gossip = cluster.start(host, { seeds: [] })
+  // Its handlers fail by design, which a node without a subscriber would print.
+  gossip.diagnostics$.subscribe()
   const process: Process = {
     id: host,
     host,
