@@ -13,11 +13,12 @@ import {
   map,
   type Observable,
   of,
+  type SchedulerLike,
+  skip,
   startWith,
   switchMap,
   take,
   tap,
-  timer,
 } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import type { JobBackend } from './backend.js'
@@ -108,10 +109,16 @@ const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => 
     switchMap((status) => {
       if (status === 'running') return EMPTY
       return status === 'unresponsive'
-        ? timer(graceMs, job.context.space.scheduler).pipe(map(() => status))
+        ? awakeFor$(graceMs, job.context.space.scheduler).pipe(map(() => status))
         : of(status)
     }),
   )
+}
+
+/** A timer that stands still while this process is paused. The runner may recover during such a pause, and this node would not know. */
+const awakeFor$ = (durationMs: number, scheduler: SchedulerLike): Observable<unknown> => {
+  const ticks = Math.ceil(durationMs / 1000)
+  return interval(Math.ceil(durationMs / ticks), scheduler).pipe(skip(ticks - 1), take(1))
 }
 
 /** Reports a warning only once, although a late write of the runner restarts the watch. */

@@ -60,7 +60,7 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
 }
 
-/** A result that does nothing until somebody starts it would otherwise count as completed work. */
+/** A result that does nothing until it is started would otherwise count as completed work. */
 const refuseLazy = (result: unknown): void => {
   const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
   const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
@@ -69,7 +69,7 @@ const refuseLazy = (result: unknown): void => {
     typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
   if (!isLazy) return
   throw new TypeError(
-    'the work has returned something that nobody starts, such as a function, a generator, an Effect, or an Observable that is not ' +
+    'the work has returned something that is never started, such as a function, a generator, an Effect, or an Observable that is not ' +
       'of RxJS or is inside a promise: start it in the work, and return a promise of its end',
   )
 }

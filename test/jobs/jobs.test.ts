@@ -155,8 +155,8 @@ describe('the result of the work', () => {
     ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
     ['a task of fp-ts', () => Task.of(1)],
     ['an Observable in a promise', () => Promise.resolve(timer(1))],
-  ])('fails the run if it is %s, which nobody starts', async (_, work) => {
-    expect(await failureOf(work)).toMatch(/^JobError: .*returned something that nobody starts/)
+  ])('fails the run if it is %s, which is never started', async (_, work) => {
+    expect(await failureOf(work)).toMatch(/^JobError: .*returned something that is never started/)
   })
 
   test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])('may be %p', async (result: unknown) => {

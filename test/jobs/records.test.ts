@@ -320,6 +320,36 @@ describe('two nodes', () => {
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-repeated'])
   })
 
+  test('after a pause, a node does not claim a run by its stale record', () => {
+    const { fleet, a, b } = startTwo(40)
+    for (const { jobs, work } of [a, b]) jobs.schedule('report', '2,3 * * * * *', work(), { catchUpMs: 0 })
+    fleet.cluster.advanceBy(510)
+    const second = a.gossip.owner(key) === a.gossip.name ? 'b' : 'a'
+    fleet.cluster.network.partition([second])
+    fleet.cluster.pause(second)
+    fleet.cluster.advanceBy(4000)
+    fleet.cluster.resume(second)
+    fleet.cluster.network.heal()
+    fleet.cluster.advanceBy(4000)
+    expect([fleet.seconds, fleet.messagesOf('job-skipped')]).toEqual([[2, 3], []])
+  })
+
+  test('after a pause, a node does not take over from a runner that has recovered meanwhile', () => {
+    const { fleet, a, b } = startTwo(40)
+    const { cluster } = fleet
+    for (const { jobs, work } of [a, b]) jobs.schedule('report', '2 0 * * * *', work(1000))
+    const runner = fleet.untilNextCall().node
+    const watcher = runner === 'a' ? 'b' : 'a'
+    cluster.pause(runner)
+    cluster.runUntil(() => fleet.diagnostics.length > 0, 20_000, 100)
+    cluster.pause(watcher)
+    cluster.advanceBy(60_000)
+    cluster.resume(runner)
+    cluster.resume(watcher)
+    cluster.advanceBy(2000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
   test('after a pause, neither ready nor once answers before the node has caught up', async () => {
     const { fleet, a, b } = startTwo(40)
     await fleet.cluster.settle(a.jobs.once('known', a.work()))
