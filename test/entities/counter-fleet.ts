@@ -29,7 +29,9 @@ export class CounterFleet extends SimulatedDeployment<Counters, CounterOptions> 
 
   /** The kinds of the problems that entities have reported. */
   get problems(): string[] {
-    return [...new Set(this.diagnostics.map(({ kind }) => kind))].filter((kind) => kind.startsWith('entities-'))
+    return [...new Set(this.diagnostics.map(({ kind }) => kind))].filter(
+      (kind) => kind.startsWith('entities-') || kind === 'not-handed-over',
+    )
   }
 
   /** Starts two processes on each machine: `m1a`, `m1b` and so on. */

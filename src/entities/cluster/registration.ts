@@ -21,7 +21,7 @@ export type Registration = t.TypeOf<typeof Registration>
 
 /** Replaces the registration when the process closes the type. */
 const Deregistration = struct({
-  /** The shards that had other voters, as far as this process knew. It cannot have handed over any other shard. */
+  /** The shards that had other voters or spare replicas, as far as this process knew. It has handed over no other shard. */
   sharedShards: t.readonlyArray(t.number),
 })
 export type Deregistration = t.TypeOf<typeof Deregistration>

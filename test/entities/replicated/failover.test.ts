@@ -350,6 +350,24 @@ describe('a leaving process', () => {
     expect(shard.accept(shard.config!)).toBe(refused)
   })
 
+  test('that is the only voter keeps a spare up to date, and names its shard as shared', () => {
+    const network = ShardNetwork.serving()
+    network.failOver([a])
+    network.replicaSet.next([d])
+    network.shard(d).quorumTimeout.noteBlocked(0)
+    network.view.isSelfEnding = true
+    network.host(a).evacuate$().subscribe()
+    network.cluster.advanceBy(1000)
+    network.add(a, '2')
+    expect([network.stateOn(d), network.host(a).hasUnsavedEntities]).toEqual(['1', true])
+    network.cluster.advanceBy(1000)
+    expect([network.stateOn(d), network.shard(d).replicaSets, network.host(a).deregistration]).toEqual([
+      '12',
+      [[a]],
+      { sharedShards: [0] },
+    ])
+  })
+
   test('stays while it is a voter or a candidate, and names the shards that it has shared', () => {
     const network = ShardNetwork.serving()
     network.view.candidates = [d]

@@ -26,6 +26,10 @@ export class Evacuation {
     private readonly context: ReplicatedContext,
   ) {}
 
+  get hasReachedSuccessor(): boolean {
+    return this.#savedHead !== undefined
+  }
+
   /** Whether entities would be lost if this process ended now. */
   get hasUnsavedEntities(): boolean {
     const { replica } = this.shard

@@ -74,7 +74,10 @@ export class ShardHost {
 
   get deregistration(): Deregistration {
     const { self } = this.context.placement
-    const shared = this.shards.filter(({ replicaSets }) => replicaSets.flat().some((voter) => voter !== self))
+    const shared = this.shards.filter(
+      ({ number, replicaSets }) =>
+        this.#evacuationOf(number).hasReachedSuccessor || replicaSets.flat().some((voter) => voter !== self),
+    )
     return { sharedShards: shared.map(({ number }) => number) }
   }
 
