@@ -5,7 +5,7 @@ import { together } from './workload.js'
 import { entities } from './workloads/entities.js'
 import { entityMerges } from './workloads/entity-merges.js'
 import { workloads } from './workloads/index.js'
-import { socketIo } from './workloads/socket-io.js'
+import { faultClassOf, socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
@@ -51,8 +51,8 @@ test('at least 95 % of the clients of Socket.IO recover in deploys with a pause 
     expect(['pause', 'cut']).toContain(fault.kind)
     const history = await runHistory(socketIo, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')
-    recoveries += history.counts.get(`recoveries with the fault ${fault.kind}`) ?? 0
-    refusals += history.counts.get(`refusals with the fault ${fault.kind}`) ?? 0
+    recoveries += history.counts.get(`recoveries with the fault ${faultClassOf(history.plan)}`) ?? 0
+    refusals += history.counts.get(`refusals with the fault ${faultClassOf(history.plan)}`) ?? 0
   }
   expect(recoveries + refusals).toBeGreaterThan(50)
   expect(recoveries / (recoveries + refusals)).toBeGreaterThanOrEqual(0.95)

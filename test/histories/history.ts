@@ -40,7 +40,7 @@ export interface Process {
 /** The fault as it has happened. */
 export interface Fault {
   readonly kind: FaultKind
-  /** The affected process, the two ends of a link, the smaller side of a partition, or all on a lost machine or a slow core. */
+  /** The affected processes, the two ends of a link, the smaller side of a partition, or all on a lost machine or a slow core. */
   readonly victims: readonly Process[]
   readonly fromMs: number
   /** For a slow core, the last time at which it was overloaded. */

@@ -61,6 +61,15 @@ export interface Plan {
     readonly delayMs: number
     readonly durationMs: number
   }
+  /** Another process is paused, too. The delay counts from the beginning of the first pause, and ends within it. */
+  readonly secondPause: Period | undefined
+  /** An extra process starts after the fault has begun, works for this duration and leaves, as in a deploy that is rolled back. */
+  readonly shortLivedProcess: Period | undefined
+}
+
+interface Period {
+  readonly delayMs: number
+  readonly durationMs: number
 }
 
 /** Consecutive seeds take the faults in turn, so a few seeds cover all of them. */
@@ -74,6 +83,7 @@ export const drawPlan = (seed: number): Plan => {
     seed,
     size,
     latencyMs: dice.one([1, 1, 80, 80, 300]),
+    ...drawExtras(seed, kind),
     isEncrypted: dice.chance(0.2),
     deploy,
     fault: {
@@ -91,6 +101,21 @@ export const drawPlan = (seed: number): Plan => {
 
 /** The promises about faults of the network assume a third process, which a deploy without a surge may lack. */
 const faultsWithoutSurge: readonly FaultKind[] = ['none', 'crash', 'vanish', 'restart']
+
+/** These draws have their own dice, so they do not change the rest of a seed's plan. */
+const drawExtras = (seed: number, kind: FaultKind): Pick<Plan, 'secondPause' | 'shortLivedProcess'> => {
+  const dice = new Dice(seededRandom(seed + 2 ** 30))
+  const secondPause = { delayMs: dice.between(0, durationsMs.pause[0]), durationMs: dice.between(...durationsMs.pause) }
+  const shortLivedProcess = { delayMs: dice.between(0, 3000), durationMs: dice.between(300, 3000) }
+  return {
+    secondPause: kind === 'pause' && dice.chance(0.5) ? secondPause : undefined,
+    shortLivedProcess: (kind === 'pause' || kind === 'partition') && dice.chance(0.5) ? shortLivedProcess : undefined,
+  }
+}
+
+/** The time from the beginning of the fault to its end, which includes a second pause. */
+export const totalFaultMs = ({ fault, secondPause }: Plan): number =>
+  Math.max(fault.durationMs, secondPause === undefined ? 0 : secondPause.delayMs + secondPause.durationMs)
 
 const drawSize = (dice: Dice, kind: FaultKind, deploy: Plan['deploy']): number => {
   // Some machine has two processes, and each machine keeps one while another is replaced.

@@ -18,6 +18,8 @@ export const describePlan = ({ name }: Workload, plan: Plan): string =>
     ...(plan.isEncrypted ? ['encrypted'] : []),
     ...(plan.delaysReady ? ['with delayReady'] : []),
     `fault: ${plan.fault.kind}`,
+    ...(plan.secondPause ? ['a second pause'] : []),
+    ...(plan.shortLivedProcess ? ['a short-lived process'] : []),
   ].join(', ')
 
 /** A history in words: its plan, what happened, the broken promises, and the command that repeats it. */

@@ -1,6 +1,6 @@
 import { firstValueFrom } from 'rxjs'
 import type { History, Process } from './history.js'
-import { isCpuFault } from './plan.js'
+import { isCpuFault, totalFaultMs } from './plan.js'
 import type { Platform } from './platform.js'
 import { SlowCore } from './slow-core.js'
 
@@ -25,9 +25,10 @@ export const runScenario = async (history: History, platform: Platform): Promise
   await history.sleep(beforeMs)
   const core = new SlowCore(history)
   if (isCpuFault(plan.fault.kind)) await core.measureNormalLoad()
-  let faultIsOver: Promise<void> | undefined
+  let faultIsOver: Promise<unknown> | undefined
   for (const [step, process] of dice.some(old, old.length).entries()) {
-    if (step === plan.fault.step) faultIsOver = runFault(history, platform, core)
+    if (step === plan.fault.step)
+      faultIsOver = Promise.all([runFault(history, platform, core), runShortLivedProcess(history, platform)])
     await replace(history, platform, process)
     await history.sleep(dice.between(0, 3000))
   }
@@ -54,6 +55,27 @@ const replace = async (history: History, platform: Platform, old: Process): Prom
   platform.terminate(old)
 }
 
+const runShortLivedProcess = async (history: History, platform: Platform): Promise<void> => {
+  const { fault, shortLivedProcess } = history.plan
+  if (shortLivedProcess === undefined) return
+  await history.sleep(fault.delayMs + shortLivedProcess.delayMs)
+  const process = platform.start()
+  await platform.untilUp(process)
+  await history.sleep(shortLivedProcess.durationMs)
+  platform.terminate(process)
+}
+
+const runSecondPause = async (history: History, process: Process): Promise<void> => {
+  const { secondPause } = history.plan
+  if (secondPause === undefined) return
+  await history.sleep(secondPause.delayMs)
+  history.note(`the pause of ${process.id} begins`)
+  process.time.pause()
+  await history.sleep(secondPause.durationMs)
+  history.note(`the pause of ${process.id} ends`)
+  process.time.resume()
+}
+
 /** The processes that a fault hits. */
 const drawVictims = ({ plan, dice, running }: History): readonly Process[] => {
   const { kind } = plan.fault
@@ -61,7 +83,7 @@ const drawVictims = ({ plan, dice, running }: History): readonly Process[] => {
   if (kind === 'lost machine') return running.filter(({ machine }) => machine === one.machine)
   if (isCpuFault(kind)) return running
   const isPair = kind === 'cut' || kind === 'one-way cut' || (kind === 'partition' && dice.chance(0.5))
-  return isPair ? [one, other] : [one]
+  return isPair || plan.secondPause !== undefined ? [one, other] : [one]
 }
 
 const runFault = async (history: History, platform: Platform, core: SlowCore): Promise<void> => {
@@ -72,7 +94,7 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
   const { network } = cluster
   const victims = drawVictims(history)
   const [one, other] = victims as [Process, Process]
-  const fault = { kind, victims, fromMs: nowMs, untilMs: isCpuFault(kind) ? nowMs : nowMs + durationMs }
+  const fault = { kind, victims, fromMs: nowMs, untilMs: isCpuFault(kind) ? nowMs : nowMs + totalFaultMs(history.plan) }
   history.fault = fault
   history.note(`FAULT: ${kind} of ${victims.map(({ id }) => id).join(' and ')}`)
   const lasting = async (undo: () => unknown): Promise<void> => {
@@ -93,7 +115,8 @@ const runFault = async (history: History, platform: Platform, core: SlowCore): P
       return lasting(() => platform.start({ host: one.host, machine: one.machine }))
     case 'pause':
       one.time.pause()
-      return lasting(() => one.time.resume())
+      await Promise.all([lasting(() => one.time.resume()), runSecondPause(history, other)])
+      return
     case 'cut':
       network.cut(one.host, other.host)
       return lasting(() => network.heal())

@@ -3,6 +3,7 @@ import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, takeUntil, timer } from 'rxjs'
 import { isSlowCut, isStranded, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
+import { totalFaultMs } from '../plan.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
 
@@ -134,7 +135,7 @@ const checkSchedule = (history: History, name: string, attempts: readonly Attemp
 
 /** A claim waits until a silent peer is reached through a relay, or has failed, which takes longer on slow links. A paused runner is awaited, because it still exists. */
 const longestHaltMs = ({ plan }: History): number =>
-  20_000 + 20 * plan.latencyMs + (plan.fault.kind === 'pause' || isSlowCut(plan) ? plan.fault.durationMs : 0)
+  20_000 + 20 * plan.latencyMs + (plan.fault.kind === 'pause' || isSlowCut(plan) ? totalFaultMs(plan) : 0)
 
 /** Whether, up to this time, gossip has declared a process failed that was not killed. */
 const hasSplit = ({ processes }: History, untilMs: number): boolean =>

@@ -3,6 +3,7 @@ import { filter } from 'rxjs'
 import { Server } from 'socket.io'
 import { Client, withEngine } from '../../integrations/socket.io/simulated.js'
 import type { History, Process } from '../history.js'
+import type { Plan } from '../plan.js'
 import type { Workload } from '../workload.js'
 
 const userCount = 6
@@ -61,6 +62,12 @@ export const socketIo: Workload = {
       check: () => users.forEach((user) => user.end()),
     }
   },
+}
+
+/** Separates the pauses and partitions that the guide promises to wait for from the longer ones. */
+export const faultClassOf = ({ fault: { kind, durationMs }, secondPause }: Plan): string => {
+  if (kind !== 'pause' && kind !== 'partition') return kind
+  return `${kind} of ${Math.max(durationMs, secondPause?.durationMs ?? 0) <= 20_000 ? 'up to' : 'over'} 20 s`
 }
 
 interface Site {
@@ -150,7 +157,7 @@ class User {
     this.#isEnding = false
     history.trace(this.#server!, `connects ${this.name} of ${this.room}, ${isRecovered ? 'recovered' : 'afresh'}`)
     if (isWelcomed)
-      history.count(`${isRecovered ? 'recoveries' : 'refusals'} with the fault ${history.plan.fault.kind}`)
+      history.count(`${isRecovered ? 'recoveries' : 'refusals'} with the fault ${faultClassOf(history.plan)}`)
     if (isRecovered) return
     if (isWelcomed && history.fault === undefined)
       history.violate('each client recovers in a calm deploy', `${this.name} at ${history.nowMs} ms`)
