@@ -146,6 +146,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
   const { peer, purpose } = outcome.request
   const result = resultOf(outcome)
   if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
+  peer.isPortClosed = outcome.kind === 'unreachable' && outcome.isClosed === true
   const isSample = peer.status === 'alive' && purpose !== 'probe' && outcome.after === undefined
   if (isSample && result !== 'unreachable') lossRate.record(result === 'unanswered')
   if (result === 'ack') recordAck(state, peer, outcome as ExchangeReply)

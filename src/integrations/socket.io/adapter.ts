@@ -66,6 +66,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override init(): void {
     const { nsp, parts } = this
     parts.namespaces.add(this.#name, this)
+    if (this.#lifetimeMs !== undefined) parts.sessions.isEnabled = true
     this.on('create-room', (room: Room) => {
       const name = shorten(room)
       if (name !== room) this.#longRooms.set(name, room)

@@ -44,7 +44,17 @@ export class Positions {
     this.#bySender.set(sender, { number: Math.max(known?.number ?? 0, numberOf(id)), heardMs: this.nowMs() })
   }
 
-  /** A sender has ended, and none of its events is still on its way. */
+  /** The id of the last event that this server has received from another one. */
+  lastIdOf(sender: string): string {
+    return sender + (this.#bySender.get(sender)?.number ?? 0).toString(36)
+  }
+
+  /** Whether this server has received the events of another one up to this id. */
+  hasReached(id: string): boolean {
+    return numberOf(this.lastIdOf(senderOf(id))) >= numberOf(id)
+  }
+
+  /** Removes a sender that has left from the vector. */
   forget(sender: string): void {
     this.#bySender.delete(sender)
   }
@@ -56,7 +66,7 @@ export class Positions {
 }
 
 export const senderOf = (id: string): string => id.slice(0, senderLength)
-const numberOf = (id: string): number => parseInt(id.slice(senderLength), 36)
+export const numberOf = (id: string): number => parseInt(id.slice(senderLength), 36)
 
 /** Whether `vector` has a lower number than `other` for one of their common senders. */
 export const isBehind = (vector: Vector, other: Vector): boolean =>

@@ -64,11 +64,12 @@ export class Recovery {
   async leave(): Promise<void> {
     const { servers, sessions } = this
     for (const session of sessions.all) sessions.disconnect(session)
-    servers.sayGoodbye()
+    servers.announceLeave()
     await Promise.all(sessions.all.flatMap(({ arrival }) => arrival ?? []))
     const isDraining = (peer: PeerName): number => Number(servers.gossip.peers.get(peer)?.isDraining === true)
     for (const peer of servers.live.toSorted((a, b) => isDraining(a) - isDraining(b))) await this.#handAllTo(peer)
-    await servers.sync() // delivers the last sessions
+    // This delivers the last sessions and events. A paused or partitioned server that missed an event would have to end its sessions.
+    await (sessions.isEnabled ? servers.syncWithAll() : servers.sync())
   }
 
   /**

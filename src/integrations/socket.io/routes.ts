@@ -62,10 +62,10 @@ export class Routes {
   /** The live servers that may have selected sockets. `'all'` also includes those that have failed. */
   select({ namespace, rooms }: Selection): readonly PeerName[] | 'all' {
     if (this.#tables.size === 0 || rooms.length === 0) return 'all'
-    const { nowMs, isLeaving, roster } = this.servers
+    const { nowMs, isLeaving, tracker } = this.servers
     const areTablesCurrent = nowMs < this.#leaseEndMs && this.#suspensions === 0
     // `messages` counts the broadcasts that a server misses, also after this one has left.
-    if (!areTablesCurrent || isLeaving || !roster.isComplete) return 'all'
+    if (!areTablesCurrent || isLeaving || tracker.hasMissing) return 'all'
     const hashes = rooms.map((room) => hashOf(namespace, room))
     return this.servers.live.filter((peer) => {
       const table = this.#tables.get(peer)

@@ -1,15 +1,5 @@
-import {
-  defer,
-  delay,
-  endWith,
-  firstValueFrom,
-  ignoreElements,
-  type Observable,
-  race,
-  share,
-  takeUntil,
-  timer,
-} from 'rxjs'
+import { defer, endWith, firstValueFrom, ignoreElements, type Observable, race, share, takeUntil, timer } from 'rxjs'
+import { internalsOf } from '../../api/internals.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { Format, type Unreadable, versionOf } from '../../lib/format.js'
 import { fnv, mixed } from '../../lib/hash.js'
@@ -24,7 +14,13 @@ import {
 import { startTimeoutMs } from '../../messages/introduction.js'
 import { Gate } from '../gate.js'
 import { Positions, senderOf } from './positions.js'
-import { type Absence, lastEventsMs, returnMs, Roster, type ServerProcess } from './roster.js'
+import {
+  type Departure,
+  type MissingServer,
+  returnTimeoutMs,
+  type ServerProcess,
+  ServerTracker,
+} from './server-tracker.js'
 import { asJson } from './socket-io.js'
 
 /** Covers all messages between the servers. They name it in each sync, which precedes all else that they send. */
@@ -44,15 +40,15 @@ interface Report {
 interface SyncResponse extends Report {
   /** The live servers. Empty if the digests are equal. */
   readonly live: readonly PeerName[]
-  readonly absences: readonly Absence[]
-  readonly departures: readonly ServerProcess[]
+  readonly missing: readonly MissingServer[]
+  readonly departures: readonly Departure[]
 }
 
 /** Calls a handler on another server. */
 export type Call<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
 
 /** The longest wait for a complete sync: the time to report a silent server as failed, and the time for its return. */
-export const maxSyncWaitMs = 5000 + returnMs
+export const maxSyncWaitMs = 5000 + returnTimeoutMs
 const syncRetryMs = 250
 
 /** The other Socket.IO servers of one name, and whether this server has all their events. */
@@ -62,7 +58,7 @@ export class Servers {
   isLeaving = false
   readonly keys: Namespace
   readonly positions = new Positions(() => this.nowMs)
-  readonly roster = new Roster(() => this.nowMs)
+  readonly tracker = new ServerTracker(this.positions, () => this.nowMs)
   readonly ready: Promise<void>
   readonly closed$: Observable<unknown>
   /** Opens when this server and the others know each other. Its operations wait here, and keep their order. */
@@ -85,13 +81,9 @@ export class Servers {
     })
     messages.peers$.subscribe((live) => this.#follow(live))
     this.keys.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
-      if (event.kind === 'left') this.roster.left(event)
+      if (event.kind === 'left' && this.tracker.hasMissing) void this.sync() // the responses name its last event
     })
-    const settledSenders$ = this.roster.missedGoodbyes$.pipe(
-      delay(lastEventsMs, this.keys.scheduler),
-      takeUntil(this.closed$),
-    )
-    settledSenders$.subscribe((sender) => this.positions.forget(sender))
+    this.start.whenOpen(() => this.tracker.startServing())
     this.#retry$ = timer(syncRetryMs, this.keys.scheduler).pipe(share())
     messages.answer('sync', (theirs: Report, { peer }) => this.#answerSync(peer, theirs))
     this.ready = messages.ready().then(() => this.#introduce())
@@ -134,8 +126,9 @@ export class Servers {
   async syncWithAll(): Promise<boolean> {
     const endMs = this.nowMs + maxSyncWaitMs
     while (!(await this.sync())) {
-      const isHopeless = this.#otherVersions.size > 0 || this.roster.absences.some(({ waitMs }) => waitMs === 0)
-      if (isHopeless || !this.#isConnected || this.nowMs >= endMs) return false
+      const { missing } = this.tracker
+      const isWaitOver = missing.length > 0 && missing.every(({ waitMs }) => waitMs === 0)
+      if (isWaitOver || this.#otherVersions.size > 0 || !this.#isConnected || this.nowMs >= endMs) return false
       await firstValueFrom(this.#retry$, { defaultValue: undefined })
     }
     return true
@@ -148,8 +141,8 @@ export class Servers {
     return false
   }
 
-  /** Tells the other servers that they have all events of this one so far, so that its end does not count as an absence. */
-  sayGoodbye(): void {
+  /** Tells the other servers that they have all events of this one so far, so that they do not count it as missing when it ends. */
+  announceLeave(): void {
     this.start.open()
     this.isLeaving = true
     void this.sync()
@@ -178,21 +171,22 @@ export class Servers {
   }
 
   #processOf(peer: PeerName): ServerProcess {
-    return { peer, generation: this.gossip.members.get(peer)?.generation ?? 0 }
+    return { peer, generation: this.gossip.members.get(peer)?.generation ?? 0, sender: peer }
   }
 
   async #introduce(): Promise<void> {
     this.#isConnected = true
-    // Another server may report this one as absent.
-    this.roster.synced(this.#processOf(this.gossip.name), senderOf(this.positions.idOf()), false)
+    // Another server may report this one as missing.
+    this.tracker.recordSync({ ...this.#processOf(this.gossip.name), sender: senderOf(this.positions.idOf()) }, false)
     await this.sync()
   }
 
   #answerSync(peer: PeerName, theirs: Report): SyncResponse {
     if (this.#checkVersion(peer, theirs)) this.#note(peer, theirs)
     const own = this.#report
-    const { sharedAbsences: absences, departures } = this.roster
-    return { ...own, live: own.digest === theirs.digest ? [] : this.live, absences, departures }
+    this.#detectCrashes()
+    const { missing, departures } = this.tracker
+    return { ...own, live: own.digest === theirs.digest ? [] : this.live, missing, departures }
   }
 
   /** Remembers the version that a server names, and returns whether it is that of this one. */
@@ -216,12 +210,17 @@ export class Servers {
 
   #note(peer: PeerName, { generation, lastId, isLeaving }: Report): void {
     this.positions.advance(lastId)
-    this.roster.synced({ peer, generation }, senderOf(lastId), isLeaving)
+    this.tracker.recordSync({ peer, generation, sender: senderOf(lastId) }, isLeaving)
   }
 
   async #syncNow(): Promise<boolean> {
+    const departed = this.tracker.missing.filter((server) => this.#hasLeft(server))
     const haveAnswered = this.live.length === 0 || (await this.#syncWith(this.live, new Set([this.gossip.name])))
-    return haveAnswered && this.#isConnected && this.#otherVersions.size === 0 && this.roster.isComplete
+    // If no response has named the last event of such a server, that event stays unknown.
+    for (const { peer, generation, sender } of departed)
+      this.tracker.recordDeparture({ peer, generation, sender, ageMs: 0 })
+    this.#detectCrashes()
+    return haveAnswered && this.#isConnected && this.#otherVersions.size === 0 && !this.tracker.hasMissing
   }
 
   /** Also asks the servers that only the responses name, such as one that has just started. */
@@ -234,38 +233,42 @@ export class Servers {
         await this.messages.request<SyncResponse>(peer, 'sync', own).forEach((response) => {
           if (!this.#checkVersion(peer, response)) return
           this.#note(peer, response)
-          for (const process of response.departures) this.roster.left(process)
-          for (const absence of response.absences) this.roster.add(absence)
+          for (const departure of response.departures) this.tracker.recordDeparture(departure)
+          for (const server of response.missing) this.tracker.recordMissing(server)
           others = response.live
         })
         return await this.#syncWith(others, asked)
-      } catch (error) {
-        // If a server has left or closed its adapter without a goodbye, the roster has it.
-        const status = this.gossip.peers.get(peer)?.status
-        const hasEnded = !this.live.includes(peer) && (status === 'left' || status === 'alive')
-        return isGone(error) && (hasEnded || this.roster.isLeaving(peer))
+      } catch {
+        return false
       }
     }
     return (await Promise.all(peers.filter((peer) => !asked.has(peer)).map(ask))).every(Boolean)
   }
 
   #follow(live: ReadonlySet<PeerName>): void {
-    // A server that leaves during the start has no events for this one.
-    const matters = (peer: PeerName): boolean => this.start.isOpen || this.gossip.peers.get(peer)?.status !== 'left'
     for (const peer of this.live) {
       if (live.has(peer)) continue
       this.#otherVersions.delete(peer)
-      if (matters(peer)) this.roster.gone(this.#processOf(peer), this.#mayReturn(peer) ? returnMs : 0)
+      const hasFailed = this.gossip.peers.get(peer)?.status === 'failed'
+      this.tracker.recordGone(this.#processOf(peer), { hasFailed })
     }
     this.live = [...live]
-    if (this.roster.absences.some(({ peer }) => live.has(peer))) void this.sync() // its answer ends the absence
+    // The responses show whether a missing server has returned or left.
+    if (this.tracker.hasMissing && this.#isConnected) void this.sync()
   }
 
-  /** The machine of a paused process still accepts connections. After a crash it does not, and clients should not wait in vain. */
-  #mayReturn(peer: PeerName): boolean {
-    const { status, lastFailure } = this.gossip.peers.get(peer) ?? {}
-    if (status !== 'failed' || lastFailure === undefined) return true
-    return lastFailure.evidence.refused === 0 && lastFailure.evidence.unreachableFrom.length === 0
+  #hasLeft({ peer, generation }: ServerProcess): boolean {
+    const member = this.gossip.peers.get(peer)
+    return member?.status === 'left' && member.generation === generation
+  }
+
+  /** Only a refused connection shows that a process has ended. A connection that times out may also mean a partition. */
+  #detectCrashes(): void {
+    const { node } = internalsOf(this.gossip)
+    for (const { peer } of this.tracker.missing) {
+      const replica = node?.peers.get(peer)
+      if (replica?.status === 'failed' && replica.isPortClosed) this.tracker.stopWaitingFor(peer)
+    }
   }
 }
 

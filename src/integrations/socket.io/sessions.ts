@@ -55,6 +55,8 @@ export class Sessions {
   readonly #byPid = new Map<string, Session>()
   /** By the shortened names of the namespace and the room. */
   readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<Session>>>()
+  /** Whether the application has turned on connection state recovery. */
+  isEnabled = false
   readonly #added = new Subject<void>()
 
   constructor(
@@ -202,7 +204,7 @@ type Loss = 'certain' | 'possible'
  * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
  * which was failed for long, or those that are on their way when it leaves.
  */
-const losses$ = ({ messages, gossip, roster, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
+const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation in which a peer was failed for so long that `messages` reported a gap. */
   const longFailed = new BoundedMap<PeerName, number>(1000)
   const noteLongFailure = ({ peer, count }: Gap): void => {
@@ -216,9 +218,8 @@ const losses$ = ({ messages, gossip, roster, closed$ }: Servers, isRouted: boole
     return isRouted && hasReturned ? 'certain' : 'possible'
   }
   const gaps$ = messages.gaps$.pipe(tap(noteLongFailure), map(lossOf))
-  const withoutGoodbye$ = isRouted ? roster.missedGoodbyes$ : EMPTY
   // A client may have connected before the node has joined, and `messages` reports no gap for that time.
   const joined$ = from(messages.ready()).pipe(catchError(() => EMPTY))
-  const others$ = merge(withoutGoodbye$, joined$).pipe(map((): Loss => 'certain'))
+  const others$ = merge(tracker.losses$, joined$).pipe(map((): Loss => 'certain'))
   return merge(gaps$, others$).pipe(takeUntil(closed$))
 }

@@ -64,6 +64,8 @@ export class Replica implements PeerState {
    * peer's status changed, and since its own last long pause.
    */
   catchUp: { version: number } | undefined
+  /** Whether the peer's host refused the connection for this node's latest exchange. A timeout does not count. */
+  isPortClosed = false
   pushed: PushTarget | undefined
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
