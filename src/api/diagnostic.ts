@@ -103,6 +103,7 @@ export const diagnosticKinds = table({
 
   // Messages
   'messages-unavailable': { severity: 'error', redacted: false },
+  'value-converted': { severity: 'warning', redacted: false },
   'messages-delayed': { severity: 'warning', redacted: false },
   'messages-lost': {
     severity: 'warning',

@@ -17,7 +17,7 @@ const start = async (options: SiteOptions = {}, report = golden['sync']) => {
   site = new Site({ recovery: {}, maxPayloadBytes: 4096, ...options })
   const a = site.start('a')
   const b = createMessages(site.cluster.start('b', { seeds: ['a'] }), { namespace: 'socket.io:main' })
-  b.answer('sync', () => ({ live: [], absences: [], departures: [], ...(report as object) }))
+  b.answer('sync', () => ({ live: [], missing: [], departures: [], ...(report as object) }))
   b.answerStream('rooms', () => EMPTY)
   await site.advance(1000)
   const ask = (topic: string, value?: unknown) => site.settle(firstValueFrom(b.request(a.gossip.name, topic, value)))
@@ -41,7 +41,7 @@ const all = (values$: Observable<unknown>) => site.settle(firstValueFrom(values$
 test('a server writes the examples of its messages', async () => {
   const { a, b, example } = await start()
   const sent: unknown[] = []
-  merge(b.of$('event'), b.of$('notice')).subscribe(({ value }) => sent.push(value))
+  merge(b.of$('event'), b.of$('control')).subscribe(({ value }) => sent.push(value))
   a.to('room').emit('x', 1)
   a.to('room').except('other').compress(false).emit('x', 2)
   a.in('room').socketsJoin('new')
@@ -60,11 +60,11 @@ test('a server reads the examples of the messages', async () => {
   const heard = jest.fn()
   a.on('hello', heard)
   for (const title of ['event', 'event with exceptions and flags']) b.broadcast('event', example(title))
-  for (const title of ['server event', 'join']) b.broadcast('notice', example(title))
+  for (const title of ['server event', 'join']) b.broadcast('control', example(title))
   expect(await ask('fetch', example('fetch'))).toMatchObject([
     { id: socket.id, rooms: [socket.id, 'room', 'new'], data: {} },
   ])
-  b.broadcast('notice', example('disconnect'))
+  b.broadcast('control', example('disconnect'))
   await site.advance(100)
   expect([client.heard, heard.mock.calls, socket.connected]).toEqual([[1, 2], [[1]], false])
 })
@@ -87,8 +87,8 @@ test('a server answers the examples of the requests with those of the responses'
   expect(parts).toEqual([positions, event, { ...session, remainingMs: expect.closeTo(120_000, -3) as number }])
 })
 
-test('a server reads the example of an absence, and recovers no client', async () => {
-  const { a, client } = await start({}, golden['sync response with an absence and a departure'])
+test('a server reads the example of a missing server, and recovers no client', async () => {
+  const { a, client } = await start({}, golden['sync response with a missing server and a departure'])
   client.drop()
   expect(await site.reconnect(client, a)).toBe(false)
 })
@@ -119,9 +119,9 @@ test('a server of another version is reported, its packets end the sessions, and
   expect([client.heard, reports]).toMatchObject([[], [{ kind: 'unknown-format', peer: 'b:7000' }]])
 })
 
-test('a notice of an unknown kind ends the sessions', async () => {
+test('a control message of an unknown kind ends the sessions', async () => {
   const { b, client } = await start()
-  b.broadcast('notice', { kind: 'later' })
+  b.broadcast('control', { kind: 'later' })
   await site.advance(100)
   expect(client.socket.connected).toBe(false)
 })

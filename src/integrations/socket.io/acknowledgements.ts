@@ -1,23 +1,24 @@
 import { map, Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags } from 'socket.io-adapter'
-import type { Ack, Count, Namespaces, Selection } from './namespaces.js'
+import type { AckCallback, CountCallback, Namespaces, Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
-import { type Call, isGone, type Servers } from './servers.js'
-import { asJson, type Data, defaultTimeoutMs } from './socket-io.js'
+import { type Rpc, isGone, type Servers } from './servers.js'
+import { asJson, type EventData, defaultTimeoutMs } from './socket-io.js'
 
 /** An event that asks its receivers for acknowledgements. */
-interface AskingEvent {
+interface EventWithAck {
   readonly selection: Selection
-  readonly data: Data
+  readonly data: EventData
   readonly flags: BroadcastFlags
 }
 
 /** A server reports the number of its receivers first, and then each of their answers. */
-type Report = { readonly kind: 'count'; readonly clients: number } | { readonly kind: 'ack'; readonly answer: unknown }
+type AckProgress =
+  { readonly kind: 'count'; readonly clients: number } | { readonly kind: 'ack'; readonly answer: unknown }
 
 /** Sends an event to the clients of all servers, and collects their answers. Recovery does not repeat such an event. */
 export class Acknowledgements {
-  readonly #askClients$: Call<AskingEvent, Report>
+  readonly #askClients$: Rpc<EventWithAck, AckProgress>
 
   constructor(
     private readonly servers: Servers,
@@ -25,18 +26,18 @@ export class Acknowledgements {
     private readonly namespaces: Namespaces,
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
-      this.#askLocalClients$(event).pipe(map((report) => asJson(report) as Report)),
+      this.#askLocalClients$(event).pipe(map((report) => asJson(report) as AckProgress)),
     )
   }
 
-  emit(event: AskingEvent, count: Count, ack: Ack): void {
+  emit(event: EventWithAck, count: CountCallback, ack: AckCallback): void {
     const { servers, routes } = this
     // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
     servers.live.forEach(() => count(0))
-    const sum = new Sum((clients) => servers.guard(() => count(clients)))
+    const sum = new ClientCounter((clients) => servers.guard(() => count(clients)))
     // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
     const end$ = timer(Math.max(event.flags.timeout ?? 0, defaultTimeoutMs), servers.keys.scheduler)
-    const follow = (reports$: Observable<Report>): void => this.#follow(reports$.pipe(takeUntil(end$)), sum, ack)
+    const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), sum, ack)
     if (event.flags.local !== true) {
       sum.expect(1) // stands for the other servers until they are known
       servers.start.whenOpen(() => {
@@ -50,7 +51,7 @@ export class Acknowledgements {
   }
 
   /** Passes on the reports of one server. */
-  #follow(reports$: Observable<Report>, sum: Sum, ack: Ack): void {
+  #follow(reports$: Observable<AckProgress>, sum: ClientCounter, ack: AckCallback): void {
     let hasCount = false
     reports$.subscribe({
       next: (report) => {
@@ -66,10 +67,10 @@ export class Acknowledgements {
     })
   }
 
-  #askLocalClients$({ selection, data, flags }: AskingEvent): Observable<Report> {
+  #askLocalClients$({ selection, data, flags }: EventWithAck): Observable<AckProgress> {
     return new Observable((subscriber) => {
       let missingAnswers = 0
-      const report = (next: Report): void => {
+      const report = (next: AckProgress): void => {
         subscriber.next(next)
         if (missingAnswers === 0) subscriber.complete()
       }
@@ -90,11 +91,11 @@ export class Acknowledgements {
 }
 
 /** Adds up the receivers of an event, and calls back when each server has given its count. At first it expects only this server. */
-class Sum {
+class ClientCounter {
   #missingCounts = 1
   #clients = 0
 
-  constructor(private readonly done: Count) {}
+  constructor(private readonly done: CountCallback) {}
 
   expect(counts: number): void {
     this.#missingCounts += counts

@@ -1,12 +1,13 @@
 import { Adapter, type BroadcastFlags, type BroadcastOptions, type Room } from 'socket.io-adapter'
 import { Acknowledgements } from './acknowledgements.js'
+import { reportJsonConversion } from './custom-parser.js'
 import {
-  type Ack,
-  type Command,
-  type Count,
+  type AckCallback,
+  type SocketCommand,
+  type CountCallback,
   type LocalSockets,
   Namespaces,
-  type Question,
+  type PendingAcks,
   type Selection,
 } from './namespaces.js'
 import { Operations } from './operations.js'
@@ -14,11 +15,11 @@ import { Recovery } from './recovery.js'
 import { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Session, Sessions } from './sessions.js'
-import { type Data, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
+import { type EventData, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
 import { Transfers } from './transfers.js'
 
-/** What all namespaces of one Socket.IO server share. Each part uses only those before it. */
-export interface Parts {
+/** The components that all namespaces of one Socket.IO server share. Each part uses only those before it. */
+export interface AdapterParts {
   readonly servers: Servers
   readonly routes: Routes
   readonly sessions: Sessions
@@ -28,7 +29,7 @@ export interface Parts {
   readonly acknowledgements: Acknowledgements
 }
 
-export const createParts = (servers: Servers, routeByRoom: boolean): Parts => {
+export const createParts = (servers: Servers, routeByRoom: boolean): AdapterParts => {
   const routes = new Routes(servers, routeByRoom)
   const sessions = new Sessions(servers, routes)
   const namespaces = new Namespaces()
@@ -47,7 +48,7 @@ const maxIdLength = 64
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
   readonly #name: string
-  /** The local rooms whose names are too long to travel, by their shortened names. */
+  /** The local rooms whose names are too long to send, by their shortened names. */
   readonly #longRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
@@ -56,7 +57,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   constructor(
     namespace: IoNamespace,
-    private readonly parts: Parts,
+    private readonly parts: AdapterParts,
   ) {
     super(namespace)
     this.#name = shorten(namespace.name)
@@ -70,7 +71,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     this.on('create-room', (room: Room) => {
       const name = shorten(room)
       if (name !== room) this.#longRooms.set(name, room)
-      parts.routes.hold(this.#name, name)
+      parts.routes.retain(this.#name, name)
     })
     this.on('delete-room', (room: Room) => {
       this.#longRooms.delete(shorten(room))
@@ -120,11 +121,13 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   override broadcast(packet: Packet, options: BroadcastOptions): void {
     // With recovery, `socket.emit` comes here, too. The callback for its acknowledgement is on that socket alone.
-    if (packet.id !== undefined) super.broadcast(packet, options)
-    else this.parts.operations.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
+    if (packet.id !== undefined) return super.broadcast(packet, options)
+    this.#checkCustomParser(packet, options)
+    this.parts.operations.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
   }
 
-  override broadcastWithAck(packet: Packet, options: BroadcastOptions, count: Count, ack: Ack): void {
+  override broadcastWithAck(packet: Packet, options: BroadcastOptions, count: CountCallback, ack: AckCallback): void {
+    this.#checkCustomParser(packet, options)
     const event = { selection: this.#selectionOf(options), data: packet.data, flags: options.flags ?? {} }
     this.parts.acknowledgements.emit(event, count, ack)
   }
@@ -151,7 +154,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   // Operations on the local sockets
 
-  deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
+  deliver(selection: Selection, data: EventData, flags: BroadcastFlags, offset: string | undefined): void {
     // The base class would encode the packet even if nobody gets it.
     const isHere = (name: Room): boolean => this.rooms.has(name) || this.#longRooms.has(name)
     if (selection.rooms.length > 0 && !selection.rooms.some(isHere)) return
@@ -159,17 +162,17 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
 
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): Question {
+  ask(selection: Selection, data: EventData, flags: BroadcastFlags, ack: AckCallback): PendingAcks {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
-    const noteCount: Count = (count) => {
+    const noteCount: CountCallback = (count) => {
       clients = count
     }
     super.broadcastWithAck(packet, this.#optionsOf(selection, flags), noteCount, ack)
     return { clients, cancel: () => this.nsp.sockets.forEach(({ acks }) => acks.delete(packet.id as number)) }
   }
 
-  execute(selection: Selection, command: Command): void {
+  execute(selection: Selection, command: SocketCommand): void {
     const options = this.#optionsOf(selection)
     if (command.kind === 'disconnect') super.disconnectSockets(options, command.closesConnection)
     else if (command.kind === 'join') super.addSockets(options, command.rooms)
@@ -189,7 +192,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     session.expiresMs = this.parts.servers.nowMs + session.lifetimeMs
   }
 
-  /** The missed events follow when the socket has connected, so none from the time of its middlewares is lost. */
+  /** `#connect` sends the missed events later, so that they include those emitted while the middlewares run. */
   override async restoreSession(pid: string, offset: string) {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
     const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
@@ -198,7 +201,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
   }
 
-  /** Lets a client wait until the other servers send the packets for it here. */
+  /** Delays a connection until the other servers route the packets for its client to this server. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
     const { servers, routes } = this.parts
     const routed = routes.isEnabled ? socket.join(socket.id) : undefined
@@ -214,7 +217,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     namespaces.add(this.#name, this) // the namespace may have been cleaned up while the client was connecting
     if (this.#lifetimeMs === undefined) return
     const session = socket.recovered ? sessions.get(socket.pid) : this.#createSession(socket)
-    if (session === undefined || session.arrival !== undefined) return this.#refuse(socket)
+    if (session === undefined || session.transfer !== undefined) return this.#refuse(socket)
     for (const room of session.rooms) if (!socket.rooms.has(room)) sessions.leave(session, room)
     for (const room of socket.rooms) sessions.join(session, room)
     session.socket = socket
@@ -248,6 +251,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     queueMicrotask(() => this.parts.servers.guard(() => interrupt(socket)))
   }
 
+  #checkCustomParser({ data }: Packet, { flags }: BroadcastOptions): void {
+    if (this.nsp.server._opts.parser !== undefined && flags?.local !== true)
+      reportJsonConversion(this.parts.servers.keys, data)
+  }
+
   #detach(id: string): Session | undefined {
     const session = this.#sessions.get(id)
     this.#sessions.delete(id)
@@ -255,7 +263,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return session
   }
 
-  #command(options: BroadcastOptions, command: Command): void {
+  #command(options: BroadcastOptions, command: SocketCommand): void {
     this.parts.operations.command(this.#selectionOf(options), command, options.flags ?? {})
   }
 

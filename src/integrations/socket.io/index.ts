@@ -5,7 +5,7 @@
  * @module
  */
 import type { Adapter } from 'socket.io-adapter'
-import { type Gossip, LifecycleError } from '../../index.js'
+import { ConfigError, type Gossip, LifecycleError } from '../../index.js'
 import { aFlag, anything, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
 import { createAdapterMessages } from '../../messages/create-messages.js'
 import type { MessagesOptions } from '../../messages/index.js'
@@ -44,6 +44,7 @@ export interface AdapterFactory extends AsyncDisposable {
  * span all of them. It has messages of its own, and does not start the node.
  *
  * @throws `ConfigError` for an invalid option, and `LifecycleError` if the node has stopped or has an open adapter of this `name`.
+ * A server older than Socket.IO 4.6 throws a `ConfigError` when it gets the adapter.
  * @example
  * const io = new Server(httpServer, { adapter: createAdapter(gossip), connectionStateRecovery: {} })
  * await gossip.start()
@@ -64,6 +65,9 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
   // no arrow function: Socket.IO calls it with `new`
   const factory = function (untyped: { readonly name: string }): Adapter {
     const namespace = untyped as IoNamespace
+    if ((namespace.server as Partial<IoServer>)._opts === undefined) {
+      throw new ConfigError('this adapter needs Socket.IO 4.6 or later: upgrade the package "socket.io"')
+    }
     if (server !== namespace.server && !parts.namespaces.isEmpty) {
       throw new LifecycleError(
         "this adapter is in use: give each server its own, like createAdapter(gossip, { name: 'staff' })",

@@ -1,5 +1,5 @@
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
-import type { Data, IoNamespace, IoSocket } from './socket-io.js'
+import type { EventData, IoNamespace, IoSocket } from './socket-io.js'
 
 /** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. The names are shortened. */
 export interface Selection {
@@ -9,17 +9,17 @@ export interface Selection {
 }
 
 /** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
-export type Command =
+export type SocketCommand =
   | { readonly kind: 'join' | 'leave'; readonly rooms: Room[] }
   | { readonly kind: 'disconnect'; readonly closesConnection: boolean }
 
-/** The callbacks of an event that asks for acknowledgements: for its receivers on one server, and for each answer. */
-export type Count = (clients: number) => void
-export type Ack = (answer: unknown) => void
+/** The callbacks of a broadcast with acknowledgements. One gets the number of clients on a server, and the other each answer. */
+export type CountCallback = (clients: number) => void
+export type AckCallback = (answer: unknown) => void
 
-/** An event that asks the local clients for acknowledgements. */
-export interface Question {
-  /** How many clients have got it. */
+/** The acknowledgements that the local clients owe for one event. */
+export interface PendingAcks {
+  /** How many clients were sent the event. */
   readonly clients: number
   /** Ends the wait for their answers. */
   readonly cancel: () => void
@@ -29,9 +29,9 @@ export interface Question {
 export interface LocalSockets {
   readonly nsp: IoNamespace
   /** With an `offset`, the clients can recover from this event on. */
-  deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void
-  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: Ack): Question
-  execute(selection: Selection, command: Command): void
+  deliver(selection: Selection, data: EventData, flags: BroadcastFlags, offset: string | undefined): void
+  ask(selection: Selection, data: EventData, flags: BroadcastFlags, ack: AckCallback): PendingAcks
+  execute(selection: Selection, command: SocketCommand): void
   find(selection: Selection): Promise<IoSocket[]>
 }
 

@@ -1,17 +1,17 @@
 import { firstValueFrom, type Observable } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
-import type { Command, Namespaces, Selection } from './namespaces.js'
+import type { SocketCommand, Namespaces, Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
-import { type Call, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
+import { type Rpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
 import type { Sessions } from './sessions.js'
-import { asJson, type Data, defaultTimeoutMs, type IoSocket, isSmall } from './socket-io.js'
+import { asJson, type EventData, defaultTimeoutMs, type IoSocket, isSmallEnough } from './socket-io.js'
 
 /** An event for clients. */
-interface Event {
+interface ClientEvent {
   readonly id: string
   readonly selection: Selection
-  readonly data: Data
+  readonly data: EventData
   readonly flags: BroadcastFlags
 }
 
@@ -19,35 +19,35 @@ interface Event {
 type PackedEvent = readonly [
   id: string,
   namespace: string,
-  Data,
+  EventData,
   rooms: readonly Room[],
   except?: readonly Room[],
   flags?: BroadcastFlags,
 ]
 
-const pack = ({ id, selection: { namespace, rooms, except }, data, flags }: Event): PackedEvent => {
+const pack = ({ id, selection: { namespace, rooms, except }, data, flags }: ClientEvent): PackedEvent => {
   const isPlain = except.length === 0 && flags.volatile === undefined && flags.compress === undefined
   return isPlain ? [id, namespace, data, rooms] : [id, namespace, data, rooms, except, flags]
 }
 
-const unpack = ([id, namespace, data, rooms, except = [], flags = {}]: PackedEvent): Event => {
+const unpack = ([id, namespace, data, rooms, except = [], flags = {}]: PackedEvent): ClientEvent => {
   return { id, selection: { namespace, rooms, except }, data, flags }
 }
 
 /** An event of `serverSideEmit`. */
 interface ServerEvent {
   readonly namespace: string
-  readonly data: Data
+  readonly data: EventData
 }
 
 /** All other messages. */
-type Notice =
-  | { readonly kind: 'command'; readonly selection: Selection; readonly command: Command }
+type ControlMessage =
+  | { readonly kind: 'command'; readonly selection: Selection; readonly command: SocketCommand }
   | ({ readonly kind: 'server-event' } & ServerEvent)
   /** The sender could not encode an event. */
   | { readonly kind: 'lost'; readonly selection: Selection }
 
-/** The answers of the servers that have given one, and why another has not. */
+/** The result of a scatter-gather request: the answers that arrived, and the first error. */
 interface Gathered {
   readonly answers: unknown[]
   readonly error?: Error
@@ -55,8 +55,8 @@ interface Gathered {
 
 /** Carries out the operations of Socket.IO on all servers. On this server they take effect at once, as with the in-memory adapter. */
 export class Operations {
-  readonly #fetch$: Call<Selection, unknown[]>
-  readonly #askServer$: Call<ServerEvent, unknown[]>
+  readonly #fetch$: Rpc<Selection, unknown[]>
+  readonly #askServer$: Rpc<ServerEvent, unknown[]>
 
   constructor(
     private readonly servers: Servers,
@@ -69,8 +69,8 @@ export class Operations {
       .of$<PackedEvent>('event')
       .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveEvent(unpack(value))))
     messages
-      .of$<Notice>('notice')
-      .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveNotice(peer, value)))
+      .of$<ControlMessage>('control')
+      .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveControlMessage(peer, value)))
     this.#fetch$ = servers.defineRequest('fetch', async (selection) => (await this.#find(selection)).map(describe))
     this.#askServer$ = servers.defineRequest('ask-server', ({ namespace, data }) => {
       const local = namespaces.get(namespace).at(-1)
@@ -81,20 +81,20 @@ export class Operations {
     })
   }
 
-  emit(selection: Selection, data: Data, flags: BroadcastFlags): void {
+  emit(selection: Selection, data: EventData, flags: BroadcastFlags): void {
     const isLocal = flags.local === true
-    const event: Event = { id: this.servers.positions.nextId(isLocal), selection, data, flags }
+    const event: ClientEvent = { id: this.servers.positions.nextId(isLocal), selection, data, flags }
     if (!isLocal) this.servers.start.whenOpen(() => this.#sendEvent(event))
     this.#deliver(event)
   }
 
-  command(selection: Selection, command: Command, flags: BroadcastFlags): void {
+  command(selection: Selection, command: SocketCommand, flags: BroadcastFlags): void {
     if (flags.local !== true) {
       this.servers.start.whenOpen(() => {
-        this.#sendNotice(selection, { kind: 'command', selection, command })
+        this.#sendControlMessage(selection, { kind: 'command', selection, command })
         if (command.kind === 'join') this.routes.suspend()
       })
-      this.#endAbsentSessions(selection, command)
+      this.#endDisconnectedSessions(selection, command)
     }
     for (const local of this.namespaces.get(selection.namespace)) local.execute(selection, command)
   }
@@ -103,7 +103,7 @@ export class Operations {
   emitToServers(namespace: string, data: unknown[]): void {
     const everybody = { namespace, rooms: [], except: [] }
     if (typeof data.at(-1) !== 'function') {
-      this.servers.start.whenOpen(() => this.#sendNotice(everybody, { kind: 'server-event', namespace, data }))
+      this.servers.start.whenOpen(() => this.#sendControlMessage(everybody, { kind: 'server-event', namespace, data }))
       return
     }
     const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
@@ -119,29 +119,29 @@ export class Operations {
     return [...own, ...answers]
   }
 
-  /** A message that this server cannot read is a loss for its sessions. */
+  /** An unreadable message may have been an event, so it ends all sessions. */
   #read(peer: PeerName, receive: () => void): void {
     if (this.servers.canRead(peer)) this.servers.guard(receive)
     else this.sessions.removeAll()
   }
 
-  #receiveEvent(event: Event): void {
+  #receiveEvent(event: ClientEvent): void {
     this.servers.positions.advance(event.id)
     this.#deliver(event)
   }
 
-  #receiveNotice(peer: PeerName, notice: Notice): void {
-    switch (notice.kind) {
+  #receiveControlMessage(peer: PeerName, message: ControlMessage): void {
+    switch (message.kind) {
       case 'command': {
-        const { selection, command } = notice
-        this.#endAbsentSessions(selection, command)
+        const { selection, command } = message
+        this.#endDisconnectedSessions(selection, command)
         for (const local of this.namespaces.get(selection.namespace)) local.execute(selection, command)
-        return this.routes.announce() // before the answer to the sync that ends the sender's suspension
+        return this.routes.announce() // the sender must know the new rooms before it resumes routing
       }
       case 'server-event':
-        return this.namespaces.get(notice.namespace).at(-1)?.nsp._onServerSideEmit(notice.data)
+        return this.namespaces.get(message.namespace).at(-1)?.nsp._onServerSideEmit(message.data)
       case 'lost':
-        for (const session of this.sessions.select(notice.selection)) this.sessions.remove(session)
+        for (const session of this.sessions.select(message.selection)) this.sessions.remove(session)
         return
       default: {
         const unreadable = { subject: `a Socket.IO packet of ${peer}`, version: socketIoFormat.version, peer }
@@ -157,46 +157,46 @@ export class Operations {
    * Recovery does not repeat volatile events. But a client takes any string at the end of an event for its offset, so such a volatile
    * event needs a real one.
    */
-  #deliver({ id, selection, data, flags }: Event): void {
+  #deliver({ id, selection, data, flags }: ClientEvent): void {
     const isVolatile = flags.volatile !== undefined
     const offset = !isVolatile || typeof data.at(-1) === 'string' ? id : undefined
-    if (offset !== undefined) this.sessions.store(selection, id, isVolatile ? 'volatile' : data, flags.local === true)
+    if (offset !== undefined) this.sessions.buffer(selection, id, isVolatile ? 'volatile' : data, flags.local === true)
     for (const local of this.namespaces.get(selection.namespace)) local.deliver(selection, data, flags, offset)
   }
 
-  /** A client that is away misses the command. It must not return to a room from which it was removed, or without a new one. */
-  #endAbsentSessions(selection: Selection, command: Command): void {
+  /** A disconnected client misses the command. It must not return to a room from which it was removed, or without a new one. */
+  #endDisconnectedSessions(selection: Selection, command: SocketCommand): void {
     for (const session of this.sessions.select(selection)) {
       if (session.socket === undefined && wouldChange(command, session.rooms)) this.sessions.remove(session)
     }
   }
 
-  #sendEvent(event: Event): void {
+  #sendEvent(event: ClientEvent): void {
     const { selection, flags } = event
     try {
       this.#send(selection, 'event', pack(event))
     } catch (cause) {
       this.servers.reportLoss(cause)
-      if (flags.volatile === undefined) this.#sendNotice(selection, { kind: 'lost', selection })
+      if (flags.volatile === undefined) this.#sendControlMessage(selection, { kind: 'lost', selection })
     }
   }
 
-  #sendNotice(selection: Selection, notice: Notice): void {
+  #sendControlMessage(selection: Selection, message: ControlMessage): void {
     try {
-      this.#send(selection, 'notice', notice)
+      this.#send(selection, 'control', message)
     } catch (cause) {
       this.servers.reportLoss(cause)
     }
   }
 
-  /** Throws for a message that is too long or is no JSON. */
-  #send(selection: Selection, topic: 'event' | 'notice', message: PackedEvent | Notice): void {
+  /** Throws for a message that is too long or is not JSON. */
+  #send(selection: Selection, topic: 'event' | 'control', message: PackedEvent | ControlMessage): void {
     const peers = this.routes.select(selection)
     if (peers === 'all') this.servers.messages.broadcast(topic, asJson(message))
     else if (peers.length > 0) this.servers.messages.send(peers, topic, asJson(message))
   }
 
-  /** Asks the live servers that may have selected sockets, and waits for all. One that is gone has no answers, and causes no error. */
+  /** Asks the live servers that may have selected sockets, and waits for all. A server that is gone has no answers, and causes no error. */
   async #gather(selection: Selection, ask$: (peer: PeerName) => Observable<unknown[]>): Promise<Gathered> {
     const ask = (peer: PeerName) => firstValueFrom(ask$(peer), { defaultValue: [] })
     const results = await new Promise<PromiseSettledResult<unknown[]>[]>((resolve) =>
@@ -217,7 +217,7 @@ export class Operations {
 }
 
 /** Whether a command has an effect on a socket that is in these rooms. */
-const wouldChange = (command: Command, rooms: ReadonlySet<Room>): boolean => {
+const wouldChange = (command: SocketCommand, rooms: ReadonlySet<Room>): boolean => {
   if (command.kind === 'disconnect') return true
   return command.rooms.some((room) => (command.kind === 'join' ? !rooms.has(room) : rooms.has(room)))
 }
@@ -226,7 +226,7 @@ const wouldChange = (command: Command, rooms: ReadonlySet<Room>): boolean => {
 const describe = ({ id, handshake, rooms, data }: IoSocket): unknown =>
   asJson({
     id,
-    handshake: { ...handshake, sessionStore: undefined, auth: isSmall(handshake.auth) ? handshake.auth : {} },
-    rooms: isSmall([...rooms]) ? [...rooms] : [id],
+    handshake: { ...handshake, sessionStore: undefined, auth: isSmallEnough(handshake.auth) ? handshake.auth : {} },
+    rooms: isSmallEnough([...rooms]) ? [...rooms] : [id],
     data,
   })

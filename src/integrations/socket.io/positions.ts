@@ -1,14 +1,14 @@
-/** For each sender, the number of the last event that a server has read. */
-export type Vector = Readonly<Record<string, number>>
+/** For each sender, the sequence number of the last event that a server has received: its position. */
+export type VersionVector = Readonly<Record<string, number>>
 
 const senderLength = 8
-/** Longer than a session takes to move. A move begins with a sync, in which each sender that still runs names its number again. */
-const memoryMs = 45_000
+/** Longer than a session transfer takes. A transfer begins with a sync, which refreshes the position of each running sender. */
+const senderTtlMs = 45_000
 
 /**
  * Numbers the events of this server, and tracks how far it has read those of the others.
  *
- * The id of an event is the id of its sender and its number. A sender's id is random, because a later process may have the same name.
+ * The id of an event is the id of its sender and a sequence number. A sender's id is random, because a later process may have the same name.
  */
 export class Positions {
   readonly #sender = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
@@ -18,7 +18,7 @@ export class Positions {
 
   constructor(private readonly nowMs: () => number) {}
 
-  get vector(): Vector {
+  get vector(): VersionVector {
     this.#forgetSilent()
     const others = [...this.#bySender].map(([sender, { number }]) => [sender, number] as const)
     return { [this.#sender]: this.#events, ...Object.fromEntries(others) }
@@ -60,7 +60,7 @@ export class Positions {
   }
 
   #forgetSilent(): void {
-    const sinceMs = this.nowMs() - memoryMs
+    const sinceMs = this.nowMs() - senderTtlMs
     for (const [sender, { heardMs }] of this.#bySender) if (heardMs < sinceMs) this.#bySender.delete(sender)
   }
 }
@@ -69,8 +69,8 @@ export const senderOf = (id: string): string => id.slice(0, senderLength)
 export const numberOf = (id: string): number => parseInt(id.slice(senderLength), 36)
 
 /** Whether `vector` has a lower number than `other` for one of their common senders. */
-export const isBehind = (vector: Vector, other: Vector): boolean =>
+export const isBehind = (vector: VersionVector, other: VersionVector): boolean =>
   Object.entries(other).some(([sender, number]) => (vector[sender] ?? number) < number)
 
 /** Whether the event with this id comes after a vector. */
-export const isAfter = (id: string, vector: Vector): boolean => numberOf(id) > (vector[senderOf(id)] ?? 0)
+export const isAfter = (id: string, vector: VersionVector): boolean => numberOf(id) > (vector[senderOf(id)] ?? 0)

@@ -1,24 +1,24 @@
 import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, of } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import type { Namespaces } from './namespaces.js'
-import type { Call, Servers } from './servers.js'
+import type { Rpc, Servers } from './servers.js'
 import type { Session, Sessions } from './sessions.js'
-import { canMove, type Offer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
+import { canMove, type SessionOffer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
 
-/** What a returning client presents. */
-type Claim = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }
+/** A reconnecting client names its session, and the id of the last event that it has received. */
+type RecoveryRequest = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }
 
 /** A third server may take a session first, for example from a server that leaves. The search then begins again. */
 const maxSearches = 5
-/** Their offers fit into one message. */
+/** The offers of this many sessions fit into one message. */
 const sessionsPerHandover = 250
 
 /** Decides when a session moves: to the server at which its client returns, and away from a server that leaves. */
 export class Recovery {
-  readonly #find$: Call<Claim, Offer | undefined>
-  readonly #handOver$: Call<readonly Offer[], boolean>
-  /** The latest claim for each session that is being restored. */
-  readonly #claims = new Map<string, Claim>()
+  readonly #find$: Rpc<RecoveryRequest, SessionOffer | undefined>
+  readonly #handOver$: Rpc<readonly SessionOffer[], boolean>
+  /** The latest request for each session that is being restored. */
+  readonly #requests = new Map<string, RecoveryRequest>()
 
   constructor(
     private readonly servers: Servers,
@@ -26,9 +26,9 @@ export class Recovery {
     private readonly sessions: Sessions,
     private readonly transfers: Transfers,
   ) {
-    // It must not disconnect: the client may have given up that attempt, and have recovered here since.
-    this.#find$ = servers.defineRequest('find', async (claim) => {
-      const session = await this.#lookUp(claim)
+    // This handler must not disconnect the socket: the client may have given up that attempt, and have recovered here since.
+    this.#find$ = servers.defineRequest('find', async (request) => {
+      const session = await this.#lookUp(request)
       return session && canMove(session) ? offerOf(session) : undefined
     })
     this.#handOver$ = servers.defineRequest('hand-over', (offers, { peer }) => transfers.take(peer, offers))
@@ -38,34 +38,34 @@ export class Recovery {
   }
 
   /** Brings the session of a returning client to this server. It then holds exactly the events that the client has missed. */
-  async restore(claim: Claim): Promise<Session | undefined> {
+  async restore(request: RecoveryRequest): Promise<Session | undefined> {
     const { servers, sessions, namespaces } = this
-    this.#claims.set(claim.pid, claim)
+    this.#requests.set(request.pid, request)
     await servers.started
     const isComplete = await servers.syncWithAll()
-    const isLatest = (): boolean => this.#claims.get(claim.pid) === claim
+    const isLatest = (): boolean => this.#requests.get(request.pid) === request
     // After `io.close()` there is no namespace, and the client is trying another server.
     const isWanted = (): boolean => isComplete && isLatest() && !servers.isLeaving && !namespaces.isEmpty
-    let session = await this.#lookUp(claim)
+    let session = await this.#lookUp(request)
     for (let searches = 0; session === undefined && isWanted() && searches < maxSearches; searches++) {
-      const found = await this.#search(claim)
+      const found = await this.#search(request)
       let maySearchAgain = false
       if (found !== undefined && isWanted()) maySearchAgain = await this.transfers.take(found.peer, [found.offer])
-      session = await this.#lookUp(claim)
+      session = await this.#lookUp(request)
       if (!maySearchAgain) break
     }
     const wanted = isWanted() ? session : undefined
-    if (isLatest()) this.#claims.delete(claim.pid)
+    if (isLatest()) this.#requests.delete(request.pid)
     if (wanted !== undefined) sessions.disconnect(wanted)
     return wanted?.socket === undefined ? wanted : undefined // a listener of the application may have thrown
   }
 
-  /** Disconnects the remaining clients, and hands all sessions to another server. One that drains is the last choice. */
+  /** Disconnects the remaining clients, and hands all sessions to another server. A draining server is the last choice. */
   async leave(): Promise<void> {
     const { servers, sessions } = this
     for (const session of sessions.all) sessions.disconnect(session)
     servers.announceLeave()
-    await Promise.all(sessions.all.flatMap(({ arrival }) => arrival ?? []))
+    await Promise.all(sessions.all.flatMap(({ transfer }) => transfer ?? []))
     const isDraining = (peer: PeerName): number => Number(servers.gossip.peers.get(peer)?.isDraining === true)
     for (const peer of servers.live.toSorted((a, b) => isDraining(a) - isDraining(b))) await this.#handAllTo(peer)
     // This delivers the last sessions and events. A paused or partitioned server that missed an event would have to end its sessions.
@@ -73,21 +73,21 @@ export class Recovery {
   }
 
   /**
-   * The session, if it is on this server and reaches back to the offset. The events up to there are dropped.
+   * The session, if it is on this server and has all events after the offset. The earlier events are dropped.
    * It still has its socket if this server has not noticed that the client was gone.
    */
-  async #lookUp({ namespace, pid, offset }: Claim): Promise<Session | undefined> {
+  async #lookUp({ namespace, pid, offset }: RecoveryRequest): Promise<Session | undefined> {
     const { sessions, servers } = this
-    while (sessions.get(pid)?.arrival !== undefined) await sessions.get(pid)?.arrival
+    while (sessions.get(pid)?.transfer !== undefined) await sessions.get(pid)?.transfer
     const session = sessions.get(pid)
-    if (session?.namespace !== namespace || !sessions.confirm(session, offset)) return undefined
+    if (session?.namespace !== namespace || !sessions.trimToOffset(session, offset)) return undefined
     return session.socket !== undefined || session.expiresMs > servers.nowMs ? session : undefined
   }
 
-  /** Also finds a session that is moving: the old server syncs with this one before it lets go, and the new server has it by then. */
-  #search(claim: Claim): Promise<{ peer: PeerName; offer: Offer } | undefined> {
+  /** Also finds a session that is moving: the old server syncs with this one before it removes the session, and the new server has it by then. */
+  #search(request: RecoveryRequest): Promise<{ peer: PeerName; offer: SessionOffer } | undefined> {
     const answers = this.servers.live.map((peer) =>
-      this.#find$(peer, claim, transferTimeoutMs).pipe(
+      this.#find$(peer, request, transferTimeoutMs).pipe(
         filter((offer) => offer !== undefined),
         map((offer) => ({ peer, offer })),
         catchError(() => EMPTY),
@@ -96,15 +96,15 @@ export class Recovery {
     return firstValueFrom(merge(...answers), { defaultValue: undefined })
   }
 
-  /** Goes on for as long as the other server takes sessions. */
+  /** Offers the sessions in batches, until the other server takes none of a batch. */
   async #handAllTo(peer: PeerName): Promise<void> {
     const remaining = this.sessions.all.filter(canMove)
     while (remaining.length > 0) {
       const batch = remaining.splice(0, sessionsPerHandover).filter((session) => this.sessions.has(session))
       if (batch.length === 0) continue
-      const given$ = this.transfers.given$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
+      const sent$ = this.transfers.sent$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
       const done$ = this.#handOver$(peer, batch.map(offerOf), transferTimeoutMs).pipe(catchError(() => of(false)))
-      await firstValueFrom(merge(given$, done$), { defaultValue: undefined })
+      await firstValueFrom(merge(sent$, done$), { defaultValue: undefined })
       if (batch.every((session) => this.sessions.has(session))) return
     }
   }

@@ -7,7 +7,7 @@ import type { Selection } from './namespaces.js'
 import type { Servers } from './servers.js'
 
 /** Rooms that a server has gained and lost, as hashes. */
-interface Change {
+interface RoomsDelta {
   readonly added: readonly number[]
   readonly removed: readonly number[]
 }
@@ -18,7 +18,7 @@ const leaseMs = 3000
 const renewalMs = 1000
 
 /**
- * Which servers have which rooms, for the option `routeByRoom`.
+ * The routing table for the option `routeByRoom`: it lists the rooms of each server.
  *
  * A server with the option streams its rooms to each other server. A sender leaves a server out only while that stream runs. So a
  * server without the option, a new server, and one whose stream was interrupted all get every packet.
@@ -28,10 +28,10 @@ export class Routes {
   announced: Promise<unknown> | undefined
   /** The hashes of the rooms of each server whose stream runs. */
   readonly #tables = new Map<PeerName, Set<number>>()
-  /** How many holders each hash has on this server. */
-  readonly #holders = new Map<number, number>()
+  /** The reference count of each hash. Local rooms and sessions retain it. */
+  readonly #refCounts = new Map<number, number>()
   readonly #unannounced = new Set<number>()
-  readonly #changes = new Subject<Change>()
+  readonly #changes = new Subject<RoomsDelta>()
   /** How many calls of `suspend` still wait for their sync. */
   #suspensions = 0
   /** Until when the tables are known to be current. */
@@ -43,8 +43,10 @@ export class Routes {
     private readonly servers: Servers,
     readonly isEnabled: boolean,
   ) {
-    const roomsOf$ = servers.defineStream<undefined, Change>('rooms', () =>
-      isEnabled ? this.#changes.pipe(startWith<Change>({ added: [...this.#holders.keys()], removed: [] })) : EMPTY,
+    const roomsOf$ = servers.defineStream<undefined, RoomsDelta>('rooms', () =>
+      isEnabled
+        ? this.#changes.pipe(startWith<RoomsDelta>({ added: [...this.#refCounts.keys()], removed: [] }))
+        : EMPTY,
     )
     const { scheduler } = servers.keys
     const { peers$ } = servers.messages
@@ -79,8 +81,8 @@ export class Routes {
     return selected === 'all' ? this.servers.live : selected
   }
 
-  /** Asks for the packets of a room by its shortened names, until as many calls of `release` have followed. */
-  hold(namespace: string, room: Room): void {
+  /** Subscribes to the packets of a room by its shortened names, until as many calls of `release` have followed. */
+  retain(namespace: string, room: Room): void {
     if (this.isEnabled) this.#count(hashOf(namespace, room), 1)
   }
 
@@ -97,26 +99,26 @@ export class Routes {
     })
   }
 
-  /** Sends the changes of the rooms now. Otherwise those of one callback leave together after it. */
+  /** Sends the changes of the rooms now. Otherwise a microtask sends them as one batch. */
   announce(): void {
     const hashes = [...this.#unannounced]
     this.#unannounced.clear()
-    const isHeld = (hash: number): boolean => this.#holders.has(hash)
+    const isHeld = (hash: number): boolean => this.#refCounts.has(hash)
     if (hashes.length > 0)
       this.#changes.next({ added: hashes.filter(isHeld), removed: hashes.filter((hash) => !isHeld(hash)) })
   }
 
   #count(hash: number, difference: number): void {
-    const before = this.#holders.get(hash) ?? 0
-    if (before + difference > 0) this.#holders.set(hash, before + difference)
-    else this.#holders.delete(hash)
-    if (before > 0 && this.#holders.has(hash)) return
+    const before = this.#refCounts.get(hash) ?? 0
+    if (before + difference > 0) this.#refCounts.set(hash, before + difference)
+    else this.#refCounts.delete(hash)
+    if (before > 0 && this.#refCounts.has(hash)) return
     if (this.#unannounced.size === 0) queueMicrotask(() => this.announce())
     this.#unannounced.add(hash)
     if (before === 0) this.announced = this.servers.sync()
   }
 
-  #apply(peer: PeerName, { added, removed }: Change): void {
+  #apply(peer: PeerName, { added, removed }: RoomsDelta): void {
     const table = this.#tables.get(peer) ?? new Set()
     for (const hash of added) table.add(hash)
     for (const hash of removed) table.delete(hash)

@@ -26,18 +26,18 @@ import { asJson } from './socket-io.js'
 /** Covers all messages between the servers. They name it in each sync, which precedes all else that they send. */
 export const socketIoFormat = new Format('socket.io', 1)
 
-/** What two servers tell each other in a sync. */
-interface Report {
+/** The state that two servers exchange in a sync. */
+interface SyncState {
   readonly format: number
   readonly generation: number
   /** The id of the last event that the server has sent. */
   readonly lastId: string
   readonly isLeaving: boolean
-  /** Stands for the servers that it takes for live, itself included. */
+  /** A hash of the servers that it considers live, itself included. */
   readonly digest: number
 }
 
-interface SyncResponse extends Report {
+interface SyncResponse extends SyncState {
   /** The live servers. Empty if the digests are equal. */
   readonly live: readonly PeerName[]
   readonly missing: readonly MissingServer[]
@@ -45,7 +45,7 @@ interface SyncResponse extends Report {
 }
 
 /** Calls a handler on another server. */
-export type Call<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
+export type Rpc<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
 
 /** The longest wait for a complete sync: the time to report a silent server as failed, and the time for its return. */
 export const maxSyncWaitMs = 5000 + returnTimeoutMs
@@ -54,7 +54,7 @@ const syncRetryMs = 250
 /** The other Socket.IO servers of one name, and whether this server has all their events. */
 export class Servers {
   live: readonly PeerName[] = []
-  /** From the beginning of the handover on. */
+  /** Set when the handover of the sessions begins. */
   isLeaving = false
   readonly keys: Namespace
   readonly positions = new Positions(() => this.nowMs)
@@ -79,13 +79,13 @@ export class Servers {
     this.closed$.subscribe(() => {
       this.#isConnected = false
     })
-    messages.peers$.subscribe((live) => this.#follow(live))
+    messages.peers$.subscribe((live) => this.#updateLive(live))
     this.keys.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
       if (event.kind === 'left' && this.tracker.hasMissing) void this.sync() // the responses name its last event
     })
     this.start.whenOpen(() => this.tracker.startServing())
     this.#retry$ = timer(syncRetryMs, this.keys.scheduler).pipe(share())
-    messages.answer('sync', (theirs: Report, { peer }) => this.#answerSync(peer, theirs))
+    messages.answer('sync', (theirs: SyncState, { peer }) => this.#answerSync(peer, theirs))
     this.ready = messages.ready().then(() => this.#introduce())
     const settled = this.ready.catch(() => undefined)
     race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.start.open())
@@ -96,33 +96,33 @@ export class Servers {
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
-  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): Call<Q, A> {
+  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): Rpc<Q, A> {
     this.messages.answer(topic, this.#refusingOtherVersions(handler))
     return (peer, value, timeoutMs) => defer(() => this.messages.request<A>(peer, topic, asJson(value), { timeoutMs }))
   }
 
   /** Like `defineRequest`, for any number of responses. */
-  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): Call<Q, A> {
+  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): Rpc<Q, A> {
     this.messages.answerStream(topic, this.#refusingOtherVersions(handler))
     return (peer, value) => defer(() => this.messages.stream<A>(peer, topic, asJson(value)))
   }
 
   /**
-   * Makes a round trip to all servers. Messages keep their order, so each server has then read what this one sent before the call, and
-   * this one has read what they sent before the call. Resolves to `false` if a server is unaccounted for.
+   * A barrier: makes a round trip to all servers. Messages keep their order, so each server has then read this server's earlier
+   * messages, and this server has read theirs. Resolves to `false` if a server is missing or does not respond.
    */
   sync(): Promise<boolean> {
-    // Clients connect and recover in crowds, so the calls of one moment share a round trip.
+    // Clients connect and recover in bursts, so concurrent calls share a round trip.
     this.#nextSync ??= new Promise((resolve) => {
       this.keys.scheduler.schedule(() => {
         this.#nextSync = undefined
-        resolve(Promise.resolve().then(() => this.#syncNow())) // after what earlier microtasks send
+        resolve(Promise.resolve().then(() => this.#syncNow())) // earlier microtasks send their messages first
       })
     })
     return this.#nextSync
   }
 
-  /** Like `sync`, but it waits for a server that may be back soon, such as one whose process is paused. */
+  /** Like `sync`, but it waits for a server that may be back soon, because it is paused or partitioned. */
   async syncWithAll(): Promise<boolean> {
     const endMs = this.nowMs + maxSyncWaitMs
     while (!(await this.sync())) {
@@ -148,7 +148,7 @@ export class Servers {
     void this.sync()
   }
 
-  /** Socket.IO calls the application's listeners from the work of other servers, and their messages may be malformed. */
+  /** Reports an error instead of throwing it. The work may run user code, or handle a malformed message of another server. */
   guard(work: () => void): void {
     try {
       work()
@@ -158,12 +158,12 @@ export class Servers {
     }
   }
 
-  /** For a packet that is too long or is no JSON. Socket.IO has no way to tell the caller. */
+  /** Reports a packet that is too long or is not JSON. Socket.IO has no way to tell the caller. */
   reportLoss(cause: unknown): void {
     this.keys.report({ kind: 'messages-lost', count: 1, message: `a Socket.IO packet was lost: ${messageOf(cause)}` })
   }
 
-  get #report(): Report {
+  get #syncState(): SyncState {
     const digest = digestOf([this.gossip.name, ...this.live])
     const lastId = this.start.isOpen ? this.positions.idOf() : this.positions.idOf(0) // events wait for the start
     const { generation } = this.#processOf(this.gossip.name)
@@ -181,18 +181,18 @@ export class Servers {
     await this.sync()
   }
 
-  #answerSync(peer: PeerName, theirs: Report): SyncResponse {
-    if (this.#checkVersion(peer, theirs)) this.#note(peer, theirs)
-    const own = this.#report
+  #answerSync(peer: PeerName, theirs: SyncState): SyncResponse {
+    if (this.#checkVersion(peer, theirs)) this.#recordSync(peer, theirs)
+    const own = this.#syncState
     this.#detectCrashes()
     const { missing, departures } = this.tracker
     return { ...own, live: own.digest === theirs.digest ? [] : this.live, missing, departures }
   }
 
   /** Remembers the version that a server names, and returns whether it is that of this one. */
-  #checkVersion(peer: PeerName, report: Report): boolean {
-    if (versionOf(report) === socketIoFormat.version) this.#otherVersions.delete(peer)
-    else this.#otherVersions.set(peer, versionOf(report))
+  #checkVersion(peer: PeerName, state: SyncState): boolean {
+    if (versionOf(state) === socketIoFormat.version) this.#otherVersions.delete(peer)
+    else this.#otherVersions.set(peer, versionOf(state))
     return this.canRead(peer)
   }
 
@@ -208,7 +208,7 @@ export class Servers {
     }
   }
 
-  #note(peer: PeerName, { generation, lastId, isLeaving }: Report): void {
+  #recordSync(peer: PeerName, { generation, lastId, isLeaving }: SyncState): void {
     this.positions.advance(lastId)
     this.tracker.recordSync({ peer, generation, sender: senderOf(lastId) }, isLeaving)
   }
@@ -225,14 +225,14 @@ export class Servers {
 
   /** Also asks the servers that only the responses name, such as one that has just started. */
   async #syncWith(peers: readonly PeerName[], asked: Set<PeerName>): Promise<boolean> {
-    const own = this.#report
+    const own = this.#syncState
     const ask = async (peer: PeerName): Promise<boolean> => {
       asked.add(peer)
       try {
         let others: readonly PeerName[] = []
         await this.messages.request<SyncResponse>(peer, 'sync', own).forEach((response) => {
           if (!this.#checkVersion(peer, response)) return
-          this.#note(peer, response)
+          this.#recordSync(peer, response)
           for (const departure of response.departures) this.tracker.recordDeparture(departure)
           for (const server of response.missing) this.tracker.recordMissing(server)
           others = response.live
@@ -245,7 +245,7 @@ export class Servers {
     return (await Promise.all(peers.filter((peer) => !asked.has(peer)).map(ask))).every(Boolean)
   }
 
-  #follow(live: ReadonlySet<PeerName>): void {
+  #updateLive(live: ReadonlySet<PeerName>): void {
     for (const peer of this.live) {
       if (live.has(peer)) continue
       this.#otherVersions.delete(peer)

@@ -7,40 +7,40 @@ import type { Gap } from '../../messages/index.js'
 import type { Selection } from './namespaces.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
-import { type Data, interrupt, type IoSocket, shorten } from './socket-io.js'
+import { type EventData, interrupt, type IoSocket, shorten } from './socket-io.js'
 
 /** An event that a client may have missed. The sessions of a server share it. */
-export interface StoredEvent {
+export interface BufferedEvent {
   /** The client gets it as the last argument, and presents it as its offset when it returns. */
   readonly id: string
   /** A volatile event is not repeated, so only its id is kept. */
-  readonly data: Data | 'volatile'
-  readonly storedMs: number
+  readonly data: EventData | 'volatile'
+  readonly bufferedMs: number
 }
 
-/** What a server keeps about one client in one namespace. It outlives connections, and it is on one server at a time. */
+/** The recovery state of one client in one namespace. It outlives connections, and it is on one server at a time. */
 export interface Session {
   /** The private id, which only the client knows. */
   readonly pid: string
   /** The public id, which its sockets get. */
   readonly sid: string
-  /** Shortened. */
+  /** The result of `shorten` for its name. */
   readonly namespace: string
   readonly rooms: Set<Room>
   data?: unknown
   /** All events for the client after the one with the id `offset`, in the order of delivery. */
-  events: StoredEvent[]
+  events: BufferedEvent[]
   offset?: string | undefined
-  /** `undefined` while the client is away. */
+  /** `undefined` while the client is disconnected. */
   socket?: IoSocket | undefined
   /** Grows when the client connects to this server, and when the rooms change. */
   version: number
   /** `maxDisconnectionDuration` of Socket.IO. */
   lifetimeMs: number
-  /** Counts while the client is away. */
+  /** Applies only while the client is disconnected. */
   expiresMs: number
   /** While the session moves to this server: resolves when that has succeeded or failed. */
-  arrival?: Promise<unknown> | undefined
+  transfer?: Promise<unknown> | undefined
 }
 
 const sweepIntervalMs = 5000
@@ -152,14 +152,15 @@ export class Sessions {
   }
 
   /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
-  store(selection: Selection, id: string, data: StoredEvent['data'], isLocal: boolean): void {
+  buffer(selection: Selection, id: string, data: BufferedEvent['data'], isLocal: boolean): void {
     if (this.#byPid.size === 0) return
-    const event = { id, data, storedMs: this.servers.nowMs }
-    for (const { events, arrival } of this.select(selection)) if (!isLocal || arrival === undefined) events.push(event)
+    const event = { id, data, bufferedMs: this.servers.nowMs }
+    for (const { events, transfer } of this.select(selection))
+      if (!isLocal || transfer === undefined) events.push(event)
   }
 
-  /** Drops the events up to the offset of a returning client. Returns `false` if the session does not reach back that far. */
-  confirm(session: Session, offset: string): boolean {
+  /** Drops the events up to the offset of a returning client. Returns `false` if the session does not know that offset. */
+  trimToOffset(session: Session, offset: string): boolean {
     dropEvents(session, session.events.findLastIndex(({ id }) => id === offset) + 1)
     return session.offset === offset
   }
@@ -168,7 +169,7 @@ export class Sessions {
     const { nowMs } = this.servers
     for (const session of this.#byPid.values()) {
       if (session.socket !== undefined) {
-        const recent = session.events.findIndex(({ storedMs }) => storedMs + session.lifetimeMs > nowMs)
+        const recent = session.events.findIndex(({ bufferedMs }) => bufferedMs + session.lifetimeMs > nowMs)
         dropEvents(session, recent === -1 ? session.events.length : recent)
       } else if (session.expiresMs <= nowMs) this.remove(session)
     }
@@ -180,7 +181,7 @@ export class Sessions {
     inRoom.add(session)
     index.set(room, inRoom)
     this.#index.set(session.namespace, index)
-    if (room !== everyRoom) this.routes.hold(session.namespace, room)
+    if (room !== everyRoom) this.routes.retain(session.namespace, room)
   }
 
   #removeFromIndex(session: Session, room: Room | typeof everyRoom): void {
@@ -201,8 +202,8 @@ const dropEvents = (session: Session, count: number): void => {
 type Loss = 'certain' | 'possible'
 
 /**
- * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
- * which was failed for long, or those that are on their way when it leaves.
+ * Emits when this server has or may have missed events. `messages` counts missed broadcasts exactly. It cannot count the routed packets
+ * that a sender never addressed to this server, because it had considered it failed for a long time.
  */
 const losses$ = ({ messages, gossip, tracker, closed$ }: Servers, isRouted: boolean): Observable<Loss> => {
   /** The generation in which a peer was failed for so long that `messages` reported a gap. */

@@ -5,17 +5,20 @@ import type { Adapter, Room } from 'socket.io-adapter'
 import { isWithinDepth } from '../../core/lib/json.js'
 
 /** The name of an event, and its arguments. */
-export type Data = readonly unknown[]
+export type EventData = readonly unknown[]
 
 export interface Packet {
   readonly type: number
-  readonly data: Data
+  readonly data: EventData
   /** The number of the acknowledgement, if the event asks for one. */
   readonly id?: number
 }
 
 export interface IoServer {
-  readonly _opts: { readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number } }
+  readonly _opts: {
+    readonly parser?: unknown
+    readonly connectionStateRecovery?: { readonly maxDisconnectionDuration: number }
+  }
 }
 
 export interface IoNamespace {
@@ -25,13 +28,13 @@ export interface IoNamespace {
   readonly sockets: ReadonlyMap<string, IoSocket>
   use(middleware: (socket: IoSocket, next: () => void) => void): void
   prependListener(event: 'connect', listener: (socket: IoSocket) => void): void
-  _onServerSideEmit(data: Data): void
+  _onServerSideEmit(data: EventData): void
 }
 
 export interface IoSocket {
   /** Public: other clients may know it. */
   readonly id: string
-  /** Private: only the client knows it, so it proves who may recover the session. */
+  /** Private: only the client knows it, so it authorizes the recovery of the session. */
   readonly pid: string
   readonly recovered: boolean
   readonly rooms: ReadonlySet<Room>
@@ -68,12 +71,13 @@ export const asJson = (value: unknown): unknown => {
   return copy
 }
 
-/** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name travels as its hash. */
+/** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name is sent as its hash. */
 export const shorten = (name: string): string => {
   if (typeof name === 'string' ? name.length <= 128 : Object(name) !== name) return name
-  const text = typeof name === 'string' ? name : inspect(name)
-  return createHash('sha256').update(text).digest('base64url')
+  const string = typeof name === 'string' ? name : inspect(name)
+  return createHash('sha256').update(string).digest('base64url')
 }
 
-/** Whether a value that a client may have chosen is small enough to travel. */
-export const isSmall = (value: object): boolean => isWithinDepth(value, 20) && JSON.stringify(value).length <= 32_000
+/** Whether a value that a client may have chosen is small enough to send to other servers. */
+export const isSmallEnough = (value: object): boolean =>
+  isWithinDepth(value, 20) && JSON.stringify(value).length <= 32_000

@@ -163,11 +163,11 @@ describe.each([
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
   })
 
-  test('a server that has missed a goodbye during its pause does not keep the clients of others from recovering', async () => {
+  test('a server that has missed a leave announcement during its pause does not keep the clients of others from recovering', async () => {
     const { client, a, b } = await start({ routeByRoom })
     site.cluster.pause('c')
     await site.advance(8000)
-    site.cluster.leave(b.name)
+    void b.gossip.leave({ timeoutMs: 1000 })
     await site.advance(2000)
     site.cluster.resume('c')
     await site.advance(5000)
@@ -188,6 +188,41 @@ describe.each([
       expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
     },
   )
+
+  test.each([10_000, 20_000])('a client waits through a partition of %i ms, and recovers', async (ms) => {
+    const { client, b, c } = await start({ routeByRoom })
+    site.cluster.network.partition(['c'])
+    site.cluster.scheduler.schedule(() => site.cluster.network.heal(), ms)
+    client.drop()
+    c.to('room').emit('x', 1)
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
+  })
+
+  test.each([
+    ['recovers if that server can wait for the pause', 25_000, [true, [1]]],
+    ['is not recovered if that server has left during the pause', 1000, [false, []]],
+  ])('a client of a paused server with an event of a short-lived one %s', async (_, timeoutMs, expected) => {
+    const { client, b } = await start({ routeByRoom })
+    client.drop()
+    site.cluster.pause('a')
+    const shortLived = site.start('d')
+    await site.advance(8000)
+    shortLived.to('room').emit('x', 1)
+    void shortLived.gossip.leave({ timeoutMs })
+    await site.advance(4000)
+    site.cluster.resume('a')
+    expect([await site.reconnect(client, b), client.heard]).toEqual(expected)
+  })
+
+  test('a client stops waiting for a paused server when that server is killed', async () => {
+    const { client, b } = await start({ routeByRoom })
+    site.cluster.pause('c')
+    site.cluster.scheduler.schedule(() => site.cluster.crash('c'), 8000)
+    client.drop()
+    const startMs = site.cluster.scheduler.now()
+    expect(await site.reconnect(client, b)).toBe(false)
+    expect(site.cluster.scheduler.now() - startMs).toBeLessThan(13_000)
+  })
 
   test('a client does not wait for a server whose process has crashed', async () => {
     const { client, b } = await start({ routeByRoom })
@@ -460,7 +495,7 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
   })
 
-  test('although the data of another session cannot travel', async () => {
+  test('although the data of another session cannot be encoded', async () => {
     const { client: broken, a, b } = await start()
     const client = await site.connect(a)
     broken.onServer().data = { id: 1n }

@@ -1,0 +1,28 @@
+import { types } from 'node:util'
+import type { Namespace } from '../../index.js'
+import type { EventData } from './socket-io.js'
+
+/**
+ * Servers exchange events as JSON, like the default parser of Socket.IO. A custom parser may preserve more types, so the clients of
+ * other servers may get a different value than the local ones. This reports such an event.
+ */
+export const reportJsonConversion = (keys: Namespace, data: EventData): void => {
+  const type = convertedTypeIn(data, new Set())
+  if (type === undefined) return
+  const message = `a Socket.IO event contains ${type}, which reaches the clients of other servers as JSON.stringify writes it, in spite of the custom parser; convert the value before you emit it`
+  keys.report({ kind: 'value-converted', message })
+}
+
+/** Describes the first part of a value that JSON does not preserve. */
+const convertedTypeIn = (value: unknown, visited: Set<object>): string | undefined => {
+  if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value)
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || visited.has(value)) return undefined
+  if (types.isDate(value)) return 'a Date'
+  if (types.isMap(value) || types.isSet(value)) return 'a Map or a Set'
+  visited.add(value)
+  for (const child of Object.values(value)) {
+    const type = convertedTypeIn(child, visited)
+    if (type !== undefined) return type
+  }
+  return undefined
+}

@@ -1,0 +1,30 @@
+import { ConfigError } from 'grapevine-rx'
+import { createAdapter } from 'grapevine-rx/socket.io'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Server } from 'socket.io'
+
+const msgpack: unknown = jest.requireActual('socket.io-msgpack-parser')
+
+test.each([
+  ['a Date is reported with msgpack', msgpack, { at: [new Date(0)] }, ['a Date']],
+  ['Infinity is reported with msgpack', msgpack, { limit: Infinity }, ['Infinity']],
+  ['JSON and binary data are not reported with msgpack', msgpack, [1, null, Buffer.from([1])], []],
+  ['a Date is not reported with the default parser', undefined, new Date(0), []],
+])('%s', (_, parser, value, expected) => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  const messages: string[] = []
+  gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'value-converted' && messages.push(message))
+  const io = new Server({ adapter: createAdapter(gossip), parser })
+  cluster.advanceBy(1000)
+  io.emit('x', value)
+  io.emit('x', value)
+  cluster.advanceBy(10)
+  expect(messages).toEqual(expected.map((type) => expect.stringContaining(type) as string))
+})
+
+test('a server without the options of Socket.IO 4.6 is refused', () => {
+  const adapter = createAdapter(new SimulatedCluster().start('a'))
+  const namespace = { name: '/', server: {} }
+  expect(() => adapter(namespace)).toThrow(ConfigError)
+})

@@ -1,0 +1,47 @@
+import { Positions } from '../../../src/integrations/socket.io/positions.js'
+import { ServerTracker } from '../../../src/integrations/socket.io/server-tracker.js'
+
+const b = { peer: 'b', generation: 1, sender: 'BBBBBBBB' }
+
+/** A server that has received event 2 of `b`. */
+const start = () => {
+  const positions = new Positions(() => 0)
+  const tracker = new ServerTracker(positions, () => 0)
+  const onLoss = jest.fn()
+  tracker.losses$.subscribe(onLoss)
+  tracker.startServing()
+  positions.advance('BBBBBBBB2')
+  return { tracker, onLoss }
+}
+
+test.each([
+  ['whose last event has arrived', 0, { lastId: 'BBBBBBBB2', ageMs: 0 }],
+  ['whose last event has not arrived', 1, { lastId: 'BBBBBBBB3', ageMs: 0 }],
+  ['whose last event is unknown', 1, { ageMs: 0 }],
+  ['that left before this one served', 0, { lastId: 'BBBBBBBB3', ageMs: 1 }],
+])('two reports about a departed server %s cause %i losses', (_, losses, departure) => {
+  const { tracker, onLoss } = start()
+  tracker.recordGone(b, { hasFailed: true })
+  tracker.recordDeparture({ ...b, ...departure })
+  tracker.recordDeparture({ ...b, ...departure })
+  expect([onLoss.mock.calls.length, tracker.missing]).toEqual([losses, []])
+})
+
+test('an event after the leave announcement is a loss if only another server has received it', () => {
+  const { tracker, onLoss } = start()
+  tracker.recordSync(b, true)
+  tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB3', ageMs: 0 })
+  tracker.recordGone(b, { hasFailed: false })
+  expect(onLoss).not.toHaveBeenCalled()
+  tracker.recordDeparture({ ...b, lastId: 'BBBBBBBB3', ageMs: 0 })
+  expect(onLoss).toHaveBeenCalledTimes(1)
+})
+
+test('a server that fails while it leaves is awaited, until another server has stopped waiting for it', () => {
+  const { tracker } = start()
+  tracker.recordSync(b, true)
+  tracker.recordGone(b, { hasFailed: true })
+  expect(tracker.missing).toMatchObject([{ peer: 'b', waitMs: 20_000 }])
+  tracker.recordMissing({ ...b, remainingMs: 45_000, waitMs: 0 })
+  expect(tracker.missing).toMatchObject([{ peer: 'b', waitMs: 0 }])
+})
