@@ -16,11 +16,11 @@ import {
   take,
   takeUntil,
   tap,
-  timer,
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { inSlices$, type PresenceContext, MemberSession } from './session.js'
+import { pauseTolerantTimer$ } from './timeout.js'
 
 /** How long the lists wait for a peer whose state cannot be replicated, because this node is at a limit or cannot reach the peer. */
 const maxLagMs = 20_000
@@ -45,7 +45,7 @@ export class PeerSessions {
     private readonly graceMs: number,
   ) {
     this.#flags = gossip.namespace('presence:grace')
-    this.#grace$ = graceMs === 0 ? atOnce$ : timer(graceMs, context.keys.scheduler)
+    this.#grace$ = graceMs === 0 ? atOnce$ : pauseTolerantTimer$(graceMs, context.keys.scheduler)
   }
 
   /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
@@ -65,7 +65,7 @@ export class PeerSessions {
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
     // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
     const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
-    const start$ = merge(allCurrent$, this.#grace$, timer(maxLagMs, keys.scheduler)).pipe(
+    const start$ = merge(allCurrent$, this.#grace$, pauseTolerantTimer$(maxLagMs, keys.scheduler)).pipe(
       take(1),
       shareReplay({ bufferSize: 1, refCount: true }),
     )
@@ -107,7 +107,7 @@ export class PeerSessions {
     const { keys } = this.context
     const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
     return keys.isCurrent$(peer).pipe(
-      switchMap((isCurrent) => (isCurrent ? EMPTY : timer(maxLagMs, keys.scheduler))),
+      switchMap((isCurrent) => (isCurrent ? EMPTY : pauseTolerantTimer$(maxLagMs, keys.scheduler))),
       tap(() => keys.report({ kind: 'replication-lag', message, peer })),
     )
   }

@@ -62,7 +62,7 @@ export class CatchUp {
       distinctUntilChanged(),
       takeUntil(closed$),
     )
-    const answering$ = written$(space, () => rpc.answerComparisons())
+    const answering$ = written$(space, () => rpc.answerComparisons(() => this.isCurrent()))
     const running$ = defer(() => {
       this.#awakeAt = space.clock()
       return merge(this.#catchUps$(), this.#antiEntropy$())
@@ -114,8 +114,8 @@ export class CatchUp {
   }
 
   /**
-   * Compares with the replicas that have not answered yet. If none of them has a full copy, either the map is new or all replicas were
-   * replaced during a pause. This node then looks for replicas that it does not know yet.
+   * Compares with the replicas that have not answered yet. If none of them is current, either the map is new or all replicas were
+   * paused or replaced. This node then looks for replicas that it does not know yet.
    */
   #catchUp$(answered: Set<RemoteReplica>): Observable<unknown> {
     const { replicaSet, rpc } = this
@@ -129,7 +129,7 @@ export class CatchUp {
     return compareAll$.pipe(
       toArray(),
       delayWhen(() => replicaSet.register$()),
-      mergeMap((results) => (results.some(({ hasFullCopy }) => hasFullCopy) ? EMPTY : search$)),
+      mergeMap((results) => (results.some(({ isCurrent }) => isCurrent) ? EMPTY : search$)),
       tap({ subscribe: begin, complete: end }),
     )
   }

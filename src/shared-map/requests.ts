@@ -22,6 +22,8 @@ const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
       hashes,
       /** Set if the responder has the entries of its store. During an outage, the caller can become ready from them. */
       hasStoredEntries: t.boolean,
+      /** Only for a request with an `id`: set while the responder catches up, so it may not know all replicas. */
+      isCatchingUp: t.boolean,
       /** Only for a request with an `id`: the replicas that the caller may not know from gossip yet. */
       replicas: t.array(t.type({ name: t.string, id: t.number })),
       /** Only for a request with an `id`, and only from a replica with a full copy. */

@@ -44,8 +44,8 @@ const maxAheadMs = 60_000
 
 /** The result of a comparison. */
 export interface Comparison {
-  /** Whether the remote replica has a full copy. It reports that only if the comparison registers this node. */
-  readonly hasFullCopy: boolean
+  /** Whether the remote replica has a full copy and has caught up. It reports that only if the comparison registers this node. */
+  readonly isCurrent: boolean
   readonly hasStore: boolean
 }
 
@@ -95,7 +95,7 @@ export class MapRpc {
   }
 
   /** Call this after the initial load, when the node knows the members. Until then, joiners retry their comparisons. */
-  answerComparisons(): void {
+  answerComparisons(isCurrent: () => boolean): void {
     const { table, storeGuard, storeSync } = this.context
     this.#messages.answer('compare', ({ root, id, storeId }, { peer }) => {
       if (!storeGuard.matches(storeId)) return this.#response({})
@@ -104,11 +104,12 @@ export class MapRpc {
         ...(storeSync?.isLoaded === true && { hasStoredEntries: true }),
       }
       if (id === undefined) return this.#response(summary)
-      const known = this.hasFullCopy
-        ? { replicas: this.replicaSet.joiners, purgedUntilMs: table.purgedUntilMs }
-        : { replicas: this.replicaSet.directlyKnown }
+      const known = isCurrent()
+        ? { replicas: this.replicaSet.joiners }
+        : { replicas: this.replicaSet.directlyKnown, isCatchingUp: true }
+      const fullCopy = this.hasFullCopy && { purgedUntilMs: table.purgedUntilMs }
       this.#addJoiner({ name: peer, id }, 'direct')
-      return this.#response({ ...summary, ...known })
+      return this.#response({ ...summary, ...known, ...fullCopy })
     })
   }
 
@@ -155,7 +156,7 @@ export class MapRpc {
         const registered$ = registers ? this.replicaSet.register$() : EMPTY
         const pulled$ = defer(() => this.#pullMissing$(replica, response))
         const comparison: Comparison = {
-          hasFullCopy: response.purgedUntilMs !== undefined,
+          isCurrent: response.purgedUntilMs !== undefined && response.isCatchingUp !== true,
           hasStore: response.storeId !== undefined,
         }
         const complete = (): void => {

@@ -304,3 +304,18 @@ describe('with graceMs', () => {
     expect(lists.map(idsOf)).toEqual([['ada']])
   })
 })
+
+test('a grace period that ends during a pause of the node does not remove a user who has moved meanwhile', () => {
+  const { cluster, a, b, c } = startThree({ graceMs: 3000 })
+  c.track('room', 'ada', {})
+  cluster.advanceBy(500)
+  const told = announcements(a)
+  cluster.leave('c')
+  cluster.runUntil(() => cluster.gossip('a').peers.get('c:7000')?.status === 'left', 5000)
+  cluster.pause('a')
+  b.track('room', 'ada', {})
+  cluster.advanceBy(6000)
+  cluster.resume('a')
+  cluster.advanceBy(4000)
+  expect([told, a.list('room').size]).toEqual([[], 1])
+})

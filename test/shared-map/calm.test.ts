@@ -86,3 +86,19 @@ test('a full copy goes on where a pause has ended it [slow]', () => {
   // The rest may come twice, because the writer also lets the node fetch. A copy from the beginning would bring all entries twice.
   expect(put.mock.calls.length).toBeLessThan(1.5 * size)
 })
+
+test('two replicas that wake from a pause do not take each other for current', async () => {
+  const cluster = new MapCluster()
+  cluster.start('seed')
+  const [a] = cluster.joinAll('a', 'b')
+  for (const name of ['a', 'b']) cluster.pause(name)
+  cluster.advanceBy(12_000)
+  cluster.open('new', {}, { seeds: ['seed'] }).set('x', 1)
+  cluster.advanceBy(1000)
+  for (const name of ['a', 'b']) {
+    for (const other of ['seed', 'new']) cluster.network.setLink(other, name, { latencyMs: 100 })
+    cluster.resume(name)
+  }
+  await cluster.settle(a.replicated())
+  expect(a.get('x')).toBe(1)
+})

@@ -88,6 +88,7 @@ const lastingStates: Partial<Record<string, KeyOfReport>> = {
   'limit-exceeded': ({ message }, about = message) => about,
   'replication-lag': ({ peer }) => peer,
   'write-pressure': () => '',
+  'value-converted': () => '',
   seeds: ({ message }) => message.replace(/:.*/s, ''), // without the cause, which may contain the ID of a request
   'other-key': ({ address = '' }) => hostOf(address),
   'not-admitted': ({ address = '' }) => hostOf(address),
@@ -95,4 +96,4 @@ const lastingStates: Partial<Record<string, KeyOfReport>> = {
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
   'address-unreachable': () => '',
   'clock-skew': ({ message }) => message,
-} satisfies Partial<Record<CoreDiagnostic['kind'] | 'unknown-format', KeyOfReport>>
+} satisfies Partial<Record<CoreDiagnostic['kind'] | 'unknown-format' | 'value-converted', KeyOfReport>>

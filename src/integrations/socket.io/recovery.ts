@@ -49,7 +49,8 @@ export class Recovery {
     let session = await this.#lookUp(request)
     for (let searches = 0; session === undefined && isWanted() && searches < maxSearches; searches++) {
       const found = await this.#search(request)
-      let maySearchAgain = false
+      // The server with the session may have failed since the sync.
+      let maySearchAgain = found === undefined && servers.tracker.hasMissing && (await servers.syncWithAll())
       if (found !== undefined && isWanted()) maySearchAgain = await this.transfers.take(found.peer, [found.offer])
       session = await this.#lookUp(request)
       if (!maySearchAgain) break
@@ -60,16 +61,24 @@ export class Recovery {
     return wanted?.socket === undefined ? wanted : undefined // a listener of the application may have thrown
   }
 
-  /** Disconnects the remaining clients, and hands all sessions to another server. A draining server is the last choice. */
+  /** Disconnects the remaining clients, and hands all sessions to another server. */
   async leave(): Promise<void> {
     const { servers, sessions } = this
     for (const session of sessions.all) sessions.disconnect(session)
     servers.announceLeave()
     await Promise.all(sessions.all.flatMap(({ transfer }) => transfer ?? []))
+    const hasSynced = await this.#handOverAndSync()
+    // The sync may have waited for a partition to heal, so more servers may be live now.
+    if (hasSynced && sessions.all.length > 0) await this.#handOverAndSync()
+  }
+
+  /** Offers the sessions to each live server in turn. A draining server is the last choice. */
+  async #handOverAndSync(): Promise<boolean> {
+    const { servers, sessions } = this
     const isDraining = (peer: PeerName): number => Number(servers.gossip.peers.get(peer)?.isDraining === true)
     for (const peer of servers.live.toSorted((a, b) => isDraining(a) - isDraining(b))) await this.#handAllTo(peer)
     // This delivers the last sessions and events. A paused or partitioned server that missed an event would have to end its sessions.
-    await (sessions.isEnabled ? servers.syncWithAll() : servers.sync())
+    return sessions.isEnabled ? servers.syncWithAll() : servers.sync()
   }
 
   /**

@@ -337,6 +337,24 @@ describe.each([
 })
 
 describe('a client recovers', () => {
+  test('if its server begins to leave during a partition', async () => {
+    const { client, a, b } = await start()
+    site.cluster.network.partition(['a'])
+    await site.advance(12_000)
+    site.cluster.scheduler.schedule(() => site.cluster.network.heal(), 3000)
+    await site.settle(a.gossip.leave())
+    expect(await site.reconnect(client, b)).toBe(true)
+  })
+
+  test('if its server is paused between the sync and the search', async () => {
+    const { client, b } = await start()
+    site.cluster.network.setLink('a', 'b', { latencyMs: 100 })
+    client.drop()
+    site.cluster.scheduler.schedule(() => site.cluster.pause('a'), 50)
+    site.cluster.scheduler.schedule(() => site.cluster.resume('a'), 12_000)
+    expect(await site.reconnect(client, b)).toBe(true)
+  })
+
   test('after its server has closed the adapter', async () => {
     const { client, a, b } = await start()
     await site.settle(a.gossipAdapter.close())
