@@ -1,4 +1,4 @@
-import { delayWhen, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
+import { delay, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
 import { anyValue, isCodec, type TypeOf, valueCodecOf } from '../api/schema.js'
 import type { Gossip, Json, Schema } from '../index.js'
 import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
@@ -7,7 +7,6 @@ import { reasonOf, show } from '../lib/show.js'
 import { keyOf } from './keys.js'
 import { PeerSessions } from './peers.js'
 import { inSlices$, MemberSession } from './session.js'
-import { pauseTolerantTimer$ } from './timeout.js'
 import { TopicIndex } from './topics.js'
 import type { Presence, PresenceOptions, Tracked } from './types.js'
 
@@ -119,10 +118,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     tap(() => topics.resumeLists()),
   )
   // A timer ends the grace period, because a TTL would end early if the wall clock of this node jumped forward.
-  const gone$ = graceBegins.pipe(
-    delayWhen(() => pauseTolerantTimer$(graceMs, keys.scheduler)),
-    tap(remove),
-  )
+  const gone$ = graceBegins.pipe(delay(graceMs, keys.scheduler), tap(remove))
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   const end = (): void => {
     ownKeys.clear()

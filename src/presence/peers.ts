@@ -11,16 +11,18 @@ import {
   NEVER,
   type Observable,
   of,
+  type SchedulerLike,
   shareReplay,
   switchMap,
   take,
   takeUntil,
   tap,
+  timeInterval,
+  timer,
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { inSlices$, type PresenceContext, MemberSession } from './session.js'
-import { pauseTolerantTimer$ } from './timeout.js'
 
 /** How long the lists wait for a peer whose state cannot be replicated, because this node is at a limit or cannot reach the peer. */
 const maxLagMs = 20_000
@@ -140,3 +142,19 @@ export class PeerSessions {
     }
   }
 }
+
+/** A timer that fires later than this has expired during a pause of the process. */
+const maxLatenessMs = 250
+const maxExtensionMs = 3000
+
+/**
+ * Emits after a grace period or another timeout. If that expires during a pause of this process, it is extended once, because the node
+ * has not yet read what its peers wrote in time, such as the new entry of a user who has moved.
+ */
+const pauseTolerantTimer$ = (durationMs: number, scheduler: SchedulerLike): Observable<unknown> =>
+  timer(durationMs, scheduler).pipe(
+    timeInterval(scheduler),
+    mergeMap(({ interval }) =>
+      interval > durationMs + maxLatenessMs ? timer(Math.min(durationMs, maxExtensionMs), scheduler) : of('expired'),
+    ),
+  )

@@ -43,12 +43,12 @@ test.each([2, 5, 9].map(drawPlan))(
   },
 )
 
-// The pauses of these seeds last for over 15 s, so a returning client has to wait for them.
-test('at least 95 % of the clients of Socket.IO recover in deploys with a pause or a cut link, and none wrongly', async () => {
+// A returning client has to wait for these pauses. In 116, a short-lived process emits while two others are paused.
+test('at least 95 % of the clients of Socket.IO recover in deploys with pauses, a partition or a cut link, and none wrongly', async () => {
   let recoveries = 0
   let refusals = 0
-  for (const { seed, fault } of [5, 46, 74, 158].map(drawPlan)) {
-    expect(['pause', 'cut']).toContain(fault.kind)
+  for (const { seed, fault } of [5, 36, 46, 74, 116, 158].map(drawPlan)) {
+    expect(['pause', 'partition', 'cut']).toContain(fault.kind)
     const history = await runHistory(socketIo, seed)
     expect(history.violations.length === 0 ? '' : describeHistory(socketIo, history)).toBe('')
     recoveries += history.counts.get(`recoveries with the fault ${faultClassOf(history.plan)}`) ?? 0
