@@ -72,6 +72,7 @@ describe('the prepare phase', () => {
     ['all if that does not help', { config: configOf(1, [a, e]) }, {}, [c, d]],
     ['all if it finds no configuration', {}, {}, [c, d]],
     ['all if it finds two branches', { config: configOf(1, [a]), head: headOf(a, 8, 1) }, {}, [c, d]],
+    ['all after a fork', { config: { ...configOf(1, [a]), bypassed: ['e'] } }, {}, [c, d]],
     ['all if it must', { config: configOf(1, [a]) }, { mustAskAll: true }, [c, d]],
   ])('asks %s', (_, vote, input, processes) => {
     expect(phaseWith({ [a]: vote, [b]: { head: headOf(b, 7, 1) } }, input).nextAction()).toEqual({

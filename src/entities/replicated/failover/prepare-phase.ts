@@ -128,7 +128,8 @@ export class PreparePhase {
     if (this.rivalEpoch !== undefined) return { kind: 'end' }
     const { config, voters } = this
     const { replicaSet, live, mustAskAll } = this.input
-    const mayHaveBranches = mustAskAll || this.heads.length > 1
+    // After a fork, any new process may be a successor of the bypassed members.
+    const mayHaveBranches = mustAskAll || config?.bypassed !== undefined || this.heads.length > 1
     const isEnough = config !== undefined && this.#absentVoters.length === 0
     // The old owner is asked even if the others form a quorum. Without `waitForBackup`, only it has the latest changes.
     const replicas = [...replicasIn(replicaSet), ...replicasIn(config?.replicaSet ?? [])]
