@@ -41,7 +41,7 @@ const runWorkload = async (
   await scenario
   history.note('the applications stop acting')
   await cluster.advanceByAsync(settleMs)
-  run.check()
+  await run.check()
   checkDiagnostics(history)
 }
 
@@ -49,7 +49,7 @@ const checkDiagnostics = (history: History): void => {
   for (const { id, diagnostics } of history.processes) {
     for (const { kind, severity, message } of diagnostics) {
       if (kind === 'internal-error') history.violate('nothing throws', `${id}: ${message}`)
-      if (history.fault === undefined && severity !== 'info')
+      if (history.fault === undefined && severity !== 'info' && !history.expectedWarnings.has(kind))
         history.violate('a calm deploy causes no warning', `${id} reports ${kind}: ${message}`)
     }
   }

@@ -24,7 +24,7 @@ export interface Run {
   /** Adds a fault of the workload's own, after the deploy and the fault of the plan. */
   readonly afterDeploy?: (platform: Platform) => Promise<void>
   /** Compares what the processes have recorded. It observes, and repairs nothing. */
-  readonly check: () => void
+  readonly check: () => void | Promise<void>
 }
 
 /** A workload in one process. */
@@ -53,7 +53,8 @@ export const together = (workloads: readonly Workload[]): Workload => {
             act: () => applications.forEach(({ act }, i) => actsNow(i) && act()),
           }
         },
-        check: () => runs.forEach(({ check }) => check()),
+        // A check may advance the time, so all of them must begin before any continues.
+check: async () => {await Promise.all(runs.map(async ({ check }) => check()))},
       }
     },
   }

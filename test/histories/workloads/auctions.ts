@@ -7,6 +7,7 @@ import { type Commands, type Entities, EntityError, type EventContext, Refusal }
 import { takeUntil, tap, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault } from '../plan.js'
+import type { EffectChecker } from './effect-checker.js'
 
 /** Whether a call has found no owner or no store in time. */
 export const isLate = (error: unknown): error is EntityError =>
@@ -79,6 +80,7 @@ export class Auctions {
   constructor(
     private readonly history: History,
     private readonly suspect: History['violate'],
+    private readonly effects: EffectChecker,
     private readonly wasRolledBack: (bids: readonly number[]) => boolean,
   ) {}
 
@@ -86,7 +88,7 @@ export class Auctions {
   optionsFor(process: Process) {
     return {
       timers: { close: ({ closesAtMs }: Auction) => closesAtMs, remove: ({ removedAtMs }: Auction) => removedAtMs },
-      onEvent: { step: (step: Step, { key }: EventContext) => this.#handle$(process, step, key) },
+      onEvent: { step: (step: Step, context: EventContext) => this.effects.record$(process, step.kind, context, () => this.#handle$(process, step, context)) },
     }
   }
 
@@ -148,11 +150,10 @@ export class Auctions {
   }
 
   /** A handler takes some time. Once the fault has begun, some fail. */
-  #handle$(process: Process, step: Step, key: string) {
+  #handle$(process: Process, step: Step, { key, isLastAttempt }: EventContext) {
     const { dice, fault } = this.history
-    if (process.endMs < Infinity) throw new Error('the process has ended')
     const delivery = this.#noteDelivery(step, key)
-    if (fault !== undefined && dice.chance(0.05)) throw new Error('the handler fails by chance')
+    if (fault !== undefined && !isLastAttempt && dice.chance(0.05)) throw new Error('the handler fails by chance')
     const succeed = (): void => {
       if (process.endMs < Infinity) throw new Error('the process has ended')
       delivery.hasSucceeded = true
@@ -170,7 +171,6 @@ export class Auctions {
     const known = deliveries.get(step.number)
     if (known !== undefined) {
       if (known.key !== key) this.suspect('only a confirmed change has an event, and a timer fires once', detail)
-      this.history.count('repeated events')
       return known
     }
     if (this.#keys.has(key)) this.history.violate('each event has a key of its own', detail)

@@ -1,21 +1,24 @@
 /**
  * Each entity is a list to which commands append unique tokens, and the reply is the new length. The final list therefore shows the one
  * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
- * `Auctions` adds timers, events and deletions.
+ * `Auctions` adds timers, events and deletions, and `Accounts` adds handlers that are slow or fail.
  */
 import {
   type Commands,
   createEntities,
+  type DeadLetter,
   type Entities,
   type EntitiesOptions,
   replicatedMemory,
 } from 'grapevine-rx/entities'
-import { takeUntil } from 'rxjs'
+import { takeUntil, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
 import type { Run, Workload } from '../workload.js'
+import { accountCommands, Accounts } from './accounts.js'
 import { type Auction, auctionCommands, Auctions, initial, isLate } from './auctions.js'
+import { type BackendFaults, EffectChecker, handlerOptions } from './effect-checker.js'
 import { KeyedRetries } from './keyed-retries.js'
 
 type List = readonly number[]
@@ -32,9 +35,10 @@ interface Operation {
   isRefused?: boolean
 }
 
-/** Lists and auctions are entities of one type, because a second type would double the time of a history. A list uses only `bids`. */
+/** Lists, auctions and accounts are entities of one type, because a second type would double the time of a history. A list uses only `bids`. */
 export const commands = {
   ...auctionCommands,
+  ...accountCommands,
   append: (list, { token }: { token: number; attachment: string }) => ({
     state: { ...list, bids: [...list.bids, token] },
     reply: list.bids.length + 1,
@@ -47,6 +51,9 @@ const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 /** From a peak on, each `append` fills a batch, and the normal load takes about a quarter of the links. */
 const peakAttachment = 'x'.repeat(64 * 1024)
 const peakBytesPerSecond = 150_000
+
+/** In memory, the list of dead letters takes 64 reads in a row. */
+const finalReadsWithinMs = 180_000
 
 export const entities: Workload = {
   name: 'entities',
@@ -64,13 +71,11 @@ export const entities: Workload = {
 }
 
 /** What differs between entities with a backup and entities with a store. */
-export interface Backend {
+export interface Backend extends BackendFaults {
   readonly create: (
     process: Process,
     options: Omit<EntitiesOptions<Auction, typeof commands>, 'store'>,
   ) => Entities<Auction, typeof commands>
-  /** Whether a fault excuses the timeout of a command that this process has sent at this time. */
-  readonly mayWait: (process: Process, calledMs: number) => boolean
   /** Whether the database has shown this list without committing it, and has then dropped it. Only a read may have seen it. */
   readonly wasRolledBack?: (list: List) => boolean
 }
@@ -91,10 +96,30 @@ export const runEntities = (history: History, backend: Backend): Run => {
   }
   const { wasRolledBack = () => false } = backend
   const keyedRetries = new KeyedRetries(history, ids.slice(0, 4), suspect)
-  const auctions = new Auctions(history, suspect, wasRolledBack)
+  const effects = new EffectChecker(history, suspect, backend)
+  const auctions = new Auctions(history, suspect, effects, wasRolledBack)
+  const accounts = new Accounts(history, suspect, effects, backend)
+  const clients = new Map<Process, Entities<Auction, typeof commands>>()
+  const checkEffects = async (): Promise<void> => {
+    const settledMs = history.nowMs
+    const client = clients.get(history.running[0]!)!
+    const letters: DeadLetter[] = []
+    for await (const letter of client.deadLetters.list()) letters.push(letter)
+    await accounts.check(client, letters, settledMs)
+    effects.check()
+  }
   return {
     start: (process) => {
-      const lists = backend.create(process, { initial, commands, ...auctions.optionsFor(process) })
+      const { timers, onEvent } = auctions.optionsFor(process)
+      const handlers = { ...onEvent, ...accounts.handlersFor(process) }
+      const lists = backend.create(process, { initial, commands, timers, onEvent: handlers, ...handlerOptions })
+      clients.set(process, lists)
+      // The application emits an event while it is still starting.
+      const warmUp = async (): Promise<void> => {
+        await lists.ready()
+        accounts.act(lists)
+        await timer(history.dice.one([0, 1000]), process.time).forEach(() => undefined)
+      }
       const states = new Map<string, List>()
       seen.set(process, states)
       const see = (id: string, list: List): void => {
@@ -125,6 +150,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
         history.count('lists of ids')
       }
       const act = (): void => {
+        accounts.act(lists)
         if (history.dice.chance(0.3)) return bid()
         if (history.dice.chance(0.1)) return void readAndList(history.dice.one(ids)).catch(expectLate)
         if (history.dice.chance(0.15))
@@ -151,13 +177,13 @@ export const runEntities = (history: History, backend: Backend): Run => {
           },
         )
       }
-      return { ready: lists.ready(), act }
+      return { ready: warmUp(), act }
     },
     beginPeak: () => {
       attachment = peakAttachment
       history.cluster.network.setLinks({ bytesPerSecond: peakBytesPerSecond })
     },
-    check: () => {
+    check: async () => {
       for (const id of ids) {
         const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
         if (final === undefined || others.some((list) => list?.join() !== final.join()))
@@ -175,6 +201,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
         )
       }
       auctions.check()
+      await history.cluster.settle(checkEffects(), finalReadsWithinMs)
       const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
       if (isLossReported && suspicions.length > 0 && hasLostBothReplicas(history))
         return history.count('partitions of two processes that outlasted a leave, and reported a loss')

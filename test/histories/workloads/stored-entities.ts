@@ -3,9 +3,10 @@
  * that database, and processes of an older release. None of them excuses a loss.
  */
 import { createEntities } from 'grapevine-rx/entities'
+import type { Store } from 'grapevine-rx/storage'
 import { interval, map, NEVER, takeUntil, takeWhile } from 'rxjs'
 import { DatabaseFaults } from '../database-faults.js'
-import type { History, Process } from '../history.js'
+import type { History, Process, Timed } from '../history.js'
 import { isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
 import type { Run, Workload } from '../workload.js'
@@ -25,10 +26,19 @@ export const storedEntities: Workload = {
     const faults = new DatabaseFaults(history)
     const hasOldRelease = !isCalm && dice.chance(0.5)
 
+    const writes: Timed<{ readonly id: string; readonly process: Process }>[] = []
+
     const create: Backend['create'] = (process, options) => {
-      const store = faults.database.storeFor(process.host, () => process.time)
+      const connection = faults.database.storeFor(process.host, () => process.time)
+      const store: Store = {
+        ...connection,
+        save: (type, rows, ...rest) => {
+          for (const { id } of rows) writes.push({ id, process, atMs: history.nowMs })
+          return connection.save(type, rows, ...rest)
+        },
+      }
       const isOld = hasOldRelease && history.processes.slice(0, plan.size).includes(process) && dice.chance(0.7)
-      // The older release lacks a timer and the handler.
+      // The older release lacks a timer and the handlers.
       const release = isOld ? { timers: { close: options.timers!.close! }, onEvent: undefined } : {}
       const entities = createEntities<Auction, typeof commands>(process.gossip, 'stored-list', {
         ...options,
@@ -44,6 +54,7 @@ export const storedEntities: Workload = {
     const run = runEntities(history, {
       create,
       mayWait: (process, calledMs) => mayWait(history, faults.kind, process, calledMs),
+      writersOf: (id, fromMs, untilMs) => writes.filter((one) => one.id === id && fromMs <= one.atMs && one.atMs <= untilMs).map(({ process }) => process),
       wasRolledBack: (bids) => faults.rolledBack.some(({ state }) => state?.includes(`"bids":[${bids.join()}]`)),
     })
     if (hasOldRelease) history.count('histories with two releases')
@@ -93,6 +104,7 @@ const startSecondCluster = (history: History, run: Run): void => {
     diagnostics: [],
     membership: [],
   }
+  gossip.diagnostics$.subscribe((diagnostic) => process.diagnostics.push({ ...diagnostic, atMs: history.nowMs }))
   const { act } = run.start(process)
   const ticks$ = interval(actEveryMs, process.time).pipe(
     map(() => history.nowMs),
