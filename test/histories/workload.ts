@@ -54,7 +54,9 @@ export const together = (workloads: readonly Workload[]): Workload => {
           }
         },
         // A check may advance the time, so all of them must begin before any continues.
-check: async () => {await Promise.all(runs.map(async ({ check }) => check()))},
+        check: async () => {
+          await Promise.all(runs.map(async ({ check }) => check()))
+        },
       }
     },
   }

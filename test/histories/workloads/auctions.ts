@@ -88,7 +88,10 @@ export class Auctions {
   optionsFor(process: Process) {
     return {
       timers: { close: ({ closesAtMs }: Auction) => closesAtMs, remove: ({ removedAtMs }: Auction) => removedAtMs },
-      onEvent: { step: (step: Step, context: EventContext) => this.effects.record$(process, step.kind, context, () => this.#handle$(process, step, context)) },
+      onEvent: {
+        step: (step: Step, context: EventContext) =>
+          this.effects.record$(process, step.kind, context, () => this.#handle$(process, step, context)),
+      },
     }
   }
 

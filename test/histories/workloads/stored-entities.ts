@@ -18,8 +18,8 @@ const actEveryMs = 500
 export const storedEntities: Workload = {
   name: 'stored-entities',
   actEveryMs,
-  // A failed event waits for up to a minute.
-  settleMs: 75_000,
+  // The timeout of the last bid, and then the timers of its auction.
+  settleMs: 50_000,
   begin: (history) => {
     const { dice, plan } = history
     const isCalm = plan.fault.kind === 'none'
@@ -54,7 +54,10 @@ export const storedEntities: Workload = {
     const run = runEntities(history, {
       create,
       mayWait: (process, calledMs) => mayWait(history, faults.kind, process, calledMs),
-      writersOf: (id, fromMs, untilMs) => writes.filter((one) => one.id === id && fromMs <= one.atMs && one.atMs <= untilMs).map(({ process }) => process),
+      writersOf: (id, fromMs, untilMs) =>
+        writes
+          .filter((one) => one.id === id && fromMs <= one.atMs && one.atMs <= untilMs)
+          .map(({ process }) => process),
       wasRolledBack: (bids) => faults.rolledBack.some(({ state }) => state?.includes(`"bids":[${bids.join()}]`)),
     })
     if (hasOldRelease) history.count('histories with two releases')
