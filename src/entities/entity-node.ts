@@ -65,7 +65,7 @@ export class EntityNode {
   ) {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings, {
-      dispatch: (id, name, input, options) => this.dispatcher.dispatch(id, name, input, options),
+      dispatch: (id, name, input, options) => this.dispatcher.dispatch(id, name, input, options, 'handler'),
       send$: (id, command) => this.dispatcher.send$(id, command),
       addDeadLetter$: (id, event, abandonment) => this.deadLetters.add$(id, event, abandonment),
     })

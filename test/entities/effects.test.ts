@@ -81,6 +81,15 @@ describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => 
     expect(registryOf(gossip).effects.get('game')!.oldestAges().eventMs).toBeGreaterThanOrEqual(1800)
   })
 
+  test('a handler can dispatch although the outbox has filled up since it began', async () => {
+    const { games, calls, wait$ } = setUp(['a'], () => wait$(1000))
+    await announce(games, ['x'], ['pay'])
+    await games.cluster.advanceByAsync(10)
+    for (let i = 0; i < 3; i++) await announce(games, ['x'], ['x'.repeat(90_000)])
+    expect(await games.settle(games.latest.dispatch('x', 'announce', ['more']))).toMatchObject({ code: 'OVERLOADED' })
+    expect(await games.settle(calls[0]!.dispatch('x', 'announce', ['paid']))).toBeUndefined()
+  })
+
   test('a read and a command wait for a timer that must be announced first', async () => {
     const { games } = setUp(['a'], () => undefined)
     const { dispatch } = games.latest

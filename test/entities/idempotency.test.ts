@@ -125,7 +125,7 @@ describe('the keys of an entity', () => {
 describe('the fingerprint of a call', () => {
   const encode = (input: unknown, name = 'pay', codec = anyValue) =>
     encodeRequest(
-      { id: 'x', name, input, options: { idempotencyKey: 'k' } },
+      { origin: 'application', id: 'x', name, input, options: { idempotencyKey: 'k' } },
       { commands: new Map([[name, { run: () => ({}), codec }]]) },
     )
   const fingerprintOf = (...call: Parameters<typeof encode>) => decodeCall(encode(...call)).idempotency?.fingerprint

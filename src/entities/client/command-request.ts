@@ -9,12 +9,16 @@ import { isInCrowdedHandler } from '../runtime/outbox/attempt.js'
 import { aTimeout, type Settings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
 
+/** Whether a command comes from the `dispatch` in the context of an event handler. */
+export type Origin = 'application' | 'handler'
+
 /** The arguments of one call of `dispatch`, before validation. */
 export interface CommandRequest {
   readonly id: string
   readonly name: string
   readonly input: unknown
   readonly options: DispatchOptions | undefined
+  readonly origin: Origin
 }
 
 const maxKeyBytes = 255
@@ -42,14 +46,17 @@ export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settin
     const encoded = command.codec.encode(input)
     const key = options?.idempotencyKey
     const idempotency = key === undefined ? undefined : { key, fingerprint: fingerprintOf(request, encoded) }
-    return encodeCall({ id, name, mayExceedEventLimit: isInCrowdedHandler(), idempotency, input: encoded })
+    const mayExceedEventLimit = request.origin === 'handler' || isInCrowdedHandler()
+    return encodeCall({ id, name, mayExceedEventLimit, idempotency, input: encoded })
   } catch (thrown) {
     throw commandError(invalidInput(thrown), request)
   }
 }
 
-export const commandError = (failure: Failure, { id, name, options }: Omit<CommandRequest, 'input'>): EntityError =>
-  errorOf(failure, `the command ${show(name)}`, id, options?.idempotencyKey !== undefined)
+export const commandError = (
+  failure: Failure,
+  { id, name, options }: Omit<CommandRequest, 'input' | 'origin'>,
+): EntityError => errorOf(failure, `the command ${show(name)}`, id, options?.idempotencyKey !== undefined)
 
 /** Hashes the input as the caller gave it, because a schema may add defaults that differ in each call, such as the time. */
 const fingerprintOf = ({ name, input }: CommandRequest, encoded: unknown): string => {

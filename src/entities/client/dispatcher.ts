@@ -7,7 +7,7 @@ import type { Failure, Result } from '../runtime/commands.js'
 import type { DispatchOptions } from '../types.js'
 import type { CommandCounter, CommandResult } from './command-counter.js'
 import type { CommandQueue, PendingCommand } from './command-queue.js'
-import { commandError, type CommandRequest, encodeRequest } from './command-request.js'
+import { commandError, type CommandRequest, encodeRequest, type Origin } from './command-request.js'
 import { aborted, closed, type LocalFailure, overloaded, unavailable } from './failures.js'
 import { encodeSystemCall, type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
 
@@ -56,10 +56,16 @@ export class Dispatcher {
     return this.#withSharedTimer.size === 0 && this.#withOwnTimer.size === 0
   }
 
-  dispatch(id: string, name: string, input: unknown, options?: DispatchOptions): Promise<unknown> {
+  dispatch(
+    id: string,
+    name: string,
+    input: unknown,
+    options?: DispatchOptions,
+    origin: Origin = 'application',
+  ): Promise<unknown> {
     const { scheduler } = this.context
     return new Promise((resolve, reject) => {
-      const request = { id, name, input, options }
+      const request = { id, name, input, options, origin }
       const { json, queue } = this.#admit(request)
       const startMs = scheduler.now()
       const timeoutMs = options?.timeoutMs ?? this.context.timeoutMs

@@ -116,7 +116,9 @@ export class Activation {
     const effect = mayRun ? effectOf(call, this.record.state, this.about, this.context) : this.#deletionOf(call)
     if (delay === 'catching-up') return deferred
     if (!this.#fitsOutbox(effect, call)) throw new CommandFailure('OVERLOADED', outboxIsFull)
+    const { timers } = this.record
     this.record = applyEffect(this.record, effect, this.about, this.context)
+    if (this.record.timers !== timers) this.#timerRun()?.deferNewTimers(this.record)
     if (call.idempotency !== undefined) this.#rememberKey(call.idempotency, effect.result)
     return effect.result
   }

@@ -15,7 +15,7 @@ import {
 } from '../../../src/entities/runtime/record.js'
 import { Alarms } from '../../../src/entities/runtime/timers/alarms.js'
 import type { Outcome } from '../../../src/entities/types.js'
-import { self, TestRuntime } from './test-runtime.js'
+import { callOf, self, TestRuntime } from './test-runtime.js'
 
 type Times = { readonly a?: number; readonly b?: number }
 
@@ -103,6 +103,29 @@ describe('timers', () => {
       {},
       expect.stringContaining('"a" of "x" is blocked'),
     ])
+  })
+
+  test('that wait behind a blocked timer are reported, too, because a deletion passes them', () => {
+    const { runtime } = withTimers({ a: 9, b: 10 }, 10, () => ({ state: {}, events }))
+    runtime.edit(outboxOf(limit))
+    expect([runtime.run({ delete: true }), runtime.reports[0]]).toEqual([
+      'ok',
+      expect.stringContaining('also blocks "b"'),
+    ])
+  })
+
+  test.each([
+    [10, []],
+    [30_000, ['a']],
+  ])('that a command makes due wait for its commit only after a failover (%i ms ago)', (nowMs, names) => {
+    const { runtime, fired } = withTimers({}, nowMs)
+    const activation = runtime.activate()
+    activation.run(callOf({ state: { a: nowMs } }))
+    activation.run(callOf({}))
+    runtime.edit(activation.record)
+    runtime.activate('x', activation.isAnnouncing).fireTimers()
+    expect(fired).toEqual(names)
+    expect([runtime.run(), fired]).toEqual(['ok', ['a']])
   })
 
   test('that delete their entity ignore a full outbox', () => {

@@ -1,4 +1,4 @@
-import { fromEvent, NEVER, take, timer } from 'rxjs'
+import { fromEvent, map, NEVER, take, timer } from 'rxjs'
 import { Refusal } from '../../../src/entities/errors.js'
 import { applyProgress } from '../../../src/entities/runtime/outbox/progress.js'
 import type { DeliveryState } from '../../../src/entities/runtime/record-parts.js'
@@ -122,7 +122,7 @@ describe('a claim', () => {
   test.each([
     ['is gone', { isGone: () => true }, 500],
     ['was replaced under its name', { live: ['p3 other'] }, 500],
-    ['has been silent for 3 s', { live: [claim.runner] }, 3000],
+    ['has failed to answer for 3 s', { live: [claim.runner] }, 3500],
   ])('counts a crash when its runner %s', (_, placement, ms) => {
     const { runtime, logAfter, inherit } = setUp()
     inherit('x', { claim, failures: 2, crashes: 1 })
@@ -131,6 +131,14 @@ describe('a claim', () => {
     Object.assign(runtime.placement, placement)
     expect([logAfter(ms), logAfter(1)]).toEqual([[], ['pay x']])
     expect(runtime.recordOf().delivery).toMatchObject({ failures: 2, crashes: 2, suspectUpTo: 1 })
+  })
+
+  test('survives one failed question, even if a pause of the owner has made it slow', () => {
+    const { runtime, logAfter, inherit } = setUp()
+    const failure$ = timer(20_000, runtime.scheduler).pipe(map(() => ({ kind: 'refused' as const })))
+    jest.spyOn(runtime.context.rpcs, 'ask$').mockReturnValueOnce(failure$)
+    inherit('x', { claim })
+    expect([logAfter(30_000), runtime.recordOf().delivery]).toEqual([[], { claim }])
   })
 
   test('ignores a duplicate report, and an attempt that ends clears the crashes', () => {

@@ -45,8 +45,9 @@ const done: AttemptResult = { kind: 'done' }
 
 /**
  * A handler may wait for a command that emits an event. If a full outbox refused that command, it could never drain, so
- * such commands have a higher limit. Only the handlers of a crowded outbox run in this storage, because before Node 24
- * its first use slows down all promises of the process.
+ * such commands have a higher limit. This storage recognizes those that bypass the `dispatch` of the handler's context.
+ * Only the handlers of a crowded outbox run in it, because before Node 24 its first use
+ * slows down all promises of the process.
  */
 const crowded = new AsyncLocalStorage<true>()
 

@@ -26,12 +26,13 @@ export const endOfClaim$ = ({ id, runner }: Claim, context: RuntimeContext): Obs
     const { rpcs, placement, scheduler } = context
     const name = nameOf(runner)
     const isReplaced = (): boolean => placement.live.some((process) => process !== runner && nameOf(process) === name)
-    let answeredMs = scheduler.now()
+    // The time counts from the first failure, because a pause of this process may have delayed that one.
+    let failingSinceMs = Infinity
     const handleAnswer = (answer: Answer<boolean>, emit: Emit<ClaimEnd>): void => {
+      failingSinceMs = answer.kind === 'done' ? Infinity : Math.min(failingSinceMs, scheduler.now())
       if (answer.kind === 'done') {
-        answeredMs = scheduler.now()
         if (!answer.response) emit({ kind: 'released' })
-      } else if (placement.isGone(name) || isReplaced() || scheduler.now() - answeredMs >= maxSilenceMs) {
+      } else if (placement.isGone(name) || isReplaced() || scheduler.now() - failingSinceMs >= maxSilenceMs) {
         emit({ kind: 'crashed' })
       }
     }

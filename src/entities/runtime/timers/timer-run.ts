@@ -23,7 +23,7 @@ const maxRetryMs = 60_000
 export interface Ownership {
   /** A timer that was due at this time, in Unix ms, may have killed the previous owner. */
   readonly sinceMs: number
-  /** Whether the record has an announcement of `TimerGuard` whose commit is still in flight. */
+  /** Whether the due timers wait for the commit of an earlier turn, such as one with an announcement of `TimerGuard`. */
   readonly isAnnouncing: boolean
 }
 
@@ -61,7 +61,7 @@ export class TimerRun {
   /** The time of the first timer that has run. */
   #firstDueMs = Infinity
 
-  /** @param initial The timers at the start of the turn. A timer that this turn sets cannot have killed a process yet. */
+  /** @param initial The timers at the start of the turn. Only they can be suspects: see `deferNewTimers`. */
   constructor(
     private readonly initial: EntityRecord['timers'],
     private readonly about: CommandContext,
@@ -74,11 +74,20 @@ export class TimerRun {
     let record = before
     for (let timer = this.#firstDue(record); timer !== undefined; timer = this.#firstDue(record)) {
       if (this.delay !== undefined) return record
-      if (this.work >= maxTimerWork) this.#noteLag(timer)
+      if (this.work >= maxTimerWork) this.#noteLag(timer, record)
       else record = this.#runIfSafe(timer, record)
     }
     this.delay = undefined // A command may have removed the delayed timer.
     return record
+  }
+
+  /**
+   * Call this after a command has changed the timers. If one kills the process before that command is committed, the caller
+   * resends the command to each new owner, and no crash is ever counted. So a new owner commits the command first.
+   */
+  deferNewTimers(record: EntityRecord): void {
+    const mayBeResent = this.about.nowMs - this.ownership.sinceMs < this.context.timeoutMs
+    if (mayBeResent && this.#firstDue(record) !== undefined) this.delay ??= 'announced'
   }
 
   /** When the timers next need a turn, in Unix ms, or `Infinity`. */
@@ -127,18 +136,18 @@ export class TimerRun {
 
   #runIfSafe(timer: ActiveTimer, record: EntityRecord): EntityRecord {
     const { about, context } = this
-    const suspect = this.#asSuspect(timer, record)
-    if (suspect === undefined) return this.#run(timer, record)
     if (this.ownership.isAnnouncing) {
       this.delay = 'announced'
       return record
     }
+    const suspect = this.#asSuspect(timer, record)
+    if (suspect === undefined) return this.#run(timer, record)
     const verdict = context.timerGuard.decide(about.id, suspect, about.nowMs)
     switch (verdict.kind) {
       case 'run':
         return this.#run(timer, record)
       case 'wait':
-        this.#block(timer, 'suspect')
+        this.#block(timer, 'suspect', record)
         return record
       case 'announce':
         this.delay = 'announced'
@@ -174,7 +183,7 @@ export class TimerRun {
           'its command must end it, or move it to a later time, and so handle all that is due at this time',
         )
       if (next.state === null || hasRoomFor(effect, record, maxEventsLength)) return next
-      this.#block(timer, 'outbox-full')
+      this.#block(timer, 'outbox-full', record)
     } catch (thrown) {
       this.#failed.add(name)
       context.reports.noteFailure('entities-bug', `the timer ${show(name)}`, about.id, causeOf(thrown))
@@ -183,15 +192,18 @@ export class TimerRun {
   }
 
   /** Extrapolates from the progress of this turn. */
-  #noteLag(timer: ActiveTimer): void {
+  #noteLag(timer: ActiveTimer, record: EntityRecord): void {
     const gainedMs = timer.dueMs - this.#firstDueMs
-    if (this.about.nowMs - timer.dueMs > maxCatchUpTurns * gainedMs) this.#block(timer, 'far-behind')
+    if (this.about.nowMs - timer.dueMs > maxCatchUpTurns * gainedMs) this.#block(timer, 'far-behind', record)
     else this.delay = 'catching-up'
   }
 
-  #block({ name }: ActiveTimer, delay: Blockage): void {
+  #block({ name }: ActiveTimer, delay: Blockage, record: EntityRecord): void {
     this.delay = delay
-    const detail = `the timer ${show(name)} ${problems[delay](this.about.id)}`
+    const others = activeTimers(record).filter((other) => other.name !== name && other.dueMs <= this.about.nowMs)
+    const consequence =
+      others.length === 0 ? '' : `; it also blocks ${others.map((other) => show(other.name)).join(', ')}`
+    const detail = `the timer ${show(name)} ${problems[delay](this.about.id)}${consequence}`
     this.context.reports.warn('entities-backlog', detail, delay + name)
   }
 }
