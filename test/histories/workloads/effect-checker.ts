@@ -139,7 +139,7 @@ export class EffectChecker {
     const untilMs = Math.min(committedMs, second.startMs)
     const runners = [process, second.process]
     const { fault } = history
-    if (fault?.kind === 'pause' && runners.includes(fault.victims[0]!))
+    if (fault?.kind === 'pause' && runners.some((runner) => fault.victims.includes(runner)))
       if (fault.fromMs <= untilMs && fromMs <= fault.untilMs) return 'a pause'
     // A third process can revoke the claim of a runner that it cannot reach. In memory, any process may be that owner.
     const owners = faults.writersOf?.(first.id, fromMs, second.startMs) ?? history.processes
