@@ -135,7 +135,7 @@ export class Accounts {
       this.suspect('an event keeps its key and its sequence number', `event ${token}`)
   }
 
-  #behave$(process: Process, { token, behaviour }: AccountEvent, context: Context): Observable<unknown> {
+  #behave$(process: Process, { behaviour }: AccountEvent, context: Context): Observable<unknown> {
     const wait$ = (ms: number) => timer(ms, process.time)
     const fail$ = (error: Error) => wait$(100).pipe(switchMap(() => throwError(() => error)))
     switch (behaviour) {
@@ -144,7 +144,7 @@ export class Accounts {
       case 'is slow':
         return wait$(this.history.dice.one([300, 2000, 4500]))
       case 'dispatches':
-        return wait$(500).pipe(switchMap(() => this.#sendReceipt$(process, token, context)))
+        return wait$(500).pipe(switchMap(() => this.#sendReceipt$(process, context)))
       case 'fails once':
         return context.attempt === 1 ? fail$(new Error('the receiver is busy')) : EMPTY
       case 'always fails':
@@ -158,13 +158,13 @@ export class Accounts {
     }
   }
 
-  #sendReceipt$(process: Process, token: number, { id, key, dispatch }: Context): Observable<unknown> {
+  #sendReceipt$(process: Process, { id, dispatch }: Context): Observable<unknown> {
     const calledMs = this.history.nowMs
-    const receipt: AccountEvent = { kind: 'receipt', token: -token, behaviour: 'is instant' }
+    const receipt = this.#newEvent('receipt', 'is instant')
     const checkError = (error: unknown): void => {
       if (!isLate(error) || !this.faults.mayWait(process, calledMs))
         this.suspect('a handler can dispatch', `${process.id}: ${String(error)}`)
     }
-    return from(dispatch(id, 'emit', [receipt], { idempotencyKey: key })).pipe(tap({ error: checkError }))
+    return from(dispatch(id, 'emit', [receipt])).pipe(tap({ error: checkError }))
   }
 }

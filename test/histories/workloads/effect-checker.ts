@@ -141,8 +141,10 @@ export class EffectChecker {
     const { fault } = history
     if (fault?.kind === 'pause' && runners.some((runner) => fault.victims.includes(runner)))
       if (fault.fromMs <= untilMs && fromMs <= fault.untilMs) return 'a pause'
-    // A third process can revoke the claim of a runner that it cannot reach. In memory, any process may be that owner.
-    const owners = faults.writersOf?.(first.id, fromMs, second.startMs) ?? history.processes
+    // A third process can revoke the claim of a runner that it cannot reach. In memory, it needs a quorum for that.
+    const minority = fault?.kind === 'partition' ? fault.victims : []
+    const majority = history.processes.filter(({ host }) => !minority.some((victim) => victim.host === host))
+    const owners = faults.writersOf?.(first.id, fromMs, second.startMs) ?? majority
     const isCutOff = (runner: Process): boolean =>
       owners.some((owner) => this.#areSeparated(runner, owner, first.startMs, untilMs))
     return runners.some(isCutOff) ? 'a partition or an overload' : undefined
