@@ -19,9 +19,8 @@ import {
 import { formatDuration } from '../core/lib/clock.js'
 import { perform } from '../core/lib/operators.js'
 import { messageOf, stackOf } from '../lib/show.js'
-import type { Lease } from './backend.js'
 import { clockToleranceMs } from './cluster-clock.js'
-import type { Job } from './job.js'
+import type { Job, Lease } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
 import { type Outcome, outcome$ } from './work.js'
 

@@ -21,8 +21,7 @@ import {
   tap,
 } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
-import type { JobBackend } from './backend.js'
-import type { Job } from './job.js'
+import type { Job, JobBackend } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
 
 const dayMs = 86_400_000

@@ -24,9 +24,9 @@ import {
 import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
 import type { Namespace, PeerName } from '../index.js'
-import type { MapContext } from './context.js'
 import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
+import type { MapStoreContext } from './store-sync.js'
 
 const tickMs = 1000
 /** A longer time between two ticks means that this process was paused. Peers need a longer pause to declare it failed. */
@@ -50,7 +50,7 @@ export class CatchUp {
 
   /** @param loaded$ Completes when durable storage no longer delays the first comparison. */
   constructor(
-    private readonly context: MapContext,
+    private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
     private readonly rpc: MapRpc,
     loaded$: Observable<unknown>,

@@ -1,8 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Gossip, Namespace } from '../index.js'
 import type { EntryTable } from './entry-table.js'
-import type { StoreGuard } from './store-guard.js'
-import type { StoreSync } from './store-sync.js'
 
 /** The state that all parts of a replica share. */
 export interface MapContext {
@@ -14,9 +12,6 @@ export interface MapContext {
   /** The random id of this replica. It is also the `writerId` of its entries. */
   readonly id: number
   readonly table: EntryTable
-  readonly storeGuard: StoreGuard
-  /** `undefined` unless the entries are kept in a store. */
-  readonly storeSync: StoreSync | undefined
   /** Emits when the replica closes, also to later subscribers. */
   readonly closed$: Observable<unknown>
 }

@@ -12,10 +12,10 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
-import type { MapContext } from './context.js'
 import { takeSlice } from './entries.js'
 import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
+import type { MapStoreContext } from './store-sync.js'
 
 /** The log keeps the keys of at least this many writes, and of at most twice as many. */
 const logLength = 10_000
@@ -41,7 +41,7 @@ export class OwnWrites {
   readonly #added = new Subject<void>()
 
   constructor(
-    private readonly context: MapContext,
+    private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
     private readonly rpc: MapRpc,
   ) {

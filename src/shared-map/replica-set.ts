@@ -23,8 +23,8 @@ import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { mixed } from '../lib/hash.js'
-import type { MapContext } from './context.js'
 import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
+import type { MapStoreContext } from './store-sync.js'
 
 /** The replica of a peer. Its random id distinguishes it from earlier and later processes with the same name. */
 export interface RemoteReplica {
@@ -62,7 +62,7 @@ export class MapReplicaSet {
   readonly #changed = new BehaviorSubject<void>(undefined)
   readonly #joiners = new Map<PeerName, Joiner>()
 
-  constructor(private readonly context: MapContext) {
+  constructor(private readonly context: MapStoreContext) {
     const { gossip, space, storeGuard, closed$ } = context
     this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)

@@ -22,13 +22,13 @@ import type { PeerName } from '../index.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TypedMessages } from '../messages/index.js'
-import type { MapContext } from './context.js'
 import { handoverSaveMs } from './durable-storage.js'
 import { type MapEntry, takeSlice, valueAt } from './entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
 import { bucketsBefore, pageFor, pageRequestOf, type Remainder, remainderAt } from './pages.js'
 import { type MapRequests, requestSchemaOf, type Responder } from './requests.js'
 import { buckets } from './entry-table.js'
+import type { MapStoreContext } from './store-sync.js'
 
 /** With 1,024 buckets, a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
@@ -73,7 +73,7 @@ export class MapRpc {
   readonly #writersAhead = new Set<number>()
 
   constructor(
-    private readonly context: MapContext,
+    private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
   ) {
     const { gossip, name, space, id: ownId, table } = context

@@ -26,6 +26,14 @@ import { BucketRows } from './bucket-rows.js'
 import type { MapContext } from './context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { bucketOf } from './entry-table.js'
+import type { StoreGuard } from './store-guard.js'
+
+/** The context of those parts of a replica that depend on its store. */
+export interface MapStoreContext extends MapContext {
+  readonly storeGuard: StoreGuard
+  /** `undefined` unless the entries are kept in a store. */
+  readonly storeSync: StoreSync | undefined
+}
 
 const pollIntervalMs = 5000
 /** In a map of 128 MiB, this many rows hold about 8 MiB. */
@@ -65,7 +73,7 @@ export class StoreSync implements DurableStorage {
   #failure: string | undefined
 
   constructor(
-    private readonly context: MapContext,
+    private readonly context: Omit<MapStoreContext, 'storeSync'>,
     client: StoreClient,
   ) {
     const { id, space, table, storeGuard, closed$ } = context

@@ -31,7 +31,9 @@ describe.each(Object.entries({ createAdapter, createJobs, createMessages, create
 test('an unknown option is refused, with the nearest one or with all', async () => {
   const gossip = new SimulatedCluster().start('a')
   expect(() => createSharedMap(gossip, 'flags', { path: 'flags.json' } as never)).toThrow(
-    new ConfigError('createSharedMap has no option "path"; its options are schema, file, maxMapBytes'),
+    new ConfigError(
+      'createSharedMap has no option "path"; its options are schema, store, file, maxMapBytes, delaysReady',
+    ),
   )
   expect(() => createPresence(gossip, { shema: {} } as never)).toThrow('did you mean "schema"?')
   expect(() => createMessages(gossip, { nameSpace: 'x' } as never)).toThrow('did you mean "namespace"?')
