@@ -7,6 +7,7 @@ import type { DurableStorage } from './inspection/entity-status.js'
 import type { Deregistration } from './cluster/registration.js'
 import type { IdsPage } from './cluster/rpcs.js'
 import type { DeadLetterStorage } from './runtime/outbox/dead-letter-storage.js'
+import type { SystemCommand } from './runtime/system-commands.js'
 
 /**
  * The part of entities that depends on their durable storage: how a call reaches an owner, and how a change is
@@ -17,6 +18,11 @@ export interface Backend {
   readonly identity$?: Observable<IdentityVerdict>
   /** The queue of this process for the commands of an entity. */
   commandQueueOf(id: string): CommandQueue
+  /**
+   * A shortcut for an idempotent system command, which saves a queue and an RPC for each event. It emits the reply. If
+   * this process is not the owner or fails to commit, it subscribes to `fallback$` instead.
+   */
+  sendLocally$?(id: string, command: SystemCommand, fallback$: Observable<unknown>): Observable<unknown>
   /**
    * The committed states of an entity as JSON, or `null` while it does not exist. The first has each command that was committed before
    * the subscription. The stream follows the entity from owner to owner, never goes back, and never ends.

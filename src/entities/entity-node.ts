@@ -39,6 +39,7 @@ import { OutboxRelay } from './runtime/outbox/outbox-relay.js'
 import { isolationOf } from './runtime/quarantine.js'
 import { TimerGuard } from './runtime/timers/timer-guard.js'
 import type { RuntimeContext } from './runtime/context.js'
+import type { SystemCommand } from './runtime/system-commands.js'
 
 /** Assembles the components of one entity type on one node, and ties their lifecycle to that node. */
 export class EntityNode {
@@ -66,7 +67,7 @@ export class EntityNode {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings, {
       dispatch: (id, name, input, options) => this.dispatcher.dispatch(id, name, input, options, 'handler'),
-      send$: (id, command) => this.dispatcher.send$(id, command),
+      send$: (id, command) => this.#send$(id, command),
       addDeadLetter$: (id, event, abandonment) => this.deadLetters.add$(id, event, abandonment),
     })
     this.#backend =
@@ -110,6 +111,14 @@ export class EntityNode {
     this.#handlers.beginClosing()
     this.#subscriptions.add(placement.publishClosing$().subscribe())
     this.#subscriptions.add(handover$.subscribe({ complete: () => this.#end() }))
+  }
+
+  #send$(id: string, command: SystemCommand): Observable<unknown> {
+    const routed$ = this.dispatcher.send$(id, command)
+    if (command.kind !== 'progress' && command.kind !== 'wake') return routed$
+    const reply$ = this.#backend.sendLocally$?.(id, command, routed$) ?? routed$
+    // A wake may hold the isolation permit, which other entity types need after this one has closed.
+    return command.kind === 'wake' ? reply$.pipe(takeUntil(this.closed$)) : reply$
   }
 
   #start(): void {

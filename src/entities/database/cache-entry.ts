@@ -1,5 +1,6 @@
 import type { StoreFailure, Submission, SubmitResponse } from './rpcs.js'
 import type { Row } from './row.js'
+import type { SystemCommand } from '../runtime/system-commands.js'
 
 /** The cached row and the request queue of one entity on this process. The row in the store is authoritative. */
 export interface CacheEntry {
@@ -34,9 +35,11 @@ export const newCacheEntry = (id: string): CacheEntry => ({
   usedMs: 0,
 })
 
-/** A request for a turn. Without a batch it is a read, which runs the due timers and checks that the row is current. */
+/** A request for a turn. Without a command it is a read, which runs the due timers and checks that the row is current. */
 export interface TurnRequest {
   readonly batch: Submission | undefined
+  /** An idempotent command of this process, in place of a batch. */
+  readonly localCommand?: SystemCommand | undefined
   /** Is called once. */
   readonly respond: (response: TurnResponse) => void
   /** When the request arrived, in the time of the scheduler. */

@@ -10,6 +10,7 @@ import { Poller } from './poller.js'
 import { Server } from './server.js'
 import { StoreCaller } from './store-caller.js'
 import { DeadLetterRows } from './dead-letter-rows.js'
+import type { SystemCommand } from '../runtime/system-commands.js'
 
 /**
  * The backend that commits each change to a database. Compare-and-set on the version of a row serializes concurrent
@@ -63,6 +64,10 @@ export class DatabaseBackend implements Backend {
       new CommandQueue(new EntityRoute(id, this.#caller, context), context, () => this.#queues.delete(id))
     this.#queues.set(id, queue)
     return queue
+  }
+
+  sendLocally$(id: string, command: SystemCommand, fallback$: Observable<unknown>): Observable<unknown> {
+    return this.#server.sendLocally$(id, command, fallback$)
   }
 
   states$(id: string): Observable<string | null> {

@@ -22,11 +22,18 @@ import { updateBetween } from '../runtime/patches.js'
 import { refused, type RequestOf, type ResponseOf } from '../cluster/rpcs.js'
 import type { Database } from './database.js'
 import { isClaimQueue, noRow, type Row } from './row.js'
-import { type TurnRequest, type ReadResponse, newCacheEntry, type CacheEntry } from './cache-entry.js'
+import {
+  type TurnRequest,
+  type TurnResponse,
+  type ReadResponse,
+  newCacheEntry,
+  type CacheEntry,
+} from './cache-entry.js'
 import type { TurnListener } from './turn.js'
 import { loneTurns, sharedTurns, TurnQueue } from './turn-queue.js'
 import { followTopic, submitRpc, wakeRpc, type Submission, type SubmitResponse } from './rpcs.js'
 import { isRetryMisdated, nextRetryMs } from '../runtime/outbox/events.js'
+import type { SystemCommand } from '../runtime/system-commands.js'
 
 type Notification = ResponseOf<typeof followTopic>
 
@@ -90,6 +97,20 @@ export class Server implements TurnListener {
   retire(): void {
     this.#isRetired = true
     this.#retired.next()
+  }
+
+  /** See `Backend.sendLocally$`. */
+  sendLocally$(id: string, command: SystemCommand, fallback$: Observable<unknown>): Observable<unknown> {
+    return new Observable((subscriber) => {
+      if (!this.#canServe || !this.context.placement.isOwnerOf(id)) return fallback$.subscribe(subscriber)
+      const respond = (response: TurnResponse): void => {
+        if (response.kind !== 'results') return subscriber.add(fallback$.subscribe(subscriber))
+        const [{ reply }] = JSON.parse(response.results) as [{ reply?: unknown }]
+        subscriber.next(reply)
+        subscriber.complete()
+      }
+      return this.#add(this.#use(id), undefined, respond, command)
+    })
   }
 
   committed(entry: CacheEntry, row: Row, nowMs: number): void {
@@ -173,8 +194,13 @@ export class Server implements TurnListener {
     this.#add(entry, undefined, (response) => respond(response as ReadResponse))
   }
 
-  #add(entry: CacheEntry, batch: TurnRequest['batch'], respond: TurnRequest['respond']): void {
-    entry.requests.push({ batch, respond, sinceMs: this.context.scheduler.now(), conflicts: 0 })
+  #add(
+    entry: CacheEntry,
+    batch: TurnRequest['batch'],
+    respond: TurnRequest['respond'],
+    localCommand?: SystemCommand,
+  ): void {
+    entry.requests.push({ batch, localCommand, respond, sinceMs: this.context.scheduler.now(), conflicts: 0 })
     if (this.#busy.has(entry)) return
     this.#busy.add(entry)
     this.#enqueue(entry)

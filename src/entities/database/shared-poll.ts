@@ -19,7 +19,7 @@ import type { StoreClient } from '../../storage/store-client.js'
 import type { DueRow, Store } from '../../storage/store.js'
 
 const pollMs = 1000
-/** While a queue is longer than one poll returns, its owners need new rows before they run out of work. */
+/** While a queue of events is longer than one poll returns, its owners need new rows before they run out of work. */
 const backlogPollMs = 250
 
 /** The part of a poll that belongs to one entity type. */
@@ -68,7 +68,8 @@ export class SharedPoll {
         if (reply.kind === 'store-failed') return timer(pollMs, scheduler)
         const rows = reply.value
         for (const { type, poller } of active) this.#wakes.next(poller.wake$(rows.filter((row) => row.type === type)))
-        return race(this.#pageDone$.pipe(take(1)), timer(rows.length < limit ? pollMs : backlogPollMs, scheduler))
+        const hasBacklog = rows.filter(({ eventKind }) => eventKind !== null).length >= limit
+        return race(this.#pageDone$.pipe(take(1)), timer(hasBacklog ? backlogPollMs : pollMs, scheduler))
       }),
     )
   }

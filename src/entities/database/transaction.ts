@@ -5,7 +5,7 @@ import { diffRecords, hasEffect, isEmptyDiff } from '../runtime/record.js'
 import { type Call, decodeCall } from '../runtime/commands.js'
 import type { Submission, SubmitResponse } from './rpcs.js'
 import { type Row, type RowDeduplicationRecord, watermarkFor } from './row.js'
-import { systemCommandName } from '../runtime/system-commands.js'
+import { type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
 import type { ReadResponse } from './cache-entry.js'
 
 /**
@@ -50,6 +50,10 @@ export class Transaction {
   /** A read comes after the due timers. */
   read(): ReadResponse | typeof deferred {
     return this.activation.isAnnouncing ? deferred : { kind: 'read' }
+  }
+
+  runLocal(command: SystemCommand): SubmitResponse {
+    return { kind: 'results', results: `[${this.activation.runSystemCommand(command)}]` }
   }
 
   /** Applies a batch, unless it may have been applied before. */

@@ -162,7 +162,10 @@ export class Turn {
   #run(entry: CacheEntry, row: Row): Work {
     const requests = this.#requestsOf(entry)
     const transaction = new Transaction(entry.id, row, this.context)
-    const responses = requests.map(({ batch }) => (batch === undefined ? transaction.read() : transaction.run(batch)))
+    const responses = requests.map(({ batch, localCommand }) => {
+      if (batch !== undefined) return transaction.run(batch)
+      return localCommand === undefined ? transaction.read() : transaction.runLocal(localCommand)
+    })
     this.#timerWork += transaction.activation.timerWork
     this.#length += transaction.activation.length
     entry.hasHadCommand ||= transaction.hasCommands

@@ -79,10 +79,21 @@ export class Activation {
     const replayed = call.idempotency && resultOfDuplicate(this.record.usedKeys, call.idempotency)
     if (replayed !== undefined) return replayed
     try {
-      return call.name === systemCommandName ? this.#runSystemCommand(call.input) : this.#runCommand(call)
+      if (call.name !== systemCommandName) return this.#runCommand(call)
+      if (SystemCommand.is(call.input)) return this.runSystemCommand(call.input)
+      throw new CommandFailure('NO_HANDLER', 'the release of its owner cannot read it')
     } catch (thrown) {
       return this.#resultOf(thrown as Refusal | CommandFailure, call.name)
     }
+  }
+
+  /** Returns the JSON of its `Result`. */
+  runSystemCommand(command: SystemCommand): string {
+    const { record, reply } = runSystemCommand(this.record, command, this.about.nowMs)
+    this.record = record
+    if (this.#timers?.delay === 'outbox-full') this.#timers.delay = undefined // The outbox may have room now.
+    if (command.kind === 'wake') this.fireTimers()
+    return JSON.stringify({ reply })
   }
 
   /** Completes the record. If this process can deliver its events, their claim is part of the same commit. */
@@ -140,15 +151,6 @@ export class Activation {
     // A deletion may always emit events. So a creation needs room, or a cycle of both would grow the outbox without bound.
     if (state === null && effect.state !== null && lengthOfEvents(events) >= maxEventsLengthForHandlers) return false
     return hasRoomFor(effect, this.record, mayExceedEventLimit ? maxEventsLengthForHandlers : maxEventsLength)
-  }
-
-  #runSystemCommand(command: unknown): string {
-    if (!SystemCommand.is(command)) throw new CommandFailure('NO_HANDLER', 'the release of its owner cannot read it')
-    const { record, reply } = runSystemCommand(this.record, command, this.about.nowMs)
-    this.record = record
-    if (this.#timers?.delay === 'outbox-full') this.#timers.delay = undefined // The outbox may have room now.
-    if (command.kind === 'wake') this.fireTimers()
-    return JSON.stringify({ reply })
   }
 
   #rememberKey(idempotency: Idempotency, result: string): void {

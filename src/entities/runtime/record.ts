@@ -106,7 +106,7 @@ export const applyDiff = (before: EntityRecord, diff: RecordDiff): EntityRecord 
 export const isEmptyDiff = (diff: RecordDiff): boolean => fields.every((field) => diff[field] === undefined)
 
 /** Whether a diff holds the result of a command, which must be neither repeated nor lost. All other changes are bookkeeping. */
-export const hasEffect = (diff: RecordDiff): boolean => fields.some((field) => isEffect[field](diff))
+export const hasEffect = (diff: RecordDiff): boolean => effectChecks.some((check) => check(diff))
 
 const isEffect: ForEachField<(diff: RecordDiff) => boolean> = {
   state: ({ state }) => state !== undefined,
@@ -118,6 +118,7 @@ const isEffect: ForEachField<(diff: RecordDiff) => boolean> = {
   usedKeys: ({ usedKeys }) => usedKeys !== undefined && usedKeys.written.length > 0,
 }
 
+const effectChecks = Object.values(isEffect)
 const fields = Object.keys(absent) as (keyof EntityRecord)[]
 
 const ifChanged = <T>(before: T, after: T): T | undefined => (before === after ? undefined : after)

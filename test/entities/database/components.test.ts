@@ -234,7 +234,7 @@ describe('a poll', () => {
   ])('covers all active types in one query, and with %i of 2 rows runs %i times a second', (rowCount, pollCount) => {
     const runtime = new TestRuntime()
     const poll = new SharedPoll(runtime.context)
-    const due$ = jest.fn((_: string[]) => of({ kind: 'value', value: rowsOf(rowCount, null) }))
+    const due$ = jest.fn((_: string[]) => of({ kind: 'value', value: rowsOf(rowCount, 'mail') }))
     const woken = new Set<string>()
     const join = (type: string) => {
       const wake$ = (rows: readonly unknown[]) => {

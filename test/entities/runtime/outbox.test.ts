@@ -6,6 +6,7 @@ import { Semaphore } from '../../../src/entities/runtime/semaphore.js'
 import type { AnyOptions } from '../../../src/entities/settings.js'
 import type { EventContext } from '../../../src/entities/types.js'
 import { callOf, self, TestRuntime } from './test-runtime.js'
+import { StartQueue } from '../../../src/entities/runtime/outbox/start-queue.js'
 
 /** `pay` takes 100 ms unless the test has its own handler, and `mail` takes no time. */
 const setUp = (options: Partial<AnyOptions> = {}, pay?: (context: EventContext) => unknown) => {
@@ -309,4 +310,21 @@ test('a semaphore passes an unused reservation on, and skips a cancelled waiter'
   expect([semaphore.tryAcquire('e'), granted]).toEqual([undefined, []])
   runtime.advanceBy(5)
   expect(granted).toEqual(['c'])
+})
+
+test.each([
+  [0, 1000],
+  [150, 2],
+])('handlers that block for %i ms yield to the event loop after %i starts', (blockMs, count) => {
+  const { scheduler } = new TestRuntime()
+  const queue = new StartQueue(scheduler)
+  const log: string[] = []
+  for (let i = 0; i <= count; i++)
+    queue.add(() => {
+      scheduler.frame += blockMs
+      log.push('start')
+    })
+  scheduler.schedule(() => log.push('other work'))
+  scheduler.flush()
+  expect(log.slice(count)).toEqual(['other work', 'start'])
 })

@@ -51,7 +51,7 @@ export class Owner {
   readonly #alarms: Alarms
   /** When this owner began, in Unix ms. */
   readonly #sinceMs: number
-  /** The turns that the backup has not acknowledged yet, and the entities for which they announce a timer. */
+  /** The uncommitted turns that have events or timers, and the entities for which they announce a timer. */
   readonly #openTurns = new Set<ShardTurn>()
   readonly #announcing = new Map<string, ShardTurn>()
   /** Each sweep gives these entities a turn, in case their wake has failed or the clock has jumped back. */
@@ -163,14 +163,16 @@ export class Owner {
   #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
     const change = turn.finish()
     const { nowMs } = turn
+    let needsEnd = false
 
-    for (const [id, { record, dueMs, isAnnouncing }] of turn.activations) {
+    for (const [id, { record, dueMs, isAnnouncing, timerWork }] of turn.activations) {
+      needsEnd ||= record.events.length > 0 || isAnnouncing || timerWork > 0
       this.#alarms.set(id, Math.min(dueMs, nextRetryMs(record, nowMs)))
       if (record.events.length > 0) this.#withEvents.add(id)
       else this.#withEvents.delete(id)
       if (isAnnouncing && !this.#announcing.has(id)) this.#announcing.set(id, turn)
     }
-    this.#openTurns.add(turn)
+    if (needsEnd) this.#openTurns.add(turn)
     return change
   }
 

@@ -8,11 +8,11 @@ import { firstEventMs, lengthOfEvents, maxEventsLength } from './events.js'
 import type { ClaimEnd } from './progress.js'
 import type { RuntimeContext } from '../context.js'
 import type { WaitingEvent } from '../record-parts.js'
+import type { StartQueue } from './start-queue.js'
 
 /** The success of a handler that took this long is committed at once, because a crash before the commit repeats it. */
 const slowHandlerMs = 10
-/** The successes of faster handlers are collected for this long. A commit for each would cost more than the handlers. */
-const collectMs = 1000
+
 const commitBackoff = { firstMs: 100, maxMs: 5000 }
 
 const released: ClaimEnd = { kind: 'released' }
@@ -20,10 +20,13 @@ const released: ClaimEnd = { kind: 'released' }
 /** What a delivery needs from the outbox of its process. */
 export interface DeliveryHost {
   readonly capacity: Capacity
+  readonly starts: StartQueue
   /** Whether handlers may start. */
   readonly isOpen: boolean
   readonly isDraining: boolean
   attemptEnded(durationMs: number): void
+  /** Calls `flush` within a second. */
+  flushLater(): void
   /** The claim was revoked, or its progress could not be committed. */
   claimInDoubt(): void
 }
@@ -55,7 +58,7 @@ export class Delivery {
   #doneUpTo = 0
   #isStopped = false
   #isCommitting = false
-  #commitTimer = Subscription.EMPTY
+  #reportedUpTo = 0
 
   /** @param permit The room for the first event. */
   constructor(
@@ -97,7 +100,7 @@ export class Delivery {
 
   /** Commits the collected successes now. */
   flush(): void {
-    if (!this.#commitTimer.closed) this.#commit()
+    if (this.#doneUpTo !== this.#reportedUpTo) this.#commit()
   }
 
   get #nextEvent(): WaitingEvent | undefined {
@@ -114,8 +117,7 @@ export class Delivery {
     this.host.capacity.handlersOf(event.kind).acquire(this.claimId, (handlerPermit) => {
       this.#phase = { kind: 'running' }
       this.lifetime.add(handlerPermit)
-      // User code starts in a tick of its own, outside the code that has committed its event.
-      this.lifetime.add(timer(0, this.context.scheduler).subscribe(() => this.#run(event, handlerPermit)))
+      this.host.starts.add(() => this.#run(event, handlerPermit))
     })
   }
 
@@ -132,6 +134,7 @@ export class Delivery {
     const attempt = attempt$({ id, event, failures, crashes, isCrowded }, context).subscribe((result) => {
       handlerPermit.unsubscribe()
       this.#handleResult(result, event, context.scheduler.now() - startMs)
+      host.starts.resume()
     })
     this.lifetime.add(attempt)
   }
@@ -150,7 +153,7 @@ export class Delivery {
     // The outbox has room again only after the commit.
     const isFillingUp = this.#eventsLength >= maxEventsLength / 4
     if (durationMs >= slowHandlerMs || isFillingUp || this.host.isDraining) this.#commit()
-    else this.#commitLater()
+    else this.host.flushLater()
   }
 
   /** Each further event needs room of its own. If it gets none, it waits behind the other entities. */
@@ -171,19 +174,13 @@ export class Delivery {
     this.#commit()
   }
 
-  #commitLater(): void {
-    if (!this.#commitTimer.closed) return
-    this.#commitTimer = timer(collectMs, this.context.scheduler).subscribe(() => this.#commit())
-    this.lifetime.add(this.#commitTimer)
-  }
-
   /** One report is in flight at a time. It is retried until it is committed. */
   #commit(): void {
     if (this.#isCommitting || this.lifetime.closed) return
     const { id, claimId, host } = this
     const { send$, scheduler, random } = this.context
     this.#isCommitting = true
-    this.#commitTimer.unsubscribe()
+    this.#reportedUpTo = this.#doneUpTo
     if (this.#phase.kind === 'idle') this.#phase = { kind: 'ending', end: released }
     const end = this.#phase.kind === 'ending' ? this.#phase.end : undefined
     const doneUpTo = this.#doneUpTo

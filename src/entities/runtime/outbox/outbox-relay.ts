@@ -1,4 +1,4 @@
-import { catchError, EMPTY, Subject, Subscription, switchMap } from 'rxjs'
+import { catchError, EMPTY, Subject, Subscription, switchMap, timer } from 'rxjs'
 import type { EntityRecord } from '../record.js'
 import { isQuarantined } from './attempt.js'
 import { Capacity } from './capacity.js'
@@ -7,6 +7,10 @@ import { Delivery, type DeliveryHost } from './delivery.js'
 import type { RuntimeContext } from '../context.js'
 import type { Claim } from '../record-parts.js'
 import { isRetryMisdated } from './events.js'
+import { StartQueue } from './start-queue.js'
+
+/** The successes of fast handlers are collected for this long. A commit for each would cost more than the handlers. */
+const collectMs = 1000
 
 /** Whether a process may start handlers. */
 export type RelayMode =
@@ -22,6 +26,7 @@ export type RelayMode =
  */
 export class OutboxRelay implements DeliveryHost {
   readonly capacity: Capacity
+  readonly starts: StartQueue
   /** The claims of this process, by their ids. */
   readonly #deliveries = new Map<string, Delivery>()
   /** The checks of the other claims that this process has found in records, by their ids. */
@@ -30,11 +35,13 @@ export class OutboxRelay implements DeliveryHost {
   #mode: RelayMode = { kind: 'paused' }
   /** The longest attempt that has ended since this process began to drain. */
   #longestAttemptMs = 0
+  #flushTimer = Subscription.EMPTY
 
   /** Emits when `isIdle` may have changed. */
   readonly changed$ = this.#changed.asObservable()
 
   constructor(private readonly context: RuntimeContext) {
+    this.starts = new StartQueue(context.scheduler)
     this.capacity = new Capacity(context, () => this.isOpen)
     context.rpcs.answer(holdsClaimRpc, (claimId, respond) => respond({ kind: 'done', response: this.holds(claimId) }))
   }
@@ -110,6 +117,13 @@ export class OutboxRelay implements DeliveryHost {
     if (delivery?.isPending === true) delivery.lifetime.unsubscribe()
   }
 
+  flushLater(): void {
+    if (!this.#flushTimer.closed) return
+    this.#flushTimer = timer(collectMs, this.context.scheduler).subscribe(() => {
+      for (const delivery of this.#deliveries.values()) delivery.flush()
+    })
+  }
+
   attemptEnded(durationMs: number): void {
     if (this.isDraining) this.#longestAttemptMs = Math.max(this.#longestAttemptMs, durationMs)
   }
@@ -121,6 +135,7 @@ export class OutboxRelay implements DeliveryHost {
 
   /** Aborts the running handlers. The next owners will find that this runner is lost. */
   close(): void {
+    this.#flushTimer.unsubscribe()
     this.#mode = { kind: 'paused' }
     for (const { lifetime } of this.#deliveries.values()) lifetime.unsubscribe()
     for (const check of this.#checks.values()) check.unsubscribe()
