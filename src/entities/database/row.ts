@@ -65,7 +65,7 @@ export const encodeRow = (id: string, { version, dueMs, record, watermark, dedup
 }
 
 /** From this age of a claim on, polls make the owner check that the runner still exists. */
-const checkClaimAfterMs = 5000
+const checkClaimAfterMs = 3000
 const claimQueuePrefix = 'grapevine-rx:claimed by '
 
 export const isClaimQueue = (eventKind: string): boolean => eventKind.startsWith(claimQueuePrefix)
