@@ -6,13 +6,16 @@ import { entities } from './workloads/entities.js'
 import { entityMerges } from './workloads/entity-merges.js'
 import { workloads } from './workloads/index.js'
 import { faultClassOf, socketIo } from './workloads/socket-io.js'
+import { rateLimits } from './workloads/rate-limits.js'
 import { storedEntities } from './workloads/stored-entities.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
 
 // The workloads with a store run a second cluster or kill all processes, so they have histories of their own.
-// The workload for merges reports losses, which the others forbid.
-const all = together(workloads.filter(({ name }) => !name.startsWith('stored-') && name !== entityMerges.name))
+// The workload for merges reports losses, which the others forbid, and the one for rate limits adds a partition.
+const all = together(
+  workloads.filter(({ name }) => !name.startsWith('stored-') && name !== entityMerges.name && name !== rateLimits.name),
+)
 
 // `npm run histories` runs more seeds, and each workload alone.
 test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
@@ -85,6 +88,15 @@ test.each([
   expect(history.violations.length === 0 ? '' : describeHistory(workload, history)).toBe('')
   expect([...history.counts.keys()]).toContain(count)
 })
+
+test.each([3, 8].map(drawPlan))(
+  'a rate limit keeps its promises through the fault "$fault.kind" and the isolation of a process',
+  async ({ seed }) => {
+    const history = await runHistory(rateLimits, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
+    expect(history.counts.get('used-up limits')).toBeGreaterThan(0)
+  },
+)
 
 test('a seed always gives the same history', async () => {
   const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)

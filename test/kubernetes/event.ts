@@ -4,7 +4,7 @@ import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
 
 /** Five or more pods that start at once overload a computer with two cores, and say so. */
-export const overloadWarnings = [/the rate limit .* on this node alone/, /starts .* late/]
+export const overloadWarnings = [/the rate limit .* without the rest of the cluster/, /starts .* late/]
 
 /** What is known about an event after it has ended. */
 export interface Course {

@@ -26,6 +26,11 @@ export interface Algorithm<S extends Counter, C extends CounterCommand> {
   step(counter: S, command: C, nowMs: number): S
   /** Adds hits that a node has admitted locally, one window before `group.endsMs`. They count even if they exceed the limit. */
   add(counter: S, group: HitGroup, windowMs: number, nowMs: number): S
+  /**
+   * Combines the counters that two sides of a partition have for one key. Neither has ended. Both may include the hits from before
+   * the partition, so the result has the higher count, not the sum.
+   */
+  merge(one: Reading<S>, other: Reading<S>): Reading<S>
   /** The hits that a step has added, or taken back if the result is negative. */
   hitsAdded(command: C, before: S, after: S): number
   /** Whether the request that has led to this counter is allowed. */

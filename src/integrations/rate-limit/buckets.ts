@@ -19,6 +19,8 @@ export const rateLimitFormat = new Format('rate-limit', 1)
  */
 const bucketCount = 16_384
 const maxCountersPerBucket = 32
+/** A merge has room for the full buckets of two sides. */
+const maxCountersAfterMerge = 2 * maxCountersPerBucket
 /** A counter stays this long after its end, so that hits which are reported late do not count in the next window. */
 const graceMs = 2000
 
@@ -113,7 +115,8 @@ export const applyUpdate = <S extends Counter, C extends CounterCommand>(
   const existing = recent.find((entry) => entry.hash === hash)
   let others = recent.filter((entry) => entry !== existing)
   if (others.length >= maxCountersPerBucket) others = unexpired(others, wallMs, 0)
-  if (others.length >= maxCountersPerBucket) throw new Error('the cluster has no room for the counter of another key')
+  if (existing === undefined && others.length >= maxCountersPerBucket)
+    throw new Error('the cluster has no room for the counter of another key')
 
   const before = existing === undefined ? { counter: algorithm.empty, nowMs: 0 } : readAt(existing, wallMs)
   const { nowMs } = before
@@ -121,4 +124,22 @@ export const applyUpdate = <S extends Counter, C extends CounterCommand>(
   const counter = command === undefined ? reported : algorithm.step(reported, command, nowMs)
   const counters = [...others, { hash, counter, nowMs, takenAtMs: wallMs }]
   return { state: { format: bucket.format, counters }, reply: { counter, nowMs } }
+}
+
+/** Merges the buckets of two sides of a partition counter by counter. If either has another format, the winner stays as it is. */
+export const mergeBuckets = <S extends Counter, C extends CounterCommand>(
+  algorithm: Algorithm<S, C>,
+  winner: Bucket<S>,
+  loser: Bucket<S>,
+  wallMs: number,
+): Bucket<S> => {
+  if ([winner, loser].some(({ format }) => format !== rateLimitFormat.version)) return winner
+  const readings = new Map<string, Reading<S>>()
+  for (const entry of unexpired([...winner.counters, ...loser.counters], wallMs, 0)) {
+    const held = readings.get(entry.hash)
+    const reading = readAt(entry, wallMs)
+    readings.set(entry.hash, held === undefined ? reading : algorithm.merge(held, reading))
+  }
+  const counters = [...readings].map(([hash, reading]) => ({ hash, ...reading, takenAtMs: wallMs }))
+  return { format: winner.format, counters: counters.slice(0, maxCountersAfterMerge) }
 }

@@ -13,6 +13,7 @@ import {
   type Buckets,
   emptyBucket,
   addressOf,
+  mergeBuckets,
   rateLimitFormat,
   type CounterUpdate,
 } from './buckets.js'
@@ -79,13 +80,22 @@ export class Counters<S extends Counter, C extends CounterCommand> {
     this.#timeoutMs = options.timeoutMs ?? 1000
     const update = (bucket: Bucket<S>, input: CounterUpdate<C>, { nowMs }: CommandContext) =>
       applyUpdate(algorithm, bucket, input, nowMs)
-    this.#buckets = createLossyEntities(gossip, `${algorithm.prefix}.${name}`, {
-      initial: emptyBucket,
-      commands: { update },
-      timeoutMs: this.#timeoutMs,
-      store: replicatedMemory({ waitForBackup: false }),
-    })
     this.#node = gossip.namespace('rate-limit')
+    this.#buckets = createLossyEntities(
+      gossip,
+      `${algorithm.prefix}.${name}`,
+      {
+        initial: emptyBucket,
+        commands: { update },
+        timeoutMs: this.#timeoutMs,
+        store: replicatedMemory({ waitForBackup: false }),
+      },
+      {
+        merge: (winner, loser) => mergeBuckets(algorithm, winner, loser, this.#node.clock().wallMs),
+        onNoQuorum: () =>
+          this.#reportLocal('the owner of a counter has no quorum, so unreachable processes may count the same key'),
+      },
+    )
     const { scheduler } = this.#node
     this.#allowance = new Allowance(options.tolerance ?? 0)
     this.#circuitBreaker = new CircuitBreaker(this.#buckets, scheduler)
@@ -229,7 +239,7 @@ export class Counters<S extends Counter, C extends CounterCommand> {
 
   #reportLocal(reason: string): void {
     if (!this.#diagnostics.tryAcquire(this.name, this.#node.scheduler.now())) return
-    const message = `the rate limit ${show(this.name)} counts some requests on this node alone, so the cluster may allow too many: ${reason}`
+    const message = `the rate limit ${show(this.name)} counts some requests without the rest of the cluster, so it may allow too many: ${reason}`
     this.#node.report({ kind: 'rate-limit-local', key: this.name, message })
   }
 }

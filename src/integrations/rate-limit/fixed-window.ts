@@ -35,6 +35,7 @@ export const fixedWindow: Algorithm<FixedWindow, FixedCommand> = {
   },
   add: (window, { hits, endsMs }, windowMs, nowMs) =>
     withHits(window, hits, Math.min(endsMs - windowMs, nowMs), windowMs),
+  merge: (one, other) => (other.counter.hits > one.counter.hits ? other : one),
   hitsAdded: (command, before) => (command.kind === 'add' ? command.hits : -before.hits),
   isAllowed: ({ hits }, limit) => hits <= limit,
 }

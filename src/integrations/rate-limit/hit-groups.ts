@@ -26,3 +26,12 @@ export const withGroup = (groups: readonly HitGroup[], added: HitGroup, windowMs
   }
   return groups.toSpliced(index + 1, 0, added)
 }
+
+/** Returns a sorted list that has, at each time, as many live hits as the fuller of two lists. */
+export const maxOfGroups = (one: readonly HitGroup[], other: readonly HitGroup[]): readonly HitGroup[] => {
+  const hitsAt = (ms: number): number => Math.max(hitsOf(liveAt(one, ms)), hitsOf(liveAt(other, ms)))
+  const endsMs = [...one, ...other].map((group) => group.endsMs).sort((a, b) => a - b)
+  return endsMs
+    .map((ms, index) => ({ endsMs: ms, hits: hitsAt(endsMs[index - 1] ?? -Infinity) - hitsAt(ms) }))
+    .filter(({ hits }) => hits > 0)
+}

@@ -1,5 +1,5 @@
-import { type HitGroup, hitsOf, liveAt, withGroup } from './hit-groups.js'
-import type { Algorithm } from './algorithm.js'
+import { type HitGroup, hitsOf, liveAt, maxOfGroups, withGroup } from './hit-groups.js'
+import type { Algorithm, Reading } from './algorithm.js'
 
 /** A sliding window log: each hit counts for one window from its own time. */
 export interface SlidingWindow {
@@ -33,6 +33,25 @@ const advanced = (window: SlidingWindow, hitEndsMs: number, nowMs: number): Slid
   }
 }
 
+/** The rest of a window, on a clock that starts now. That makes the times of two counters comparable. */
+const remainderOf = ({ counter, nowMs }: Reading<SlidingWindow>): SlidingWindow => {
+  const { groups, resetMs, blockEndsMs, endsMs } = advanced(counter, nowMs, nowMs)
+  return {
+    groups: groups.map((group) => ({ ...group, endsMs: group.endsMs - nowMs })),
+    resetMs: resetMs - nowMs,
+    blockEndsMs: Math.max(0, blockEndsMs - nowMs),
+    isRefused: false,
+    endsMs: endsMs - nowMs,
+  }
+}
+
+const maxOfWindows = (one: SlidingWindow, other: SlidingWindow): SlidingWindow => ({
+  ...one,
+  groups: maxOfGroups(one.groups, other.groups),
+  blockEndsMs: Math.max(one.blockEndsMs, other.blockEndsMs),
+  endsMs: Math.max(one.endsMs, other.endsMs),
+})
+
 /** The algorithm of the memory storage of `@nestjs/throttler`. */
 export const slidingWindow: Algorithm<SlidingWindow, SlidingCommand> = {
   factory: 'createThrottlerStorage',
@@ -51,6 +70,7 @@ export const slidingWindow: Algorithm<SlidingWindow, SlidingCommand> = {
     const window = advanced(last, group.endsMs, nowMs)
     return { ...window, groups: withGroup(window.groups, group, windowMs) }
   },
+  merge: (one, other) => ({ counter: maxOfWindows(remainderOf(one), remainderOf(other)), nowMs: 0 }),
   hitsAdded: (_command, _before, after) => (after.isRefused ? 0 : 1),
   isAllowed: ({ isRefused }) => !isRefused,
 }

@@ -6,6 +6,7 @@ import { entityMerges } from './entity-merges.js'
 import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
+import { rateLimits } from './rate-limits.js'
 import { socketIo } from './socket-io.js'
 import { storedEntities } from './stored-entities.js'
 import { storedJobs } from './stored-jobs.js'
@@ -23,6 +24,7 @@ export const workloads: readonly Workload[] = [
   socketIo,
   entities,
   entityMerges,
+  rateLimits,
   storedEntities,
   storedJobs,
 ]

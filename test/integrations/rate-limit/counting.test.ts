@@ -1,10 +1,17 @@
 // The rules of counting, one at a time and without a cluster.
+import fc from 'fast-check'
 import type { Peer } from 'grapevine-rx'
 import { Allowance } from '../../../src/integrations/rate-limit/allowance.js'
 import { readAt } from '../../../src/integrations/rate-limit/algorithm.js'
-import { addressOf, applyUpdate, type Bucket, emptyBucket } from '../../../src/integrations/rate-limit/buckets.js'
+import {
+  addressOf,
+  applyUpdate,
+  type Bucket,
+  emptyBucket,
+  mergeBuckets,
+} from '../../../src/integrations/rate-limit/buckets.js'
 import { type FixedWindow, fixedWindow } from '../../../src/integrations/rate-limit/fixed-window.js'
-import { withGroup } from '../../../src/integrations/rate-limit/hit-groups.js'
+import { hitsOf, liveAt, maxOfGroups, withGroup } from '../../../src/integrations/rate-limit/hit-groups.js'
 import { LocalCounter, reportsOf } from '../../../src/integrations/rate-limit/local-counter.js'
 import { slidingWindow } from '../../../src/integrations/rate-limit/sliding-window.js'
 
@@ -171,5 +178,58 @@ describe('a local counter', () => {
     const { groups } = local.takeBatch()
     expect(groups).toHaveLength(2)
     expect(reportsOf(groups, 1500.5)).toEqual([{ hits: 1, remainingMs: 500 }])
+  })
+})
+
+describe('a merge', () => {
+  const withHits = (bucket: Bucket<FixedWindow>, hash: string, hits: number, wallMs = 0) =>
+    applyUpdate(fixedWindow, bucket, { format: 1, hash, windowMs, reports: [], command: add(hits) }, wallMs).state
+  const bucketOf = (hitsByHash: Record<string, number>, wallMs = 0) =>
+    Object.entries(hitsByHash).reduce<Bucket<FixedWindow>>(
+      (bucket, [hash, hits]) => withHits(bucket, hash, hits, wallMs),
+      emptyBucket,
+    )
+  const hitsIn = ({ counters }: Bucket<FixedWindow>) =>
+    Object.fromEntries(counters.map(({ hash, counter }) => [hash, counter.hits]))
+
+  test('keeps the keys of both sides with their higher counts, also when it is repeated', () => {
+    const loser = bucketOf({ b: 1, c: 5, d: 2 })
+    const merged = mergeBuckets(fixedWindow, bucketOf({ a: 1, b: 5, c: 1 }), loser, 10)
+    expect(hitsIn(merged)).toEqual({ a: 1, b: 5, c: 5, d: 2 })
+    expect(mergeBuckets(fixedWindow, merged, loser, 10)).toEqual(merged)
+  })
+
+  test('ignores a window that has ended, and a bucket of another format', () => {
+    const winner = bucketOf({ a: 1 }, 500)
+    expect(hitsIn(mergeBuckets(fixedWindow, winner, bucketOf({ a: 5 }), windowMs))).toEqual({ a: 1 })
+    expect(mergeBuckets(fixedWindow, winner, { ...bucketOf({ a: 5 }), format: 2 }, 500)).toBe(winner)
+  })
+
+  test('keeps counting the keys of two full buckets, and takes no further key', () => {
+    const full = (side: string) =>
+      bucketOf(Object.fromEntries(Array.from({ length: 32 }, (_, i) => [`${side}${i}`, 1])))
+    const merged = mergeBuckets(fixedWindow, full('a'), full('b'), 0)
+    expect(hitsIn(withHits(merged, 'b31', 1))).toMatchObject({ a0: 1, b31: 2 })
+    expect(() => withHits(merged, 'c', 1)).toThrow('no room')
+    expect(mergeBuckets(fixedWindow, merged, full('c'), 0)).toEqual(merged)
+  })
+
+  test('keeps the remaining times of sliding windows whose clocks differ, and a block until it ends', () => {
+    const hit = (limit: number, nowMs: number) =>
+      slidingWindow.step(slidingWindow.empty, { windowMs, limit, blockMs: 300 }, nowMs)
+    const open = { counter: hit(1, 0), nowMs: 600 }
+    const mergedAt = (nowMs: number) => slidingWindow.merge(open, { counter: hit(0, 5000), nowMs }).counter
+    expect(mergedAt(5100)).toMatchObject({ groups: [{ hits: 1, endsMs: 900 }], blockEndsMs: 200, endsMs: 900 })
+    expect(mergedAt(5300)).toMatchObject({ groups: [{ hits: 1, endsMs: 400 }], blockEndsMs: 0 })
+  })
+
+  test('gives a sliding window the higher count at each time', () => {
+    const groups = fc.array(fc.record({ endsMs: fc.nat(9), hits: fc.nat(5) }))
+    fc.assert(
+      fc.property(groups, groups, fc.nat(9), (one, other, ms) => {
+        const higher = Math.max(hitsOf(liveAt(one, ms)), hitsOf(liveAt(other, ms)))
+        expect(hitsOf(liveAt(maxOfGroups(one, other), ms))).toBe(higher)
+      }),
+    )
   })
 })

@@ -69,7 +69,19 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([5])
   })
 
-  test('goes on without a report when the majority has failed [slow]', async () => {
+  test('keeps the higher count of each key when a partition heals [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    limited.cluster.network.partition(['a'], ['b', 'c'])
+    await limited.send('', '', 15_000)
+    for (const [i, key] of keys.entries()) await limited.send(i % 2 === 0 ? 'aaab' : 'bbba', key, 50)
+    expect(limited.reports).toEqual(['rate-limit-local'])
+    limited.cluster.network.heal()
+    await limited.send('', '', 15_000)
+    await sendAll(limited, 'c', 1000)
+    expect(lastHits(limited)).toEqual([4])
+  })
+
+  test('goes on at once, and reports it, when the majority has failed [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)
     limited.cluster.crash('b')
@@ -79,6 +91,6 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(Math.max(...limited.requests.slice(keys.length).map(({ waitedMs }) => waitedMs))).toBeLessThan(100)
     // The node has no replica of the counters that b and c shared.
     expect(lastHits(limited).sort()).toEqual([1, 2])
-    expect(limited.reports).toEqual([])
+    expect(limited.reports).toEqual(['rate-limit-local'])
   })
 })

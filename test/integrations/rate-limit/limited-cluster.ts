@@ -12,9 +12,9 @@ interface Answer {
   readonly hits: number
 }
 
-type Limiter = (key: string) => Promise<Answer>
+export type Limiter = (key: string) => Promise<Answer>
 
-const limiters = {
+export const limiters = {
   express: (gossip: Gossip, { limit, windowMs, ...options }: Limit): Limiter => {
     const store = createRateLimitStore(gossip, 'api', options)
     store.init({ windowMs, limit })
