@@ -49,9 +49,9 @@ const ignoreClosing = (error: unknown): void => {
 
 /** How lossy entities deal with a partition. Neither function may throw. */
 interface PartitionHooks<S> {
-  /** Combines the states of an entity that two sides have changed. A later merge may pass the same loser again. */
+  /** Combines the states of an entity that two sides may have changed. A later merge may pass the same loser again. */
   readonly merge?: (winner: S, loser: S) => S
-  /** Is called on the dispatching process for each batch of commands that has run without a quorum. */
+  /** Is called when commands have run without a quorum: on their caller, or on an owner that notices it later. */
   readonly onNoQuorum?: () => void
 }
 

@@ -5,8 +5,8 @@ import { together } from './workload.js'
 import { entities } from './workloads/entities.js'
 import { entityMerges } from './workloads/entity-merges.js'
 import { workloads } from './workloads/index.js'
-import { faultClassOf, socketIo } from './workloads/socket-io.js'
 import { rateLimits } from './workloads/rate-limits.js'
+import { faultClassOf, socketIo } from './workloads/socket-io.js'
 import { storedEntities } from './workloads/stored-entities.js'
 import { storedJobs } from './workloads/stored-jobs.js'
 import { storedMap } from './workloads/stored-map.js'
@@ -89,7 +89,7 @@ test.each([
   expect([...history.counts.keys()]).toContain(count)
 })
 
-test.each([3, 8].map(drawPlan))(
+test.each([3, 19].map(drawPlan))(
   'a rate limit keeps its promises through the fault "$fault.kind" and the isolation of a process',
   async ({ seed }) => {
     const history = await runHistory(rateLimits, seed)

@@ -12,6 +12,11 @@ import { encodedRecord, type RecordDiff, recordDiff } from '../runtime/record.js
 export const Branch = t.number
 export type Branch = number
 
+/** V8 stores integers below this limit without allocating them. */
+const branchCount = 2 ** 30
+
+export const newBranch = (random: () => number): Branch => Math.floor(random() * branchCount)
+
 const Ids = t.readonlyArray(t.string)
 
 /** The last batch of a caller that the shard has applied. A retry gets the same results. */

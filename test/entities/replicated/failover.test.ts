@@ -294,6 +294,38 @@ describe('a merge', () => {
     expect(entities.get('x')).toMatchObject({ state: '["1a","c"]', branch })
   })
 
+  test('lets lossy entities keep the changes that an isolated owner has answered without its backup', () => {
+    const onNoQuorum = jest.fn()
+    const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`
+    const network = ShardNetwork.serving({ waitForBackup: false, isLossy: true, mergeStates, onNoQuorum })
+    network.delays = 'append'
+    network.add(a, 'a')
+    network.view.live = [b, c]
+    network.failOver([b, c], 2000)
+    network.add(b, 'b')
+    network.view.live = [a, b, c]
+    network.failOver([b, a, c])
+    expect(network.stateOn(b)).toEqual(['1b', '1a'])
+    expect(onNoQuorum).toHaveBeenCalledTimes(1)
+  })
+
+  test.each([
+    { candidates: [c], state: '1a' },
+    { candidates: [a, c], state: 'c' },
+  ])('ends its wait for a quorum early only if a branch is on a leaving process: %j', ({ candidates, state }) => {
+    const network = ShardNetwork.serving({ quorumTimeoutMs: 15_000 })
+    network.view.live = [c]
+    network.failOver([c], 16_000)
+    network.add(c, 'c')
+    network.view.live = [a, b]
+    network.failOver([a, b])
+    network.add(a, 'a')
+    Object.assign(network.view, { live: [a, c], candidates })
+    network.shard(c).mustAskAll = true
+    network.failOver([c], 12_000)
+    expect(network.stateOn(c)).toBe(state)
+  })
+
   test.each([
     { lostVoters: [c], forkedBy: d, rank: 1 },
     { lostVoters: [b, c], forkedBy: d, rank: 0 },

@@ -52,13 +52,13 @@ import {
   type ShardConfig,
   type Source,
 } from '../rpcs.js'
-import type { Branch } from '../shard-data.js'
+import { type Branch, newBranch } from '../shard-data.js'
 
 export const retryBackoff = { firstMs: 20, maxMs: 1000 }
 /** A wait of this length is reported. */
 const longWaitMs = 10_000
-/** V8 stores integers below this limit without allocating them. */
-const branchCount = 2 ** 30
+/** The longest wait of a merge with the branch of a leaving process. It ends well within the default timeout of a leave. */
+const leavingBranchWaitMs = 10_000
 /** Bounds the size of a configuration. A merge ranks a side correctly unless it has forked this often in one partition. */
 const maxForks = 16
 
@@ -168,7 +168,7 @@ export class Failover {
       config === undefined ? [] : replicaSetsOf(config).filter((other) => !isSameReplicaSet(other, replicaSet))
     if (needed.length === 0) return { kind: 'continue', formerReplicaSets }
     const awaited = phase.lacksOnlyRestartedVoters ? this.#othersThan(present) : needed
-    if (awaited.length > 0) return this.#decideWhileBlocked(config, awaited)
+    if (awaited.length > 0) return this.#decideWhileBlocked(phase, awaited)
     // The former replica sets still count. Otherwise this failover and one that it has not heard of could both succeed.
     return { kind: 'branch', formerReplicaSets, reason: `these processes have restarted: ${needed.join(', ')}` }
   }
@@ -179,7 +179,7 @@ export class Failover {
     return [...new Set([...live.filter((process) => !present.includes(process)).map(nameOf), ...awaited])]
   }
 
-  #decideWhileBlocked(config: ShardConfig | undefined, awaited: readonly PeerName[]): Decision {
+  #decideWhileBlocked({ config, heads }: PreparePhase, awaited: readonly PeerName[]): Decision {
     const { shard } = this
     const { placement, quorumTimeoutMs, isLossy, reports } = this.context
     const reason = `these processes do not answer: ${[...awaited].sort().join(', ')}`
@@ -188,7 +188,10 @@ export class Failover {
     // The larger side of a partition may continue without a loss, so the smaller side begins a branch only when a
     // caller waits. Lossy entities always begin one, because their first caller cannot wait for the next attempt.
     const isNeeded = isLossy || shard.isWanted || !placement.isMinority
-    if (hasWaitedEnough && isNeeded) return { kind: 'branch', formerReplicaSets: [], reason }
+    // A successor with a branch of its own cannot keep a spare, so only a merge saves the branch of a leaving process.
+    const hasLeavingBranch = heads.length > 1 && heads.some(({ process }) => !placement.candidates.includes(process))
+    const mustMergeNow = hasLeavingBranch && waitedMs >= leavingBranchWaitMs
+    if ((hasWaitedEnough && isNeeded) || mustMergeNow) return { kind: 'branch', formerReplicaSets: [], reason }
     // Asking group by group would make each further attempt take several round trips.
     shard.mustAskAll = true
     if (waitedMs >= longWaitMs)
@@ -203,7 +206,7 @@ export class Failover {
     const { rpcs, losses, random } = this.context
     if (decision.kind === 'branch') losses.noteLoss(request.shard, decision.reason)
     const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
-    const branch = continued?.branch ?? Math.floor(random() * branchCount)
+    const branch = continued?.branch ?? newBranch(random)
     const { formerReplicaSets } = decision
     const fork = { branch, fromEpoch: phase.config?.epoch ?? 0 }
     const forks = decision.kind === 'branch' ? [...(phase.forks ?? []), fork].slice(-maxForks) : phase.forks

@@ -32,13 +32,15 @@ import { sweepOf } from './sweep.js'
 import { ShardTurn } from './turn.js'
 import { type Answer, done, fullLength, type IdsPage, inDoubt, refused, type RequestOf } from '../../cluster/rpcs.js'
 import { appendRpc, type runRpc, type StateNotification } from '../rpcs.js'
-import type { ShardChange } from '../shard-data.js'
+import { newBranch, type ShardChange } from '../shard-data.js'
 
 const maxSweepIntervalMs = 30_000
 const maxAlarmsPerTurn = 200
 
 /** Without `waitForBackup`, the changes of this period share one request. A request costs more CPU than ten changes. */
 const lateBackupMs = 100
+/** If the backup has not acknowledged a change for this long, the other voters may have replaced this owner. */
+const silentBackupMs = 2000
 
 /**
  * The primary of one shard for one epoch. A change is committed when the backup has applied it. Reads also wait for the
@@ -88,6 +90,7 @@ export class Owner {
   stop(): void {
     this.#isStopped = true
     this.#work.unsubscribe()
+    if (this.context.isLossy) this.#branchIfCutOff()
     for (const turn of this.#openTurns) this.#endTurn(turn, false)
   }
 
@@ -135,6 +138,15 @@ export class Owner {
       const page = this.replica.idsAfter(afterId)
       return this.#whenCommitted$({}).pipe(map(() => page))
     })
+  }
+
+  /** A newer replica of the same branch would replace the commands that this owner has answered alone. Another branch is merged. */
+  #branchIfCutOff(): void {
+    const { clock, random, onNoQuorum } = this.context
+    const [oldestTurn] = this.#openTurns
+    if (oldestTurn === undefined || clock().wallMs - oldestTurn.nowMs < silentBackupMs) return
+    this.replica.branch = newBranch(random)
+    onNoQuorum?.()
   }
 
   #runLater(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {

@@ -67,11 +67,18 @@ export class ReplicaBuilder {
   #addEntity(id: string, arrived: Entity, rank: number): void {
     const held = this.#replica.entities.get(id)
     if (held === undefined && this.sources.length > 1) this.#ranks.set(id, rank)
-    if (held === undefined || descendsFrom(arrived, held)) return this.#replica.put(id, arrived)
-    if (descendsFrom(held, arrived)) return
+    if (held === undefined || this.#descendsFrom(arrived, held)) return this.#replica.put(id, arrived)
+    if (this.#descendsFrom(held, arrived)) return
     this.context.losses.noteConflict(id)
     const arrivedWins = rank === this.#ranks.get(id) && arrived.changedMs > held.changedMs
     this.#replica.put(id, arrivedWins ? this.#resolve(arrived, held) : this.#resolve(held, arrived))
+  }
+
+  /** Whether `one` is the same state as `other`, or follows from it. */
+  #descendsFrom(one: Entity, other: Entity): boolean {
+    // A later epoch lacks the changes that an isolated owner has answered without its backup. `mergeStates` keeps them.
+    const mayLackChanges = this.context.mergeStates !== undefined && one.epoch !== other.epoch
+    return one.origin === stampOf(other) || (isAtOrAfter(one, other) && !mayLackChanges)
   }
 
   #resolve(winner: Entity, loser: Entity): Entity {
@@ -84,9 +91,6 @@ export class ReplicaBuilder {
     return { ...winner, state, branch, epoch, version, origin: stampOf(winner), usedMs }
   }
 }
-
-/** Whether `one` is the same state as `other`, or follows from it. */
-const descendsFrom = (one: Entity, other: Entity): boolean => isAtOrAfter(one, other) || one.origin === stampOf(other)
 
 const entityOf = (row: EntityRow, nowMs: number): Entity => {
   const { branch, epoch, version, origin } = row
