@@ -106,6 +106,16 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('entities')).toEqual({ counts: [1, 2, 3] })
   })
 
+  it('lets a running event handler dispatch and commit before any provider closes', async () => {
+    const steps = await observe('handlerAtShutdown', 'before the shutdown')
+    expect(steps).toEqual(['paid', 'onModuleDestroy', 'onApplicationShutdown'])
+  })
+
+  it('finishes an event handler that starts after the drain before onApplicationShutdown', async () => {
+    const steps = await observe('handlerAtShutdown', 'after the drain')
+    expect(steps).toEqual(['onModuleDestroy', 'paid', 'onApplicationShutdown'])
+  })
+
   it('keeps the node unready if its entities are refused, so that a deploy stops', async () => {
     expect(await observe('refusedEntities')).toMatch(/a deploy cannot add or remove "store"/)
   })

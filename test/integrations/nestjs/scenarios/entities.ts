@@ -6,11 +6,18 @@ import type { Gossip } from 'grapevine-rx'
 import { createEntities, type Entities, replicatedMemory, Refusal } from 'grapevine-rx/entities'
 import { memoryStore } from 'grapevine-rx/testing'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
-import { EntitiesExceptionFilter, EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
+import {
+  EntitiesExceptionFilter,
+  EntitiesModule,
+  entitiesToken,
+  GossipService,
+  InjectEntities,
+} from 'grapevine-rx/nestjs'
 import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
 import { PubSubEngine } from 'graphql-subscriptions'
+import { setTimeout as delay } from 'node:timers/promises'
 import { z } from 'zod'
-import { moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
+import { gate, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
 
 const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }: ModuleMetadata) => {
   const app = await NestFactory.create(moduleOf({ ...metadata, imports: [nodeBeside(seed, name), ...imports] }), quiet)
@@ -53,6 +60,51 @@ export const entities = async () => {
   await b.close()
   await seed.leave()
   return { counts }
+}
+
+/** The order of a slow event handler and the hooks of a provider, in the only process that has the entities. */
+export const handlerAtShutdown = async (dispatched: 'before the shutdown' | 'after the drain') => {
+  const steps: string[] = []
+  const store = memoryStore()
+  const started = gate()
+  const commands = {
+    place: () => ({ state: 'placed', events: [{ kind: 'placed' as const }] }),
+    pay: () => ({ state: 'paid' }),
+  }
+  const orders = EntitiesModule.forRoot('order', {
+    store,
+    initial: 'new',
+    commands,
+    onEvent: {
+      placed: async (_, { id, dispatch }) => {
+        started.open()
+        await delay(300)
+        await dispatch(id, 'pay')
+        steps.push('paid')
+      },
+    },
+  })
+  const placeOrder = async (): Promise<void> => {
+    await app.get<Entities<string, typeof commands>>(entitiesToken('order')).dispatch('17', 'place')
+    await started.passed
+  }
+  const noteHook = async (hook: string): Promise<void> => {
+    const waiting = (await store.due(['order'], Number.MAX_SAFE_INTEGER, 1)) as readonly unknown[]
+    steps.push(waiting.length === 0 ? hook : `${hook} before the commit`)
+  }
+  const hooks = {
+    onModuleDestroy: () => noteHook('onModuleDestroy'),
+    // The last HTTP requests also dispatch at this time.
+    beforeApplicationShutdown: () => (dispatched === 'after the drain' ? placeOrder() : undefined),
+    onApplicationShutdown: () => noteHook('onApplicationShutdown'),
+  }
+
+  const seed = await startSeed()
+  const app = await listen(seed, 'app', { imports: [orders], providers: [{ provide: 'hooks', useValue: hooks }] })
+  if (dispatched === 'before the shutdown') await placeOrder()
+  await app.close()
+  await seed.leave()
+  return steps
 }
 
 /** Why the node of an application is not ready whose entities cannot join those of the cluster. */
