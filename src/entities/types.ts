@@ -144,7 +144,10 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
    * failure, a timeout, a crash, a pause, a partition or an outage of the store repeats it with the same `key`.
    *
    * A handler may return a value, a promise, an Observable that completes, or a promise of one. If it fails, it is
-   * retried. If it throws a `Refusal`, the event becomes a dead letter at once, and later events go on.
+   * retried. If it throws a `Refusal`, the event becomes a dead letter at once, and later events go on. That includes
+   * the `Refusal` of a command that the handler awaits.
+   *
+   * @see docs/guides/payments.md
    */
   readonly onEvent?: EventHandlers<EventOf<C>, NoInfer<C>, NoInfer<V>> | undefined
   /** How many handlers of each kind of event may run at a time in one process. Default `32`. */

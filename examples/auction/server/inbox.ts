@@ -11,7 +11,7 @@ const maxMessages = 100
 const initial: readonly Message[] = []
 
 const commands = {
-  // An event may reach its handler twice, but it keeps its key.
+  // A fault, such as a crash, can repeat the handler of an event. The key stays the same.
   add: (messages, message: Message) =>
     messages.some(({ key }) => key === message.key) ? {} : { state: [message, ...messages].slice(0, maxMessages) },
 } satisfies Commands<readonly Message[]>
