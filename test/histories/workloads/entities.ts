@@ -118,7 +118,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
       const warmUp = async (): Promise<void> => {
         await lists.ready()
         accounts.act(lists)
-        await timer(history.dice.one([0, 1000]), process.time).forEach(() => undefined)
+        await timer(1000, process.time).forEach(() => undefined)
       }
       const states = new Map<string, List>()
       seen.set(process, states)
