@@ -96,9 +96,13 @@ export const runEntities = (history: History, backend: Backend): Run => {
   }
   const { wasRolledBack = () => false } = backend
   const keyedRetries = new KeyedRetries(history, ids.slice(0, 4), suspect)
-  const effects = new EffectChecker(history, suspect, backend)
+  const faults: BackendFaults = {
+    ...backend,
+    mayWait: (process, calledMs) => backend.mayWait(process, calledMs) || lacksQuorumAt(history, calledMs),
+  }
+  const effects = new EffectChecker(history, suspect, faults)
   const auctions = new Auctions(history, suspect, effects, wasRolledBack)
-  const accounts = new Accounts(history, suspect, effects, backend)
+  const accounts = new Accounts(history, suspect, effects, faults)
   const clients = new Map<Process, Entities<Auction, typeof commands>>()
   const checkEffects = async (): Promise<void> => {
     const settledMs = history.nowMs
@@ -239,6 +243,15 @@ const mayLackVoters = (history: History): boolean => {
   const hadTwoVoters = history.plan.deploy === 'no surge' && history.plan.size === 3
   const isSlow = history.fault !== undefined && history.plan.latencyMs > 80
   return (isPairCutOff(history) || isSlow || hadTwoVoters) && history.processes.some(endedWithoutHandover)
+}
+
+/** Whether the fault has left shards without a quorum around this time. No outcome of a handler can be committed meanwhile. */
+const lacksQuorumAt = (history: History, ms: number): boolean => {
+  const { quorumTimeoutMs } = replicatedMemory()
+  const waits = history.processes
+    .flatMap(({ diagnostics }) => diagnostics)
+    .filter(({ kind }) => kind === 'entities-waiting')
+  return mayLackVoters(history) && waits.some(({ atMs }) => Math.abs(atMs - ms) < quorumTimeoutMs)
 }
 
 const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
