@@ -5,6 +5,7 @@ import type { GossipOptions } from '../../src/api/options/options.js'
 import type { Address } from '../../src/core/lib/address.js'
 import { BindError, ConfigError } from '../../src/lib/errors.js'
 import { advertisedAddress, describeSeeds, movedHost } from '../../src/api/local-address.js'
+import { gossipOptionsOf } from '../../src/integrations/gossiper/options.js'
 import { storeSeeds } from '../../src/storage/index.js'
 import { memoryStore, SimulatedCluster } from '../../src/testing/index.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
@@ -145,8 +146,7 @@ test.each([
 // Loopback addresses stand for those of the platforms, so the routes are real and no packet leaves.
 describe('a node with several addresses', () => {
   const swarm = ['127.18.0.3', '127.0.2.1', '127.0.1.1']
-  const hostOf = async (options: Partial<GossipOptions>): Promise<string> => {
-    const cluster = new VirtualCluster()
+  const hostOf = async (options: Partial<GossipOptions>, cluster = new VirtualCluster()): Promise<string> => {
     const node = cluster.make('a', { host: '::', ...options })
     try {
       await cluster.until(node.start())
@@ -184,6 +184,29 @@ describe('a node with several addresses', () => {
       .mockReturnValueOnce([])
       .mockReturnValue('127.0.2.1:9000')
     expect(await hostOf({ seeds })).toBe('127.0.2.1')
+  })
+
+  test('waits until DNS knows the name of its seeds', async () => {
+    machineHas(...swarm)
+    const cluster = new VirtualCluster()
+    cluster.network.setDns('tasks', ['127.0.2.9', '127.0.2.1'])
+    jest.spyOn(cluster.network, 'resolve').mockReturnValueOnce([])
+    expect(await hostOf({ seeds: 'tasks:9000' }, cluster)).toBe('127.0.2.1')
+  })
+
+  test('gives up after 45 s if DNS does not know that name', async () => {
+    machineHas(...swarm)
+    const cluster = new VirtualCluster()
+    const started = cluster.make('a', { host: '::', seeds: 'tasks:9000' }).start()
+    await new Promise(setImmediate)
+    cluster.run(45_000)
+    await expect(started).rejects.toThrow('gave no address within 45 s')
+  })
+
+  test('needs "advertise" on a dual-stack machine without seeds, unless it is a Gossiper', async () => {
+    machineHas('10.0.0.7', 'fd12::7')
+    await expect(hostOf({})).rejects.toThrow('"advertise"')
+    expect(await hostOf(gossipOptionsOf({ port: 9000, address: '::' }))).toBe('10.0.0.7')
   })
 
   test('lists all candidates if it is the first node on a store', async () => {

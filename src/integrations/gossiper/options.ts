@@ -1,5 +1,8 @@
+import { isIPv4 } from 'node:net'
+import { externalHosts } from '../../api/local-address.js'
 import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
+import { isWildcard } from '../../lib/hosts.js'
 import { wireLimits } from '../../network/wire/bytes.js'
 
 /** The options of `new Gossiper`: those of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
@@ -75,5 +78,15 @@ export const gossipOptionsOf = ({ address, legacy, ...options }: GossiperOptions
     )
   }
   const limits = { ...defaults.limits, ...options.limits }
-  return { ...defaults, ...options, limits, tuning: { ...defaults.tuning, ...options.tuning }, host: address }
+  const tuning = { ...defaults.tuning, ...options.tuning }
+  const advertise = options.advertise ?? dualStackHost(address, options.port)
+  return { ...defaults, ...options, limits, tuning, host: address, advertise }
+}
+
+/** Programs for npm `grapevine` set no `advertise`, so on `::` a Gossiper prefers the machine's only IPv4 address to its IPv6 addresses. */
+const dualStackHost = (host: unknown, port: number): string | undefined => {
+  if (typeof host !== 'string' || !isWildcard(host)) return undefined
+  const hosts = externalHosts({ host, port })
+  const ipv4Hosts = hosts.filter(isIPv4)
+  return hosts.length > 1 && ipv4Hosts.length === 1 ? ipv4Hosts[0] : undefined
 }
