@@ -13,7 +13,6 @@ import {
   wholeNumberIn,
 } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
-import { delayReadyIfStarting } from '../api/readiness.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { MapReplica } from '../shared-map/replica.js'
@@ -85,7 +84,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     registry.clear()
     return closed
   }
-  if (delaysReady) delayReadyIfStarting(gossip, 'jobs', replica.ready$)
+  if (delaysReady) replica.gateReadiness('jobs')
   gossip.delayLeave('jobs', idle$)
   replica.closed$.subscribe(() => void close())
   concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })

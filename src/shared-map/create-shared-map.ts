@@ -3,7 +3,6 @@ import { isCodec, type TypeOf } from '../api/schema.js'
 import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
 import { aFlag, aString, checkNode, checkOptions, checkValue, numberIn, stringLike, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
-import { delayReadyIfStarting } from '../api/readiness.js'
 import { StoreClient } from '../storage/store-client.js'
 import { aStore } from '../storage/store.js'
 import { Codecs, isSchemaByKey } from './codecs.js'
@@ -62,7 +61,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   const replica = new MapReplica(gossip, name, { ...options, storeClient, syncsWithStore: true })
   const codecs = new Codecs(name, options.schema)
   const values = new Values(replica, codecs)
-  if (options.delaysReady !== false) delayReadyIfStarting(gossip, `the shared map ${name}`, replica.ready$)
+  if (options.delaysReady !== false) replica.gateReadiness(`the shared map ${name}`)
 
   return {
     ready: async () => {

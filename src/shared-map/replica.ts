@@ -18,6 +18,7 @@ import {
   timer,
   toArray,
 } from 'rxjs'
+import { delayReadyIfStarting } from '../api/readiness.js'
 import { type ConfigError, type Gossip, type Json, LifecycleError, type Namespace, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
 import type { StoreClient } from '../storage/store-client.js'
@@ -117,6 +118,16 @@ export class MapReplica implements MapContext {
   /** Whether this node has caught up with all live replicas since its start and its last pause. See `CatchUp`. */
   isCurrent(): boolean {
     return this.#catchUp.isCurrent()
+  }
+
+  /**
+   * Makes a starting node wait for this replica. A replica that became ready during an outage of its store can still be refused. The
+   * node then drains, because a ready node would keep getting requests that it cannot serve.
+   */
+  gateReadiness(subject: string): void {
+    const { gossip, storeGuard } = this
+    delayReadyIfStarting(gossip, subject, this.ready$)
+    storeGuard.refused$.pipe(filter(() => !storeGuard.isJoining)).subscribe(() => void gossip.drain())
   }
 
   /**

@@ -3,6 +3,8 @@ import type { TopicsOf } from '../messages/index.js'
 import { entriesCodecOf } from './entries.js'
 import { buckets } from './entry-table.js'
 
+type EntriesCodec = ReturnType<typeof entriesCodecOf>
+
 const hashes = t.refinement(
   t.unknown,
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
@@ -12,8 +14,11 @@ const hashes = t.refinement(
 const responder = t.intersection([t.type({ id: t.number, wallMs: t.number }), t.partial({ storeId: t.string })])
 const response = <P extends t.Props>(props: P) => t.intersection([responder, t.partial(props)])
 
+/** Entries travel with the store id of their sender, because gossip may not show that id yet. */
+const writes = (entries: EntriesCodec) => t.intersection([t.type({ entries }), t.partial({ storeId: t.string })])
+
 /** The RPCs between the replicas of a map. All of them are idempotent. */
-const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
+const schemaWith = (entriesCodec: EntriesCodec) => ({
   compare: {
     /** A node that catches up sends its `id`, which adds it to the replica set of the responder. */
     request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number, storeId: t.string })]),
@@ -41,9 +46,9 @@ const schemaWith = (entriesCodec: ReturnType<typeof entriesCodecOf>) => ({
     response: response({ entries: entriesCodec, next: t.string }),
   },
   /** The response has the entries that win over these. */
-  confirm: { request: entriesCodec, response: response({ entries: entriesCodec }) },
+  confirm: { request: writes(entriesCodec), response: response({ entries: entriesCodec }) },
   /** The response is only the id of the replica, because this is the most frequent RPC. */
-  push: { request: entriesCodec, response: t.number },
+  push: { request: writes(entriesCodec), response: t.number },
   /** The request is the id of the caller. The replica compares with the caller, and then responds with its own id. */
   fetch: { request: t.number, response: t.number },
 })

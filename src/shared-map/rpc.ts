@@ -81,11 +81,13 @@ export class MapRpc {
     this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema })
     this.#nextTurn$ = nextTurn$(1, space.scheduler)
     this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(table, request)))))
-    this.#messages.answer('confirm', (entries, { peer }) => {
+    this.#messages.answer('confirm', ({ entries, storeId }, { peer }) => {
+      this.#checkStore(peer, storeId)
       const winners = this.#merge(entries, peer)
       return this.#response({ entries: takeSlice(winners.values()) })
     })
-    this.#messages.answer('push', (entries, { peer }) => {
+    this.#messages.answer('push', ({ entries, storeId }, { peer }) => {
+      this.#checkStore(peer, storeId)
       this.#merge(entries, peer)
       return ownId
     })
@@ -120,7 +122,7 @@ export class MapRpc {
   /** Emits when the remote replica has these entries or newer ones. */
   push$(replica: RemoteReplica, entries: readonly MapEntry[]): Observable<unknown> {
     return this.#messages
-      .request(replica.name, 'push', entries, transferOptions)
+      .request(replica.name, 'push', this.#withStoreId({ entries }), transferOptions)
       .pipe(tap((id) => checkId(replica, id)))
   }
 
@@ -133,7 +135,7 @@ export class MapRpc {
 
   /** Like `push$`, but this node also receives the newer entries of these keys, and the time of the remote replica. */
   confirm$(replica: RemoteReplica, entries: readonly MapEntry[], options = transferOptions): Observable<unknown> {
-    const response$ = this.#messages.request(replica.name, 'confirm', entries, options)
+    const response$ = this.#messages.request(replica.name, 'confirm', this.#withStoreId({ entries }), options)
     return response$.pipe(tap((response) => this.#take(replica, response)))
   }
 
@@ -143,8 +145,8 @@ export class MapRpc {
    * With `registers`, the remote replica adds this node to its replica set, and this node publishes its registration.
    */
   compare$(replica: RemoteReplica, { registers = false } = {}): Observable<Comparison> {
-    const { table, storeSync } = this.context
-    const request = registers ? { root: table.root, ...this.#identity } : { root: table.root }
+    const { id, table, storeSync } = this.context
+    const request = registers ? this.#withStoreId({ root: table.root, id }) : { root: table.root }
     // This reads the current value, because an earlier subscriber may have begun the next large pull.
     const noLargePull$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
     return this.#messages.request(replica.name, 'compare', request).pipe(
@@ -221,21 +223,26 @@ export class MapRpc {
     return pulls$.pipe(finalize(() => this.#hasLargePull.next(false)))
   }
 
-  get #identity(): Omit<Responder, 'wallMs'> {
-    const { id, storeGuard } = this.context
-    return storeGuard.storeId === undefined ? { id } : { id, storeId: storeGuard.storeId }
+  #withStoreId<M extends object>(message: M): M & Pick<Responder, 'storeId'> {
+    const { storeId } = this.context.storeGuard
+    return storeId === undefined ? message : { ...message, storeId }
+  }
+
+  #checkStore(peer: PeerName, storeId: string | undefined): void {
+    const { storeGuard } = this.context
+    storeGuard.observe(peer, storeId)
+    if (!storeGuard.matches(storeId)) throw new Error(`${peer} uses another store`)
   }
 
   #response<R>(content: R): R & Responder {
-    return { ...this.#identity, wallMs: Math.floor(this.context.space.clock().wallMs), ...content }
+    const { id, space } = this.context
+    return this.#withStoreId({ id, wallMs: Math.floor(space.clock().wallMs), ...content })
   }
 
   /** Records the clock of the responder, and merges its entries. */
   #take(replica: RemoteReplica, { id, storeId, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
-    const { storeGuard } = this.context
     checkId(replica, id)
-    storeGuard.observe(replica.name, storeId)
-    if (!storeGuard.matches(storeId)) throw new Error(`${replica.name} uses another store`)
+    this.#checkStore(replica.name, storeId)
     replica.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
     this.#merge(entries, replica.name)
   }

@@ -15,6 +15,7 @@ import {
   of,
   repeat,
   share,
+  Subject,
   switchMap,
   takeUntil,
   tap,
@@ -66,6 +67,10 @@ export class IdentityCheck {
   readonly #node: Namespace
   readonly #stopped$: Observable<unknown>
   readonly #attempt$: Observable<IdentityVerdict>
+  readonly #settled = new Subject<IdentityVerdict>()
+
+  /** Emits the verdict before the subscribers of `verdict$` get it. It starts no attempt, and does not replay. */
+  readonly settled$ = this.#settled.asObservable()
 
   /** Emits the verdict, or errors if the store fails. Concurrent subscribers share one attempt. */
   readonly verdict$ = defer(() => (this.verdict === undefined ? this.#attempt$ : of(this.verdict)))
@@ -139,6 +144,7 @@ export class IdentityCheck {
     this.verdict = verdict
     if (verdict.kind === 'refused') this.#node.report({ kind: 'store-mismatch', message: verdict.error.message })
     else this.#reportChanges$(verdict.storeId).pipe(takeUntil(this.#stopped$)).subscribe()
+    this.#settled.next(verdict)
   }
 
   #reportChanges$(storeId: string): Observable<never> {

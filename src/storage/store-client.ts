@@ -1,4 +1,17 @@
-import { catchError, defer, map, type Observable, of, retry, switchMap, tap, throwError, timer } from 'rxjs'
+import {
+  catchError,
+  defer,
+  map,
+  merge,
+  type Observable,
+  of,
+  retry,
+  switchMap,
+  take,
+  tap,
+  throwError,
+  timer,
+} from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import type { Diagnostic, Gossip, Namespace, PeerName } from '../index.js'
@@ -75,8 +88,10 @@ export class StoreClient {
       this.setUpFailure = this.#fail('setUp', error)
       return timer(backoffMs(failures, identityBackoff, random), scheduler)
     }
-    this.identity$ = this.#identity.verdict$.pipe(
-      retry({ delay: reportAndWait$ }),
+    // Any call may bring the verdict during the backoff. The feature must compare it with its peers before that call goes on.
+    const attempts$ = this.#identity.verdict$.pipe(retry({ delay: reportAndWait$ }))
+    this.identity$ = merge(this.#identity.settled$, attempts$).pipe(
+      take(1),
       tap(() => {
         this.setUpFailure = undefined
       }),

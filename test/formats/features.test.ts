@@ -51,7 +51,7 @@ describe('the format of shared maps', () => {
       ...(golden['registration'] as object),
       id: anyNumber,
     })
-    await cluster.settle(peer.request('a:7000', 'push', golden['entries']))
+    await cluster.settle(peer.request('a:7000', 'push', { entries: golden['entries'] }))
     const calls = golden['requests'] as unknown as { topic: string; request: Json; response: object }[]
     for (const { topic, request, response } of calls) {
       const answer = await cluster.settle(peer.request('a:7000', topic, request))

@@ -264,6 +264,21 @@ describe('a store is refused', () => {
     expect(() => createJobs(gossip, { store: memoryStore(), file: 'jobs.json' })).toThrow('either "file" or "store"')
   })
 
+  test('after an outage, before the process claims a run in it, and the node drains', () => {
+    const { fleet, cluster } = withDatabase()
+    const other = new SimulatedDatabase(cluster.scheduler)
+    other.fateOf = () => 'refused'
+    fleet.start('a')
+    fleet.storeFor = (host) => other.storeFor(host, () => cluster.time(host))
+    const { gossip, jobs, work } = fleet.start('b')
+    cluster.advanceBy(6000)
+    expect(gossip.status).toBe('ready')
+    other.fateOf = () => undefined
+    for (const name of 'uvwxyz') jobs.once(name, work()).catch(nothing)
+    cluster.advanceBy(1100)
+    expect([fleet.calls, gossip.status]).toEqual([[], 'draining'])
+  })
+
   test.each(['belongs to the cluster', 'uses another store'])('with the error "%s"', async (message) => {
     const { fleet, cluster } = withDatabase()
     await cluster.settle(fleet.start('a').jobs.once('known', nothing))

@@ -233,7 +233,7 @@ describe('the identity of the store of a map', () => {
     setFate(undefined, other)
     cluster.advanceBy(1100)
     await expect(b.replicated()).rejects.toThrow(ConfigError)
-    expect(rowOf('x', other)).toBeUndefined()
+    expect([rowOf('x', other), cluster.gossip('b').status]).toEqual([undefined, 'draining'])
   })
 
   it('checks the store id in RPCs, because gossip may not show it yet', async () => {
@@ -242,6 +242,8 @@ describe('the identity of the store of a map', () => {
     const b = createMessages(cluster.start('b', { seeds: ['a'] }), { namespace: 'map:flags' })
     const ask = (topic: string, value: unknown) => cluster.settle(firstValueFrom(b.request('a:7000', topic, value)))
     expect(await ask('compare', { root: 0, id: 1, storeId: 'other' })).not.toHaveProperty('hashes')
+    for (const topic of ['push', 'confirm'])
+      await expect(ask(topic, { entries: [], storeId: 'other' })).rejects.toThrow(/uses another store/)
     b.answer('compare', () => ({ id: 1, wallMs: 0, storeId: 'other' }))
     await expect(ask('fetch', 1)).rejects.toThrow(/uses another store/)
   })
