@@ -19,8 +19,10 @@ const newFolder = (): string => {
 export interface PostgresOptions {
   /** Without a port, the server listens only on a Unix socket. */
   readonly port?: number
-  /** An IPv4 address of this network namespace, such as that of a test's bridge. The server trusts its /24. Default: loopback. */
+  /** An IPv4 address of the server's network namespace. The server trusts its /24. Default: loopback. */
   readonly host?: string
+  /** The name of a network namespace to run in, which needs root. Default: that of this process. */
+  readonly namespace?: string
   /** Only a benchmark needs it. */
   readonly fsync?: boolean
 }
@@ -32,14 +34,16 @@ export class PostgresServer {
   readonly folder = newFolder()
   readonly port: number
   readonly #host: string
+  readonly #namespace: string | undefined
   readonly #fsync: boolean
   #primary: RunningProcess | undefined
   #standby: RunningProcess | undefined
   #primaryData = 'data'
 
-  constructor({ port, host = '127.0.0.1', fsync = false }: PostgresOptions = {}) {
+  constructor({ port, host = '127.0.0.1', namespace, fsync = false }: PostgresOptions = {}) {
     this.port = port ?? 5432
     this.#host = port === undefined ? '' : host
+    this.#namespace = namespace
     this.#fsync = fsync
     this.connectionString =
       port === undefined
@@ -106,7 +110,10 @@ export class PostgresServer {
 
   #serve(data: string, host: string, port: number): RunningProcess {
     const flags = ['-D', data, '-k', this.folder, '-h', host, '-p', String(port), '-c', `fsync=${this.#fsync}`]
-    return new RunningProcess(program('postgres'), flags, { cwd: this.folder, ...user })
+    if (this.#namespace === undefined)
+      return new RunningProcess(program('postgres'), flags, { cwd: this.folder, ...user })
+    const entry = [`--net=/run/netns/${this.#namespace}`, `--setuid=${user?.uid}`, `--setgid=${user?.gid}`]
+    return new RunningProcess('nsenter', [...entry, program('postgres'), ...flags], { cwd: this.folder })
   }
 
   async #run(name: string, flags: readonly string[]): Promise<void> {
