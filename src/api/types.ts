@@ -173,7 +173,10 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
   namespace(name: string): Namespace
   /** The other nodes, by name. */
   readonly peers: ReadonlyMap<PeerName, Peer>
-  /** All nodes including this one, by name and in the order of their names: the same list on every node. Empty before `start`. */
+  /**
+   * All nodes including this one, by name and in the order of their names: the same list on every node. Empty before `start`.
+   * A node that has left or failed stays until it is forgotten, so check `status` or `isReady` before you count.
+   */
   readonly members: ReadonlyMap<PeerName, Peer>
 
   /**

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { buildSync } from 'esbuild'
 import { PostgresServer } from '../support/postgres-server.js'
 import { killProcesses, startProcess } from '../support/processes.js'
 import { checkRequirements, Network } from './network.mjs'
@@ -14,6 +15,18 @@ import { request, ShopClients } from './shop-clients.mjs'
 const jobIntervalMs = 10_000
 /** Only ends a run that hangs. The simulations check the time bounds. */
 const stepTimeoutMs = 120_000
+
+// One bundle spares nine processes the loading of the TypeScript sources.
+const bundle = 'node_modules/.cache/hosts/shop.mjs'
+buildSync({
+  entryPoints: ['test/hosts/shop.ts'],
+  outfile: bundle,
+  bundle: true,
+  packages: 'external',
+  platform: 'node',
+  format: 'esm',
+  target: 'node20',
+})
 
 checkRequirements()
 const network = new Network('store', 10)
@@ -36,7 +49,7 @@ const until = async (description, holds) => {
 const startShop = () => {
   const { name, space } = unusedHosts.shift()
   const socketPath = join(database.folder, `${name}.sock`)
-  const command = ['netns', 'exec', space, process.execPath, ...process.execArgv, join(import.meta.dirname, 'shop.ts')]
+  const command = ['netns', 'exec', space, process.execPath, '--require', './test/support/patch-nssocket.cjs', bundle]
   allShops.push({ name, socketPath, process: startProcess('ip', command, { env: { ...settings, PORT: socketPath } }) })
   return allShops.at(-1)
 }
