@@ -6,17 +6,18 @@ import { MapRpc } from '../../src/shared-map/rpc.js'
 import { replicaKey, mapRegistrationOf } from '../../src/shared-map/format.js'
 import { EntryTable } from '../../src/shared-map/entry-table.js'
 import { SimulatedCluster, simulationEpochMs } from '../../src/testing/index.js'
-import { contentOf, MapCluster } from './support.js'
+import { contentOf, MapDeployment } from './support.js'
 
 afterEach(() => jest.restoreAllMocks())
 
 test('a new replica does not name a replica of which it has only heard', async () => {
-  const cluster = new MapCluster()
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
   const seed = cluster.start('seed')
   const messages = createMessages(seed, { namespace: 'map:flags' })
   spaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
   messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, replicas: [{ name: 'gone:7000', id: 2 }] }))
-  const map = cluster.open('new')
+  const map = deployment.start('new')
   await cluster.advanceByAsync(2000)
   const response = await cluster.settle(messages.request('new:7000', 'compare', { root: 0, id: 1 }))
   expect(map.isReady).toBe(false) // it waits for the replica that has gone
@@ -24,8 +25,9 @@ test('a new replica does not name a replica of which it has only heard', async (
 })
 
 test('new replicas become ready although one of them has heard of a replica that has gone [slow]', async () => {
-  const cluster = new MapCluster({ seed: 2, link: { latencyMs: 2 } })
-  const open = (name: string) => cluster.open(name, {}, { seeds: ['seed'] })
+  const deployment = new MapDeployment({ seed: 2, link: { latencyMs: 2 } })
+  const { cluster } = deployment
+  const open = (name: string) => deployment.start(name, {}, { seeds: ['seed'] })
   const ghost = createMessages(cluster.start('seed'), { namespace: 'map:flags' })
   open('old')
   cluster.advanceBy(4000)
@@ -45,8 +47,9 @@ test('new replicas become ready although one of them has heard of a replica that
 
 describe('on a link that needs longer than the usual timeout of a request', () => {
   test('a writer sends its entries once, and gets their confirmation', async () => {
-    const cluster = new MapCluster()
-    const [a] = cluster.joinAll('a', 'b')
+    const deployment = new MapDeployment()
+    const { cluster } = deployment
+    const [a] = deployment.joinAll('a', 'b')
     const push$ = jest.spyOn(MapRpc.prototype, 'push$')
     cluster.network.setLinks({ bytesPerSecond: 10_000 })
     a.set('large', 'x'.repeat(150_000))
@@ -70,30 +73,32 @@ describe('on a link that needs longer than the usual timeout of a request', () =
 })
 
 test('a full copy goes on where a pause has ended it [slow]', () => {
-  const cluster = new MapCluster()
-  const old = cluster.join('old')
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
+  const old = deployment.join('old')
   const size = 4000
   for (let i = 0; i < size; i++) old.set(`key-${i}`, 'x'.repeat(2000))
   cluster.network.setLinks({ bytesPerSecond: 4e6 })
   const put = jest.spyOn(EntryTable.prototype, 'put')
-  const copy = cluster.open('new')
-  cluster.until(() => put.mock.calls.length > 0.7 * size)
+  const copy = deployment.start('new')
+  deployment.untilSync(() => put.mock.calls.length > 0.7 * size)
   cluster.pause('new')
   cluster.advanceBy(3000)
   cluster.resume('new')
-  cluster.until(() => copy.isReady)
+  deployment.untilSync(() => copy.isReady)
   expect(contentOf(copy)).toEqual(contentOf(old))
   // The rest may come twice, because the writer also lets the node fetch. A copy from the beginning would bring all entries twice.
   expect(put.mock.calls.length).toBeLessThan(1.5 * size)
 })
 
 test('two replicas that wake from a pause do not take each other for current', async () => {
-  const cluster = new MapCluster()
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
   cluster.start('seed')
-  const [a] = cluster.joinAll('a', 'b')
+  const [a] = deployment.joinAll('a', 'b')
   for (const name of ['a', 'b']) cluster.pause(name)
   cluster.advanceBy(12_000)
-  cluster.open('new', {}, { seeds: ['seed'] }).set('x', 1)
+  deployment.start('new', {}, { seeds: ['seed'] }).set('x', 1)
   cluster.advanceBy(1000)
   for (const name of ['a', 'b']) {
     for (const other of ['seed', 'new']) cluster.network.setLink(other, name, { latencyMs: 100 })

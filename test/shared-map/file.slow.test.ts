@@ -21,15 +21,18 @@ import { ConfigError } from '../../src/index.js'
 import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { startNode, startProcess } from '../support/processes.js'
-import { contentOf, MapCluster } from './support.js'
+import type { SimulatedCluster } from '../../src/testing/index.js'
+import { contentOf, MapDeployment } from './support.js'
 
 let folder: string
-let cluster: MapCluster
+let deployment: MapDeployment
+let cluster: SimulatedCluster
 const fileOf = (name: string) => ({ file: join(folder, `${name}.json`) })
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'shared-map-'))
-  cluster = new MapCluster()
+  deployment = new MapDeployment()
+  cluster = deployment.cluster
 })
 
 afterEach(async () => {
@@ -39,30 +42,30 @@ afterEach(async () => {
 })
 
 /** Virtual time stands still while the real disk works, so that no timeout depends on its speed. */
-const saved = (name: string): Promise<unknown> => cluster.map(name).replicated({ peers: 0 })
+const saved = (name: string): Promise<unknown> => deployment.on(name).replicated({ peers: 0 })
 
 const retire = async (name: string): Promise<void> => {
   await saved(name)
-  cluster.retire(name)
+  await deployment.leave(name)
 }
 
 describe('a shared map with a file', () => {
   it('survives a crash of all nodes, also for a node without a file that starts first', async () => {
-    const a = cluster.join('a', { file: join(folder, 'new/folder/a.json') })
+    const a = deployment.join('a', { file: join(folder, 'new/folder/a.json') })
     a.set('stays', { n: 1 })
     a.set('expires', 2, { ttlMs: 5000 })
     await saved('a')
     cluster.crash('a')
     cluster.advanceBy(5000)
-    const b = cluster.join('b')
-    const again = cluster.join('a', { file: join(folder, 'new/folder/a.json') })
+    const b = deployment.join('b')
+    const again = deployment.join('a', { file: join(folder, 'new/folder/a.json') })
     expect(contentOf(again)).toEqual({ stays: { n: 1 } })
     expect(Object.isFrozen(again.get('stays'))).toBe(true)
-    cluster.until(() => b.get('stays') !== undefined)
+    deployment.untilSync(() => b.get('stays') !== undefined)
   })
 
   it('is saved before leave() ends, and soon after a change without any call', async () => {
-    const a = cluster.join('a', fileOf('a'))
+    const a = deployment.join('a', fileOf('a'))
     const holds = (text: string): boolean =>
       readdirSync(folder).includes('a.json') && readFileSync(fileOf('a').file, 'utf8').includes(text)
     a.set('x', 'first')
@@ -80,24 +83,24 @@ describe('a shared map with a file', () => {
     ['does not bring a deleted value back after two hours', 225, { stays: 1 }, 0],
     ['reports a deleted value that returns after two hours and 30,000 deletions', 30_000, { stays: 1, deleted: 1 }, 1],
   ])('%s', async (_, deletions, content, reports) => {
-    const a = cluster.join('a')
+    const a = deployment.join('a')
     a.set('stays', 1)
     a.set('deleted', 1)
-    cluster.join('old', fileOf('old'))
+    deployment.join('old', fileOf('old'))
     await retire('old')
     a.delete('deleted')
     cluster.advanceBy(1000)
     for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
     cluster.time('a').step(7_200_000)
     cluster.advanceBy(2000)
-    const old = cluster.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
+    const old = deployment.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
     cluster.advanceBy(10_000)
     expect([contentOf(a), contentOf(old)]).toEqual([content, content])
-    expect(cluster.reported('map-outdated')).toHaveLength(reports)
+    expect(deployment.diagnosticsOf('map-outdated')).toHaveLength(reports)
   })
 
   it('appends a change, and replaces a file that has grown; the file is private, and keeps its mode', async () => {
-    const a = cluster.join('a', fileOf('a'))
+    const a = deployment.join('a', fileOf('a'))
     const { file } = fileOf('a')
     const statAfter = async (key: string, bytes: number) => {
       a.set(key, 'x'.repeat(bytes))
@@ -115,26 +118,26 @@ describe('a shared map with a file', () => {
   })
 
   it('ignores the part of a line that a crash has left, and loses nothing if it saves before it has read all', async () => {
-    const a = cluster.join('a', fileOf('a'))
+    const a = deployment.join('a', fileOf('a'))
     for (const key of 'abc') a.set(key, 'x'.repeat(200_000))
     await retire('a')
     appendFileSync(fileOf('a').file, '[{"key":"torn","sta')
-    cluster.open('a', fileOf('a')).set('d', 1)
+    deployment.start('a', fileOf('a')).set('d', 1)
     await retire('a')
-    expect([...cluster.join('a', fileOf('a')).entries().keys()].sort()).toEqual(['a', 'b', 'c', 'd'])
-    expect(cluster.diagnostics).toEqual([])
+    expect([...deployment.join('a', fileOf('a')).entries().keys()].sort()).toEqual(['a', 'b', 'c', 'd'])
+    expect(deployment.diagnostics).toEqual([])
   })
 
   it.each(['', '{"format":1,"map":"flags","purgedUntilMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
     'reports and keeps the damaged file %j, and gets the entries from a peer',
     async (text) => {
-      cluster.join('a').set('x', 1)
+      deployment.join('a').set('x', 1)
       writeFileSync(fileOf('b').file, text)
-      expect(cluster.join('b', fileOf('b')).get('x')).toBe(1)
+      expect(deployment.join('b', fileOf('b')).get('x')).toBe(1)
       await saved('b')
       const [file, kept = ''] = readdirSync(folder).sort()
       expect([file, readFileSync(join(folder, kept), 'utf8')]).toEqual(['b.json', text])
-      expect(cluster.reported('map-file')).toMatchObject([
+      expect(deployment.diagnosticsOf('map-file')).toMatchObject([
         { severity: 'error', message: expect.stringContaining(kept) as string },
       ])
     },
@@ -143,11 +146,11 @@ describe('a shared map with a file', () => {
   it.each(['rename', 'chmod'] as const)(
     'goes on saving where %s is not permitted, also after a partial line',
     async (call) => {
-      cluster.join('a', fileOf('a')).set('first', 1)
+      deployment.join('a', fileOf('a')).set('first', 1)
       await retire('a')
       appendFileSync(fileOf('a').file, '[["torn",')
       const refused = jest.spyOn(promises, call).mockRejectedValue(new Error('EPERM'))
-      const a = cluster.join('a', fileOf('a'))
+      const a = deployment.join('a', fileOf('a'))
       for (let n = 1; n <= 20; n++) {
         a.set('last', { n, padding: 'x'.repeat(40_000) })
         await saved('a')
@@ -155,21 +158,21 @@ describe('a shared map with a file', () => {
       await retire('a')
       expect(refused).toHaveBeenCalled()
       expect(refused.mock.calls.length).toBeLessThan(10)
-      expect(contentOf(cluster.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
+      expect(contentOf(deployment.join('a', fileOf('a')))).toMatchObject({ first: 1, last: { n: 20 } })
       expect(readdirSync(folder)).toEqual(['a.json'])
-      expect(cluster.reported('map-file').length > 0).toBe(call === 'rename')
+      expect(deployment.diagnosticsOf('map-file').length > 0).toBe(call === 'rename')
     },
   )
 
   it('refuses the file of another map, and a folder', async () => {
-    cluster.join('a', fileOf('a')).set('x', 1)
+    deployment.join('a', fileOf('a')).set('x', 1)
     await saved('a')
     expect(() => createSharedMap(cluster.gossip('a'), 'other', fileOf('a'))).toThrow(/belongs to the map "flags"/)
     expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: folder })).toThrow(ConfigError)
   })
 
   it('rejects replicated() and reports once while the file cannot be written, and saves when it can', async () => {
-    const a = cluster.join('a', fileOf('a'))
+    const a = deployment.join('a', fileOf('a'))
     mkdirSync(fileOf('a').file)
     a.set('x', 'late')
     await expect(saved('a')).rejects.toThrow(ReplicationError)
@@ -177,7 +180,7 @@ describe('a shared map with a file', () => {
     rmSync(fileOf('a').file, { recursive: true })
     await saved('a')
     expect(readFileSync(fileOf('a').file, 'utf8')).toContain('late')
-    expect(cluster.reported('map-file')).toHaveLength(1)
+    expect(deployment.diagnosticsOf('map-file')).toHaveLength(1)
   })
 
   it('leaves no unhandled rejection if replicated() is called after the end, with a file that cannot be written', async () => {
@@ -251,7 +254,7 @@ describe('a real process', () => {
   })
 
   it('keeps the confirmed writes if the disk takes only a part of a save', async () => {
-    cluster.join('a', fileOf('a')).set('count', 7)
+    deployment.join('a', fileOf('a')).set('count', 7)
     await retire('a')
     const env = { ...process.env, TSX_DISABLE_CACHE: '1' }
     const { child } = startProcess('sh', ['-c', 'ulimit -f 100; exec "$@" 2>&1', 'sh', process.execPath, ...writer()], {
@@ -261,6 +264,6 @@ describe('a real process', () => {
     for await (const line of createInterface(child.stdout!))
       if (lines.push(line) && line.startsWith('safe')) child.kill()
     expect(lines.slice(0, 2)).toEqual(['found 7 1', expect.stringMatching(/^problem .*EFBIG/)])
-    expect(cluster.join('a', fileOf('a')).get('count')).toBe(7)
+    expect(deployment.join('a', fileOf('a')).get('count')).toBe(7)
   })
 })

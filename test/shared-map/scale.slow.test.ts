@@ -1,13 +1,14 @@
-import { contentOf, MapCluster } from './support.js'
+import { contentOf, MapDeployment } from './support.js'
 
 /** Each node connects to all others at its start, so 300 nodes take six minutes of CPU and about 6 GB in one process. */
 const count = Number(process.env['NODES'] ?? 30)
 
 test(`${count} replicas start together, keep few connections at rest, and spread a write that one of them got`, async () => {
-  const cluster = new MapCluster()
+  const deployment = new MapDeployment()
+  const { cluster } = deployment
   const names = Array.from({ length: count }, (_, i) => `pod-${i}`)
-  const maps = names.map((name) => cluster.open(name, {}, { seeds: ['pod-0'] }))
-  cluster.until(() => maps.every(({ isReady }) => isReady))
+  const maps = names.map((name) => deployment.start(name, {}, { seeds: ['pod-0'] }))
+  deployment.untilSync(() => maps.every(({ isReady }) => isReady))
   cluster.advanceBy(15_000)
 
   const dials = names.map((name) =>
@@ -26,5 +27,5 @@ test(`${count} replicas start together, keep few connections at rest, and spread
   cluster.crash('pod-1')
   expect(maps.filter((map) => map.get('missed') === 1)).toHaveLength(3)
   expect(cluster.runUntil(() => maps.every((map) => map.get('missed') === 1), 20_000)).toBeDefined()
-  expect(contentOf(cluster.join('new', {}, { seeds: ['pod-0'] }))).toEqual({ confirmed: 1, missed: 1 })
+  expect(contentOf(deployment.join('new', {}, { seeds: ['pod-0'] }))).toEqual({ confirmed: 1, missed: 1 })
 })

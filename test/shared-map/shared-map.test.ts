@@ -5,11 +5,19 @@ import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError }
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
 import { bucketOf } from '../../src/shared-map/entry-table.js'
 import { countPerTurn } from '../support/turns.js'
-import { contentOf, MapCluster } from './support.js'
+import type { SimulatedCluster, SimulatedClusterOptions } from '../../src/testing/index.js'
+import { contentOf, MapDeployment } from './support.js'
 
-let cluster: MapCluster
+let deployment: MapDeployment
+let cluster: SimulatedCluster
+
+const setUp = (options: SimulatedClusterOptions): void => {
+  deployment = new MapDeployment(options)
+  cluster = deployment.cluster
+}
+
 beforeEach(() => {
-  cluster = new MapCluster({ link: { latencyMs: 5 } })
+  setUp({ link: { latencyMs: 5 } })
 })
 
 describe('a shared map', () => {
@@ -17,22 +25,22 @@ describe('a shared map', () => {
     { options: {}, isMapReady: true },
     { options: { delaysReady: false }, isMapReady: false },
   ])('delays the readiness of its node unless told not to: $options', ({ options, isMapReady }) => {
-    cluster.join('a')
-    const b = cluster.open('b', options)
-    cluster.until(() => cluster.gossip('b').status === 'ready')
+    deployment.join('a')
+    const b = deployment.start('b', options)
+    deployment.untilSync(() => cluster.gossip('b').status === 'ready')
     expect(b.isReady).toBe(isMapReady)
   })
 
   it('lets its node become ready if it closes before it is ready', () => {
-    cluster.join('a')
-    const b = cluster.open('b')
+    deployment.join('a')
+    const b = deployment.start('b')
     void b.close()
-    cluster.until(() => cluster.gossip('b').status === 'ready')
+    deployment.untilSync(() => cluster.gossip('b').status === 'ready')
     expect(b.isReady).toBe(false)
   })
 
   it('shows writes, deletions and expiries of any node on all nodes, as values and as changes', () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     const changes: SharedMapChange[] = []
     const values: unknown[] = []
     b.changes$.subscribe((change) => changes.push(change))
@@ -62,7 +70,7 @@ describe('a shared map', () => {
   })
 
   it('delivers a write of a subscriber after its cause, to all subscribers', () => {
-    const [a] = cluster.joinAll('a')
+    const [a] = deployment.joinAll('a')
     const seen: unknown[] = []
     a.changes$.subscribe(({ value }) => value === 1 && a.set('x', 2))
     a.changes$.subscribe(({ value }) => seen.push(value))
@@ -71,7 +79,7 @@ describe('a shared map', () => {
   })
 
   it('picks the same winner everywhere for two writes in the same millisecond', () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     a.set('x', 'of a')
     b.set('x', 'of b')
     cluster.advanceBy(1000)
@@ -80,23 +88,23 @@ describe('a shared map', () => {
   })
 
   it('reports a write from a clock that is a year ahead once, and lets later writes replace it', () => {
-    const a = cluster.join('a')
-    const b = cluster.join('b', {}, { clockOffsetMs: 365 * 86_400_000 })
+    const a = deployment.join('a')
+    const b = deployment.join('b', {}, { clockOffsetMs: 365 * 86_400_000 })
     b.set('x', 'future')
     b.set('y', 'future')
-    cluster.until(() => a.get('y') === 'future')
+    deployment.untilSync(() => a.get('y') === 'future')
     a.set('x', 'present')
-    cluster.until(() => b.get('x') === 'present')
-    expect(cluster.reported('clock-skew')).toMatchObject([{ node: 'a', peer: 'b:7000', key: 'x' }])
+    deployment.untilSync(() => b.get('x') === 'present')
+    expect(deployment.diagnosticsOf('clock-skew')).toMatchObject([{ host: 'a', peer: 'b:7000', key: 'x' }])
   })
 
   it.each([-90_000, 90_000])(
     'keeps a value for its time to live on all nodes, if its writer is %i ms ahead',
     (clockOffsetMs) => {
-      const reader = cluster.join('reader')
-      const writer = cluster.join('writer', {}, { clockOffsetMs })
+      const reader = deployment.join('reader')
+      const writer = deployment.join('writer', {}, { clockOffsetMs })
       writer.set('x', 1, { ttlMs: 3000 })
-      const late = cluster.open('late', {}, { clockOffsetMs: 30_000 })
+      const late = deployment.start('late', {}, { clockOffsetMs: 30_000 })
       cluster.advanceBy(2900)
       expect([writer, reader, late].map(contentOf)).toEqual(Array(3).fill({ x: 1 }))
       cluster.advanceBy(200)
@@ -105,9 +113,9 @@ describe('a shared map', () => {
   )
 
   it('does not forget a visible value whose writer is a day behind [slow]', () => {
-    const reader = cluster.join('reader')
+    const reader = deployment.join('reader')
     const value = 'x'.repeat(5000) // a node keeps no dead entry of this size
-    cluster.join('writer', {}, { clockOffsetMs: -86_400_000 }).set('x', value, { ttlMs: 70_000 })
+    deployment.join('writer', {}, { clockOffsetMs: -86_400_000 }).set('x', value, { ttlMs: 70_000 })
     cluster.advanceBy(1000)
     cluster.crash('writer')
     cluster.advanceBy(65_000)
@@ -115,7 +123,7 @@ describe('a shared map', () => {
   })
 
   it('refuses invalid writes with typed errors, and keeps its content', () => {
-    const a = cluster.join('a', { schema: { n: t.number, any: t.unknown } })
+    const a = deployment.join('a', { schema: { n: t.number, any: t.unknown } })
     a.set('n', 1)
     expect(() => a.set('n', 'one')).toThrow(ValueError)
     expect(() => a.set('n', 2, { ttlMs: 0 })).toThrow(ValueError)
@@ -137,7 +145,7 @@ describe('a shared map', () => {
   })
 
   it('refuses a write above a limit and changes nothing, but takes writes that make room', () => {
-    const a = cluster.join('a', { maxMapBytes: 3000 })
+    const a = deployment.join('a', { maxMapBytes: 3000 })
     const limitOf = (value: string): unknown => {
       try {
         a.set('y', value)
@@ -147,8 +155,8 @@ describe('a shared map', () => {
       }
     }
     a.set('x', 'x'.repeat(2000))
-    cluster.join('b').set('z', 'z'.repeat(2000))
-    cluster.until(() => a.get('z') !== undefined)
+    deployment.join('b').set('z', 'z'.repeat(2000))
+    deployment.untilSync(() => a.get('z') !== undefined)
     expect([limitOf('y'.repeat(2 ** 21)), limitOf('y'), a.get('y')]).toEqual([
       'maxValueBytes',
       'maxMapBytes',
@@ -161,8 +169,8 @@ describe('a shared map', () => {
 
   it('applies the transform of a schema once, and returns frozen values', () => {
     const schema = { cents: z.number().transform((n) => n * 100), list: t.array(t.number) }
-    const a = cluster.join('a', { schema })
-    const b = cluster.join('b', { schema })
+    const a = deployment.join('a', { schema })
+    const b = deployment.join('b', { schema })
     a.set('cents', 19)
     a.set('list', [1])
     cluster.advanceBy(100)
@@ -170,16 +178,16 @@ describe('a shared map', () => {
   })
 
   it('emits nothing before it is ready, and then the values of the cluster', () => {
-    const a = cluster.join('a')
+    const a = deployment.join('a')
     a.set('x', 1)
-    const b = cluster.open('b')
+    const b = deployment.start('b')
     const values: unknown[] = []
     const changes: unknown[] = []
     const snapshots: ReadonlyMap<string, unknown>[] = []
     b.value$('x').subscribe((value) => values.push(value))
     b.changes$.subscribe(({ key }) => changes.push(key))
     b.entries$.subscribe((entries) => snapshots.push(entries))
-    cluster.until(() => b.isReady)
+    deployment.untilSync(() => b.isReady)
     b.set('y', 2)
     b.delete('x')
     expect([values, changes]).toEqual([
@@ -190,12 +198,12 @@ describe('a shared map', () => {
   })
 
   it('merges one of the responses that arrive together in each turn, while it copies a map', async () => {
-    const a = cluster.join('a')
+    const a = deployment.join('a')
     for (let i = 0; i < 400; i++) a.set(`k${i}`, 1)
-    cluster.until(() => a.isReady)
+    deployment.untilSync(() => a.isReady)
     const merges = new Subject<void>()
     const turns = countPerTurn(merges)
-    const b = cluster.open('b', {
+    const b = deployment.start('b', {
       schema: z.number().refine(() => {
         merges.next()
         return true
@@ -206,9 +214,9 @@ describe('a shared map', () => {
   })
 
   it('builds the first map of entries$ over several turns, and emits it whole, with the changes of that time', () => {
-    const a = cluster.join('a')
+    const a = deployment.join('a')
     for (let i = 0; i < 2500; i++) a.set(`k${i}`, 1)
-    cluster.until(() => a.isReady)
+    deployment.untilSync(() => a.isReady)
     const snapshots: ReadonlyMap<string, unknown>[] = []
     a.entries$.subscribe((entries) => snapshots.push(entries))
     const keys = [...a.keys()]
@@ -220,10 +228,10 @@ describe('a shared map', () => {
   })
 
   it('hands its entries over when it closes, and can then be created again', async () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     a.set('x', 1)
     await cluster.settle(a[Symbol.asyncDispose]())
-    expect([b.get('x'), cluster.reported('not-handed-over')]).toEqual([1, []])
+    expect([b.get('x'), deployment.diagnosticsOf('not-handed-over')]).toEqual([1, []])
     b.set('y', 2)
     expect(await cluster.settle(b.replicated({ timeoutMs: 1000 }))).toBe(0)
     const again = createSharedMap(cluster.gossip('a'), 'flags')
@@ -231,13 +239,13 @@ describe('a shared map', () => {
     expect(contentOf(again)).toEqual({ x: 1, y: 2 })
   })
 
-  it('hides and reports a value that fails validation, and still passes it on', () => {
-    cluster.join('writer').set('x', 'text')
-    const strict = cluster.join('strict', { schema: t.number })
+  it('hides and reports a value that fails validation, and still passes it on', async () => {
+    deployment.join('writer').set('x', 'text')
+    const strict = deployment.join('strict', { schema: t.number })
     cluster.advanceBy(1000)
-    cluster.retire('writer')
-    expect([contentOf(strict), contentOf(cluster.join('new'))]).toEqual([{}, { x: 'text' }])
-    expect(cluster.reported('value-refused')).toMatchObject([{ node: 'strict', key: 'x' }])
+    await deployment.leave('writer')
+    expect([contentOf(strict), contentOf(deployment.join('new'))]).toEqual([{}, { x: 'text' }])
+    expect(deployment.diagnosticsOf('value-refused')).toMatchObject([{ host: 'strict', key: 'x' }])
   })
 
   it('starts no timer before its node starts, so that the process can end', () => {
@@ -248,7 +256,7 @@ describe('a shared map', () => {
   })
 
   it('completes its streams, ignores writes and rejects what waits when the node stops', async () => {
-    const a = cluster.open('a', {}, { seeds: ['nobody'] })
+    const a = deployment.start('a', {}, { seeds: ['nobody'] })
     const complete = jest.fn()
     a.value$('x').subscribe({ complete })
     a.changes$.subscribe({ complete })
@@ -257,46 +265,50 @@ describe('a shared map', () => {
     a.set('x', 1)
     const rejection = { status: 'rejected', reason: expect.any(LifecycleError) as unknown }
     expect(await waiting).toEqual([rejection, rejection])
-    expect([complete.mock.calls.length, a.get('x'), cluster.reported('stopped').length]).toEqual([2, undefined, 1])
+    expect([complete.mock.calls.length, a.get('x'), deployment.diagnosticsOf('stopped').length]).toEqual([
+      2,
+      undefined,
+      1,
+    ])
   })
 })
 
 describe('the entries of a shared map', () => {
-  it('survive a deploy in which each old node leaves as soon as a new one is ready', () => {
-    const [a] = cluster.joinAll('old0', 'old1')
+  it('survive a deploy in which each old node leaves as soon as a new one is ready', async () => {
+    const [a] = deployment.joinAll('old0', 'old1')
     a.set('gone', 1)
     a.delete('gone')
     for (const i of [0, 1]) {
-      cluster.join(`new${i}`)
-      cluster.map(`old${i}`).set(`last write ${i}`, i)
-      cluster.retire(`old${i}`)
+      deployment.join(`new${i}`)
+      deployment.on(`old${i}`).set(`last write ${i}`, i)
+      await deployment.leave(`old${i}`)
     }
-    expect(contentOf(cluster.join('later'))).toEqual({ 'last write 0': 0, 'last write 1': 1 })
-    expect(cluster.diagnostics).toEqual([])
+    expect(contentOf(deployment.join('later'))).toEqual({ 'last write 0': 0, 'last write 1': 1 })
+    expect(deployment.diagnostics).toEqual([])
   })
 
   it('are handed over by a leaving node although its first messages are lost', () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     cluster.network.partition(['a'], ['b'])
     a.set('x', 1)
     cluster.leave('a')
     cluster.advanceBy(1000)
     cluster.network.heal()
-    cluster.until(() => !cluster.names.includes('a'))
+    deployment.untilSync(() => !cluster.names.includes('a'))
     expect(b.get('x')).toBe(1)
   })
 
   it('are complete on a node that becomes ready just after their writer has failed', () => {
-    const [a] = cluster.joinAll('a', 'b')
+    const [a] = deployment.joinAll('a', 'b')
     a.set('x', 1)
     cluster.advanceBy(1000)
     cluster.crash('a')
-    cluster.until(() => cluster.gossip('b').peers.get('a:7000')?.status === 'failed')
-    expect(cluster.join('c').get('x')).toBe(1)
+    deployment.untilSync(() => cluster.gossip('b').peers.get('a:7000')?.status === 'failed')
+    expect(deployment.join('c').get('x')).toBe(1)
   })
 
   it.each(['b', 'c', 'd'])('spread from %s if no other survivor has seen them [slow]', (witness) => {
-    const [a] = cluster.joinAll('a', 'b', 'c', 'd')
+    const [a] = deployment.joinAll('a', 'b', 'c', 'd')
     const others = ['b', 'c', 'd'].filter((name) => name !== witness)
     cluster.network.partition(['a', witness], others)
     a.set('x', 1)
@@ -304,11 +316,11 @@ describe('the entries of a shared map', () => {
     cluster.restart('a')
     cluster.advanceBy(300)
     cluster.network.heal()
-    cluster.until(() => others.every((name) => cluster.map(name).get('x') === 1))
+    deployment.untilSync(() => others.every((name) => deployment.on(name).get('x') === 1))
   })
 
-  it('are handed over by their only witness if it leaves just after their writer has restarted', () => {
-    const [a, , c] = cluster.joinAll('a', 'b', 'c')
+  it('are handed over by their only witness if it leaves just after their writer has restarted', async () => {
+    const [a, , c] = deployment.joinAll('a', 'b', 'c')
     cluster.network.partition(['a', 'b'], ['c'])
     a.set('x', 1)
     cluster.advanceBy(300)
@@ -317,14 +329,14 @@ describe('the entries of a shared map', () => {
       hasRestarted ||= kind === 'restarted'
     })
     cluster.restart('a')
-    cluster.until(() => hasRestarted)
+    deployment.untilSync(() => hasRestarted)
     cluster.network.heal()
-    cluster.retire('b')
+    await deployment.leave('b')
     expect(c.get('x')).toBe(1)
   })
 
   it('all survive a partition of hours in which one side lets many entries expire [slow]', () => {
-    const [a, b, worker] = cluster.joinAll('a', 'b', 'worker')
+    const [a, b, worker] = deployment.joinAll('a', 'b', 'worker')
     cluster.network.partition(['worker'])
     cluster.advanceBy(20_000)
     a.set('blocked', true)
@@ -338,35 +350,35 @@ describe('the entries of a shared map', () => {
   })
 
   it('reach a feed that began before the map was ready', async () => {
-    cluster.join('a').set('first', 1)
-    const maps = { flags: { from: cluster.open('b'), keys: 'all' as const } }
+    deployment.join('a').set('first', 1)
+    const maps = { flags: { from: deployment.start('b'), keys: 'all' as const } }
     const messages: unknown[] = []
     clusterFeed(cluster.gossip('b'), { maps }).subscribe((message) => messages.push(message.maps?.[0]?.set))
     await cluster.advanceByAsync(1000)
     expect(messages).toEqual([[], [['first', 1]]])
   })
 
-  it('are reported by a leaving node that no peer has answered', () => {
-    const [a] = cluster.joinAll('a', 'b')
+  it('are reported by a leaving node that no peer has answered', async () => {
+    const [a] = deployment.joinAll('a', 'b')
     cluster.network.partition(['a'])
     a.set('x', 1)
-    cluster.retire('a')
-    cluster.retire('b')
-    expect(cluster.reported('not-handed-over')).toMatchObject([{ node: 'a' }])
+    await deployment.leave('a')
+    await deployment.leave('b')
+    expect(deployment.diagnosticsOf('not-handed-over')).toMatchObject([{ host: 'a' }])
   })
 
   it('may have 1 MiB each, also if more of them share a bucket than one message takes [slow]', async () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     const keys = Array.from({ length: 20_000 }, (_, i) => `key-${i}`)
       .filter((key) => bucketOf(key) === 7)
       .slice(0, 9)
     for (const key of keys) a.set(key, 'x'.repeat(2 ** 20))
     await cluster.settle(a.replicated())
-    expect([b, cluster.join('c')].map((map) => map.entries().size)).toEqual([9, 9])
+    expect([b, deployment.join('c')].map((map) => map.entries().size)).toEqual([9, 9])
   })
 
   it('reach a replica by a comparison after a burst that is longer than the log of the writer [slow]', async () => {
-    const [a, b] = cluster.joinAll('a', 'b')
+    const [a, b] = deployment.joinAll('a', 'b')
     for (let i = 0; i <= 20_000; i++) a.set(`key-${i % 100}-${i < 100}`, i)
     await cluster.settle(a.replicated())
     expect([b.entries().size, b.get('key-0-true'), b.get('key-0-false')]).toEqual([200, 0, 20_000])
@@ -375,36 +387,36 @@ describe('the entries of a shared map', () => {
 
 describe('ready()', () => {
   it.each([1, 2, 3])('has the confirmed writes after a restart within 300 ms (seed %i)', async (seed) => {
-    cluster = new MapCluster({ seed })
-    const [, , c] = cluster.joinAll('a', 'b', 'c')
+    setUp({ seed })
+    const [, , c] = deployment.joinAll('a', 'b', 'c')
     c.set('checkout', 'off')
     await cluster.settle(c.replicated())
     cluster.crash('c')
     cluster.advanceBy(300)
-    expect(cluster.join('c').get('checkout')).toBe('off')
+    expect(deployment.join('c').get('checkout')).toBe('off')
   })
 
-  it('has the entries after a restart of the only seed, and so has a node that joins through it at once', () => {
+  it('has the entries after a restart of the only seed, and so has a node that joins through it at once', async () => {
     const options = { seeds: ['a'] }
-    const [, b] = ['a', 'b', 'c'].map((name) => cluster.join(name, {}, options))
+    const [, b] = ['a', 'b', 'c'].map((name) => deployment.join(name, {}, options))
     b!.set('x', 1)
-    cluster.retire('a')
+    await deployment.leave('a')
     cluster.advanceBy(6000)
-    cluster.open('a', {}, options)
-    expect([cluster.join('d', {}, options).get('x'), cluster.map('a').isReady]).toEqual([1, true])
+    deployment.start('a', {}, options)
+    expect([deployment.join('d', {}, options).get('x'), deployment.on('a').isReady]).toEqual([1, true])
   })
 
   it('takes a few round trips among 12 replicas whose writes keep the hashes apart [slow]', () => {
-    cluster = new MapCluster({ link: { latencyMs: 50 } })
-    const maps = Array.from({ length: 12 }, (_, i) => cluster.open(`pod-${i}`))
+    setUp({ link: { latencyMs: 50 } })
+    const maps = Array.from({ length: 12 }, (_, i) => deployment.start(`pod-${i}`))
     interval(20, cluster.scheduler).subscribe((i) => maps[i % 12]!.set(`key-${i}`, i))
     cluster.advanceBy(3000)
-    const late = cluster.open('late')
+    const late = deployment.start('late')
     expect(cluster.runUntil(() => late.isReady, 1800)).toBeDefined()
   })
 
   it('waits for a silent replica, which may be the only one with a confirmed write', async () => {
-    const [a] = cluster.joinAll('a', 'b', 'c')
+    const [a] = deployment.joinAll('a', 'b', 'c')
     cluster.network.partition(['c'], ['a', 'b'])
     a.set('x', 1)
     await cluster.settle(a.replicated({ peers: 1 }))
@@ -412,50 +424,50 @@ describe('ready()', () => {
     cluster.pause('b')
     cluster.network.heal()
     cluster.scheduler.schedule(() => cluster.resume('b'), 2000)
-    expect(cluster.join('d', {}, { seeds: ['c'] }).get('x')).toBe(1)
+    expect(deployment.join('d', {}, { seeds: ['c'] }).get('x')).toBe(1)
   })
 
   it.each([
     ['a pause', () => cluster.pause('b'), () => cluster.resume('b')],
     ['a partition', () => cluster.network.partition(['b']), () => cluster.network.heal()],
   ])('waits again after %s [slow]', async (_, begin, end) => {
-    const [a, b] = cluster.joinAll('a', 'b', 'c')
+    const [a, b] = deployment.joinAll('a', 'b', 'c')
     begin()
     cluster.advanceBy(60_000)
     a.set('x', 1)
     await cluster.settle(a.replicated())
     end()
-    cluster.until(() => cluster.gossip('b').peers.get('a:7000')?.status === 'alive')
+    deployment.untilSync(() => cluster.gossip('b').peers.get('a:7000')?.status === 'alive')
     expect(await cluster.settle(b.ready().then(() => b.get('x')))).toBe(1)
   })
 
   it.each([1, 2])('lets two first replicas meet beside members without the map (seed %i)', (seed) => {
     // Without rumors and with rare rounds, only their own requests can introduce them.
     const tuning = { rumorFanout: 0, roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
-    cluster = new MapCluster({ seed, link: { latencyMs: 40 }, options: { tuning } })
+    setUp({ seed, link: { latencyMs: 40 }, options: { tuning } })
     cluster.startMany(['old1', 'old2', 'old3'])
     cluster.runUntilSettled()
-    const maps = ['old1', 'old2'].map((old, i) => cluster.open(`new${i}`, {}, { seeds: [old] }))
+    const maps = ['old1', 'old2'].map((old, i) => deployment.start(`new${i}`, {}, { seeds: [old] }))
     const sizes = maps.map((map, i) => {
       const seen: number[] = []
       map.set(`of ${i}`, i)
       map.entries$.subscribe(({ size }) => seen.push(size))
       return seen
     })
-    cluster.until(() => maps.every(({ isReady }) => isReady))
+    deployment.untilSync(() => maps.every(({ isReady }) => isReady))
     expect(sizes.map(([first]) => first)).toContain(2)
   })
 
   it.each([0, 12_000])(
     'makes a node count for a write after %i ms, although gossip does not show it yet',
     async (ms) => {
-      cluster = new MapCluster({
+      setUp({
         options: { tuning: { rumorFanout: 0, roundIntervalMs: 60_000, heartbeatIntervalMs: 60_000 } },
       })
-      cluster.join('a')
-      const b = cluster.join('b')
+      deployment.join('a')
+      const b = deployment.join('b')
       cluster.advanceBy(130_000)
-      const c = cluster.join('c', {}, { seeds: ['a'] })
+      const c = deployment.join('c', {}, { seeds: ['a'] })
       cluster.advanceBy(ms)
       b.set('x', 1)
       expect([await cluster.settle(b.replicated()), c.get('x')]).toEqual([2, 1])
@@ -468,7 +480,7 @@ describe('ready()', () => {
 
 describe('replicated()', () => {
   it('resolves with the number of peers that have the map, once all of them hold the writes', async () => {
-    const [a, b, c] = cluster.joinAll('a', 'b', 'c')
+    const [a, b, c] = deployment.joinAll('a', 'b', 'c')
     cluster.start('without-map')
     a.set('x', 1)
     expect(await cluster.settle(a.replicated())).toBe(2)
@@ -479,28 +491,28 @@ describe('replicated()', () => {
     ['its writer', { peers: 1 }, ['a']],
     ['all nodes but the slowest', {}, ['a', 'b']],
   ])('lets a write survive the crash of %s', async (_, options, crashing) => {
-    const [a, , c] = cluster.joinAll('a', 'b', 'c')
+    const [a, , c] = deployment.joinAll('a', 'b', 'c')
     cluster.network.setLinks({ latencyMs: 50 })
     for (const name of ['a', 'b']) cluster.network.setLink(name, 'c', { loss: 1 })
     a.set('x', 1)
     cluster.scheduler.schedule(() => cluster.network.heal(), 1000)
     await cluster.settle(a.replicated(options))
-    const replicas = ['b', 'c'].filter((name) => cluster.map(name).get('x') === 1)
+    const replicas = ['b', 'c'].filter((name) => deployment.on(name).get('x') === 1)
     expect(replicas.filter((name) => !crashing.includes(name))).toHaveLength(1)
     for (const name of crashing) cluster.crash(name)
-    cluster.until(() => c.get('x') === 1)
-    expect(cluster.join('later').get('x')).toBe(1)
+    deployment.untilSync(() => c.get('x') === 1)
+    expect(deployment.join('later').get('x')).toBe(1)
   })
 
   it('does not count a peer that drains', async () => {
-    const [a] = cluster.joinAll('a', 'b', 'c')
+    const [a] = deployment.joinAll('a', 'b', 'c')
     await cluster.settle(cluster.gossip('c').drain())
     a.set('x', 1)
     expect(await cluster.settle(a.replicated())).toBe(1)
   })
 
   it('does not count a peer that has confirmed and then leaves', async () => {
-    const [a] = cluster.joinAll('a', 'b', 'c')
+    const [a] = deployment.joinAll('a', 'b', 'c')
     cluster.pause('c')
     a.set('x', 1)
     const outcome = a.replicated({ peers: 1, timeoutMs: 3000 }).catch((cause: unknown) => cause)
@@ -510,7 +522,7 @@ describe('replicated()', () => {
   })
 
   it('rejects after the timeout if too few peers confirm, and says how many did', async () => {
-    const [a] = cluster.joinAll('a', 'b', 'c')
+    const [a] = deployment.joinAll('a', 'b', 'c')
     await cluster.settle(a.replicated())
     cluster.pause('c')
     a.set('x', 1)
@@ -523,25 +535,25 @@ describe('replicated()', () => {
   })
 
   it('resolves with 0 on a node that is alone, and refuses invalid options', async () => {
-    const a = cluster.join('a')
+    const a = deployment.join('a')
     expect(await a.replicated()).toBe(0)
     await expect(a.replicated({ peers: -1 })).rejects.toThrow(ValueError)
     await expect(a.replicated({ timeoutMs: NaN })).rejects.toThrow(ValueError)
   })
 
   it('does not take the confirmation of a restarted peer for the writes that its predecessor got', async () => {
-    const [a] = cluster.joinAll('a', 'b')
+    const [a] = deployment.joinAll('a', 'b')
     a.set('x', 1)
     await cluster.settle(a.replicated())
     cluster.crash('b')
-    const b = cluster.open('b', {}, { seeds: ['b'] }) // it introduces itself only after 3 s
+    const b = deployment.start('b', {}, { seeds: ['b'] }) // it introduces itself only after 3 s
     a.set('y', 2)
     await cluster.settle(a.replicated({ peers: 1 }))
     expect(contentOf(b)).toEqual({ x: 1, y: 2 })
   })
 
   it('sends nothing beyond the write itself', async () => {
-    const [a] = cluster.joinAll('a', 'b', 'c')
+    const [a] = deployment.joinAll('a', 'b', 'c')
     a.set('x', 1)
     cluster.advanceBy(100)
     const { sent } = cluster.gossip('a').traffic

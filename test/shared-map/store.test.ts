@@ -5,21 +5,24 @@ import { rowTypeOf } from '../../src/shared-map/bucket-rows.js'
 import { bucketOf } from '../../src/shared-map/entry-table.js'
 import { rowFormat } from '../../src/shared-map/format.js'
 import { createSharedMap } from '../../src/shared-map/index.js'
-import { memoryStore } from '../../src/testing/index.js'
+import { memoryStore, type SimulatedCluster } from '../../src/testing/index.js'
 import { goldenExamples } from '../formats/golden.js'
 import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
-import { contentOf, MapCluster } from './support.js'
+import { contentOf, MapDeployment } from './support.js'
 
 const type = rowTypeOf('flags')
-let cluster: MapCluster
+let deployment: MapDeployment
+let cluster: SimulatedCluster
 let database: SimulatedDatabase
 
 beforeEach(() => {
-  cluster = new MapCluster({ link: { latencyMs: 5 } })
+  deployment = new MapDeployment({ link: { latencyMs: 5 } })
+  cluster = deployment.cluster
   database = new SimulatedDatabase(cluster.scheduler)
 })
 
-const open = (host: string, of = database) => cluster.open(host, { store: of.storeFor(host, () => cluster.time(host)) })
+const open = (host: string, of = database) =>
+  deployment.start(host, { store: of.storeFor(host, () => cluster.time(host)) })
 
 const join = (host: string, of = database) => {
   const map = open(host, of)
@@ -52,7 +55,7 @@ describe('a shared map with a store', () => {
     await cluster.settle(a.replicated())
     expect(survivors()).toEqual({ '\0': '\ud800', expires: 1 })
     cluster.time('next').step(60_000)
-    expect(cluster.map('next').get('expires')).toBeUndefined()
+    expect(deployment.on('next').get('expires')).toBeUndefined()
   })
 
   it('excludes a file, and refuses an object that is no store', () => {
@@ -142,19 +145,19 @@ describe('a shared map with a store', () => {
     const maps = [open('b'), open('c')]
     cluster.advanceBy(10_000)
     expect([...maps.map(({ isReady }) => isReady), cluster.gossip('b').status]).toEqual([false, false, 'starting'])
-    expect(cluster.reported('store-failed')).toHaveLength(2)
+    expect(deployment.diagnosticsOf('store-failed')).toHaveLength(2)
     database.fateOf = ({ host }) => (host === 'c' ? 'refused' : undefined)
     await cluster.settle(Promise.all(maps.map((map) => map.ready())))
     expect(maps.map(contentOf)).toEqual([{ x: 1 }, { x: 1 }])
   })
 
-  it('has saved the entries of a process without a store when that has left', () => {
-    const old = cluster.join('old')
+  it('has saved the entries of a process without a store when that has left', async () => {
+    const old = deployment.join('old')
     old.set('early', 1)
     join('new')
     old.set('late', 2)
-    cluster.retire('old')
-    expect([survivors(), cluster.diagnostics]).toEqual([{ early: 1, late: 2 }, []])
+    await deployment.leave('old')
+    expect([survivors(), deployment.diagnostics]).toEqual([{ early: 1, late: 2 }, []])
   })
 
   it('reports unsaved writes when the last replica closes during an outage', async () => {
@@ -163,7 +166,7 @@ describe('a shared map with a store', () => {
     a.set('x', 1)
     await cluster.settle(a.close())
     await cluster.settle(b.close())
-    expect(cluster.reported('not-handed-over')).toMatchObject([{ node: 'b' }])
+    expect(deployment.diagnosticsOf('not-handed-over')).toMatchObject([{ host: 'b' }])
   })
 
   it('saves without a call of replicated(), restores a row that has gone back, and is otherwise idle', () => {
@@ -208,9 +211,11 @@ describe('the identity of the store of a map', () => {
 
   it('refuses a cluster of another name', async () => {
     const store = memoryStore()
-    cluster.join('a', { store })
-    const staging = new MapCluster({ options: { cluster: 'staging' } })
-    await expect(staging.settle(staging.open('a', { store }).ready())).rejects.toThrow(/belongs to the cluster/)
+    deployment.join('a', { store })
+    const staging = new MapDeployment({ options: { cluster: 'staging' } })
+    await expect(staging.cluster.settle(staging.start('a', { store }).ready())).rejects.toThrow(
+      /belongs to the cluster/,
+    )
   })
 
   it('refuses a joining process with another store, and keeps its node unready', async () => {
@@ -250,14 +255,14 @@ describe('the identity of the store of a map', () => {
 
   it('reports processes with different stores that meet later, and keeps their entries apart', async () => {
     const a = join('a')
-    const b = cluster.join('b', { store: memoryStore() }, { seeds: [] })
+    const b = deployment.join('b', { store: memoryStore() }, { seeds: [] })
     cluster.start('bridge', { seeds: ['a', 'b'] })
-    cluster.runUntil(() => cluster.reported('store-mismatch').length === 2, 120_000)
+    cluster.runUntil(() => deployment.diagnosticsOf('store-mismatch').length === 2, 120_000)
     a.set('x', 'a')
     b.set('x', 'b')
     expect(await cluster.settle(Promise.all([a.replicated(), b.replicated()]))).toEqual([0, 0])
     cluster.advanceBy(2000)
-    expect([a.get('x'), b.get('x'), cluster.reported('store-mismatch').length]).toEqual(['a', 'b', 2])
+    expect([a.get('x'), b.get('x'), deployment.diagnosticsOf('store-mismatch').length]).toEqual(['a', 'b', 2])
   })
 })
 
@@ -279,6 +284,6 @@ describe('the format of the rows of a map', () => {
     a.set('beta', false)
     cluster.advanceBy(8000)
     expect([a.isReady, rowOf('beta')?.meta]).toEqual([false, '{"format":2}'])
-    expect(cluster.reported('unknown-format')).toHaveLength(1)
+    expect(deployment.diagnosticsOf('unknown-format')).toHaveLength(1)
   })
 })

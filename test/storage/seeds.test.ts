@@ -13,7 +13,7 @@ test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
     const shop = new SeededCluster()
     const fates = [fate]
     shop.database.fateOf = ({ method, type }) => (method === 'save' && type === seedsType ? fates.pop() : undefined)
-    await shop.startAll(['a', 'b', 'c'], 4000)
+    await shop.joinAll(['a', 'b', 'c'], 4000)
     await shop.expectOneCluster()
     expect(shop.founders).toHaveLength(1)
   },
@@ -23,16 +23,16 @@ test('a node bootstraps at once on an empty store, after a crash at its own addr
   const shop = new SeededCluster()
   await shop.cluster.settle(shop.start('a').namespace('test').membersKnown$, 100)
   shop.cluster.crash('a')
-  await shop.startAll(['a'], 100)
+  await shop.joinAll(['a'], 100)
   await shop.form(['b', 'c'])
   await shop.leaveAll(['a', 'b', 'c'])
-  await shop.startAll(['d'], 100)
+  await shop.joinAll(['d'], 100)
   expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
 })
 
 test('the last listed member lists a live peer when it leaves', async () => {
   const shop = await new SeededCluster().form(['a'])
-  await shop.startAll(['b'])
+  await shop.joinAll(['b'])
   await shop.cluster.advanceByAsync(100)
   expect(shop.listedHosts).toEqual(['a'])
   await shop.leaveAll(['a'])
@@ -147,7 +147,7 @@ describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) =>
       else if (fault.endsWith('machines')) for (const host of listed) shop.cluster.switchOff(`machine-${host}`)
       else for (const host of listed) shop.cluster.crash(host)
       shop.database.fateOf = () => undefined
-      await shop.startAll(fault === 'restart' ? listed : hostsOf('b', 3), 14_000)
+      await shop.joinAll(fault === 'restart' ? listed : hostsOf('b', 3), 14_000)
       await shop.expectOneCluster(30_000)
       expect(shop.founders).toHaveLength(1)
     },
@@ -159,7 +159,7 @@ describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) =>
       const shop = await setUp()
       for (const host of shop.cluster.names) shop.cluster.switchOff(`machine-${host}`)
       for (const host of hostsOf('a', 4)) shop.cluster.switchOn(`machine-${host}`)
-      await shop.startAll(hostsOf(prefix, 4), 20_000)
+      await shop.joinAll(hostsOf(prefix, 4), 20_000)
       await shop.expectOneCluster()
       expect(shop.founders).toHaveLength(2)
     },
@@ -169,7 +169,7 @@ describe.each([1, 2, 3])('eight nodes with the random seed %i [slow]', (seed) =>
     const shop = await setUp()
     shop.cluster.network.partition(shop.cluster.names)
     shop.database.fateOf = ({ host }) => (host.startsWith('a') ? 'refused' : undefined)
-    await shop.startAll(hostsOf('b', 6), 20_000)
+    await shop.joinAll(hostsOf('b', 6), 20_000)
     await shop.cluster.advanceByAsync(10_000)
     shop.cluster.network.heal()
     await shop.cluster.advanceByAsync(10_000)

@@ -14,7 +14,12 @@ export interface DeploymentOptions extends SimulatedClusterOptions {
   readonly createsAppFirst?: boolean
   /** Selects the kinds that `diagnostics` records. Default: all. */
   readonly diagnosticKinds?: RegExp
+  /** How often `until` and `leave` check their condition. Default: 10. */
+  readonly stepMs?: number
 }
+
+/** A diagnostic, with the host that has reported it. */
+type HostDiagnostic = Diagnostic & { readonly host: string }
 
 /**
  * Simulated processes that each run a node and an application. Faults of the network and of the clocks are on `cluster`.
@@ -28,7 +33,7 @@ export interface DeploymentOptions extends SimulatedClusterOptions {
 export class SimulatedDeployment<App, Config = never> {
   readonly cluster: SimulatedCluster
   /** The diagnostics of all processes, in the order of their reports. */
-  readonly diagnostics: Diagnostic[] = []
+  readonly diagnostics: HostDiagnostic[] = []
   readonly #createApp: (context: ProcessContext<Config>) => App
   readonly #options: DeploymentOptions
   readonly #apps = new Map<string, App>()
@@ -76,7 +81,7 @@ export class SimulatedDeployment<App, Config = never> {
     const gossip = this.cluster.gossip(host)
     gossip.diagnostics$.subscribe((diagnostic) => {
       const isSelected = this.#options.diagnosticKinds?.test(diagnostic.kind) ?? true
-      if (isSelected && !this.#crashed.has(gossip)) this.diagnostics.push(diagnostic)
+      if (isSelected && !this.#crashed.has(gossip)) this.diagnostics.push({ ...diagnostic, host })
     })
     const app = this.#createApp({ host, gossip, config })
     this.#apps.set(host, app)
@@ -122,13 +127,17 @@ export class SimulatedDeployment<App, Config = never> {
   }
 
   /** Advances the time until the condition holds. Rejects after 30 s of virtual time. */
-  async until(condition: () => boolean, stepMs = 10): Promise<void> {
+  async until(condition: () => boolean, stepMs = this.#options.stepMs ?? 10): Promise<void> {
     const elapsedMs = await this.cluster.runUntilAsync(condition, 30_000, stepMs)
     if (elapsedMs === undefined) throw new Error(`this condition is still false after 30 s: ${String(condition)}`)
   }
 
+  diagnosticsOf(kind: Diagnostic['kind']): HostDiagnostic[] {
+    return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind)
+  }
+
   /** The messages of the recorded diagnostics of one kind. */
   messagesOf(kind: Diagnostic['kind']): string[] {
-    return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind).map(({ message }) => message)
+    return this.diagnosticsOf(kind).map(({ message }) => message)
   }
 }
