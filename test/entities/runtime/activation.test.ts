@@ -151,6 +151,54 @@ describe('timers', () => {
   })
 })
 
+describe('in a record that another release has written,', () => {
+  test('an unknown timer keeps its time while the known ones change, and ends with the entity', () => {
+    const { runtime } = withTimers({ a: 10 }, 0)
+    runtime.edit({ timers: { a: 10, unknown: 30 } })
+    runtime.run({ state: { b: 20 } })
+    expect(runtime.recordOf().timers).toEqual({ b: 20, unknown: 30 })
+    runtime.run({ delete: true })
+    expect(runtime.recordOf().timers).toEqual({})
+  })
+
+  test('an unknown timer that is due is reported, stays due, and blocks nothing', () => {
+    const { runtime, fired } = withTimers({ a: 10 }, 10)
+    runtime.edit({ timers: { a: 10, unknown: 5 } })
+    expect([runtime.run(), fired, runtime.recordOf().timers]).toEqual(['ok', ['a'], { unknown: 5 }])
+    expect(runtime.reports).toEqual([expect.stringContaining('no such timer')])
+  })
+
+  test('a turn without a change of the state adds missing timers, and corrects the others', () => {
+    const { runtime } = withTimers({ a: 10, b: 20 }, 0)
+    runtime.edit({ timers: { a: 99 } })
+    runtime.run()
+    expect(runtime.recordOf().timers).toEqual({ a: 10, b: 20 })
+  })
+
+  test('the timers follow the migrated state', () => {
+    const runtime = new TestRuntime({ migrate: (seconds) => Number(seconds) * 1000, timers: { apply: Number } })
+    runtime.edit({ state: '2' })
+    expect(runtime.activate().record.timers).toEqual({ apply: 2000 })
+  })
+
+  test('a state that cannot be migrated keeps its timers', () => {
+    const migrate = (): never => {
+      throw new Error('too new')
+    }
+    const runtime = new TestRuntime({ migrate, timers: { apply: Number } })
+    runtime.edit({ state: '2', timers: { apply: 10 } })
+    expect([runtime.run(), runtime.recordOf().timers]).toEqual(['MIGRATION_FAILED', { apply: 10 }])
+  })
+
+  test('a timer whose time cannot be computed is reported, and backs off from its first failure', () => {
+    const { runtime } = withTimers({}, 10)
+    runtime.edit({ state: '{"a":"soon"}' })
+    expect([runtime.run(), runtime.reports]).toEqual(['ok', [expect.stringContaining('must return a Date')]])
+    runtime.advanceBy(5000)
+    expect(dueMsAfterTurn(runtime)).toBe(10_010)
+  })
+})
+
 describe('a timer that was due before its owner changed', () => {
   const processes = ['p2 a', 'p3 b', 'p4 c']
   const inherited = (attemptCount: number, runA?: () => Outcome<Times>) => {
