@@ -3,6 +3,7 @@ import { injectCluster } from '../src/integrations/angular/index.js'
 import type { Span } from '../src/integrations/inspector/message.js'
 import { Charts } from './charts.js'
 import { CommandTable } from './commands.js'
+import { DeadLetterTable } from './dead-letters.js'
 import { EntityLookUp } from './entity.js'
 import { Events } from './events.js'
 import { formatSecond } from './format.js'
@@ -46,6 +47,7 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
   imports: [
     Charts,
     CommandTable,
+    DeadLetterTable,
     EntityLookUp,
     EntityShards,
     Events,
@@ -123,6 +125,7 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
               <entity-look-up class="panel" />
               <command-table class="panel" />
             </div>
+            <dead-letters class="panel wide" />
           }
           <div class="wide pair">
             <entity-shards class="panel" />

@@ -1,6 +1,7 @@
 import { Component, computed, inject, signal } from '@angular/core'
 import { type Finding, findingsOf } from '../src/entities/inspection/findings.js'
 import type { EntityReport } from '../src/entities/inspection/entity-status.js'
+import { fetchJson } from './fetch-json.js'
 import { formatSecond } from './format.js'
 import { History } from './history.js'
 
@@ -68,15 +69,12 @@ export class EntityLookUp {
     this.#request = new AbortController()
     const { signal } = this.#request
     this.result.set(note('Asking the members…'))
-    const result = await this.#ask(type, id, signal).catch(() => note('The inspector has not answered.'))
+    const result = await this.#ask(type, id, signal)
     if (!signal.aborted) this.result.set(result)
   }
 
   async #ask(type: string, id: string, signal: AbortSignal): Promise<Result> {
-    // `fetch` refuses a relative address if that of the page contains a login.
-    const url = new URL(`entity?${new URLSearchParams({ type, id }).toString()}`, location.origin + location.pathname)
-    const response = await fetch(url, { signal })
-    const body = (await response.json()) as EntityReport | { readonly error: string }
+    const body = await fetchJson<EntityReport>('entity', { type, id }, signal)
     if ('error' in body) return note(body.error)
     const state = body.replica?.contents?.state ?? undefined
     return {

@@ -97,8 +97,8 @@ export const diagnosticKinds = table({
   'write-pressure': { severity: 'warning', redacted: false },
   'limit-exceeded': {
     severity: 'warning',
-    // Without a peer, the message quotes the key that this node could not write.
-    redacted: ({ peer }) => (peer === undefined ? 'this node is too full to publish a key of the library' : undefined),
+    // Without a peer, the message quotes the key that this node could not write, or the id of an entity.
+    redacted: ({ peer }) => (peer === undefined ? 'this node, or one of its entities, has reached a limit' : undefined),
   },
 
   // Messages

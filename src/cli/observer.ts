@@ -4,7 +4,8 @@ import { openChannels } from '../api/channels.js'
 import { internalsOf } from '../api/internals.js'
 import { NodeFigures, figuresService } from '../api/traffic.js'
 import { type Address, parseAddress } from '../core/lib/address.js'
-import { filterMap } from '../core/lib/operators.js'
+import { type Emit, filterMap, handle } from '../core/lib/operators.js'
+import { deadLetterService, type DeadLetterSummary, SummaryPage } from '../entities/inspection/dead-letter-summary.js'
 import { EntityReport, lookUpService } from '../entities/inspection/entity-status.js'
 import { decodeRegistration, entitiesFormat, registrationPrefix, mayHold } from '../entities/cluster/registration.js'
 import {
@@ -28,7 +29,7 @@ import { readerService } from '../shared-map/readers.js'
 const { maxNameBytes: _, ...largestSizes } = wireLimits
 const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
-/** How many members `map$` and `entity$` try, one after the other. */
+/** How many members a query tries, one after the other. */
 const maxReplicas = 3
 /** How long a member may take for its next answer. */
 const silenceMs = 10_000
@@ -156,15 +157,36 @@ export class Observer {
     return undefined
   }
 
-  /** Emits the look-up of an entity, or completes without it. The source may use the type without holding it, so it is always asked. */
+  /** Emits the look-up of an entity, or completes without it. */
   entity$(type: string, id: string): Observable<EntityReport> {
-    const source = this.gossip.peers.get(this.sourceName) ?? []
-    const others = this.entityHosts.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
-    return from([source, others].flat().slice(0, maxReplicas)).pipe(
+    return from(this.#membersToAskAbout(type)).pipe(
       concatMap((member) => this.#answers$(lookUpService(type), member, Buffer.from(id))),
       filter(EntityReport.is),
       take(1),
     )
+  }
+
+  /** Emits the dead letters of a type, or completes without them if no member sends them all. Errors if a member cannot read them. */
+  deadLetters$(type: string): Observable<readonly DeadLetterSummary[]> {
+    const readFrom$ = (member: Peer): Observable<readonly DeadLetterSummary[]> => {
+      const letters: DeadLetterSummary[] = []
+      return this.#answers$(deadLetterService(type), member).pipe(
+        takeWhile(SummaryPage.is),
+        handle((page, emit: Emit<readonly DeadLetterSummary[]>) => {
+          if ('error' in page) throw new Error(`${member.name}: ${page.error}`)
+          letters.push(...page.letters)
+          if (!page.hasMore) emit(letters)
+        }),
+      )
+    }
+    return from(this.#membersToAskAbout(type)).pipe(concatMap(readFrom$), take(1))
+  }
+
+  /** The source may use the entity type without holding it, so it is always asked. */
+  #membersToAskAbout(type: string): Peer[] {
+    const source = this.gossip.peers.get(this.sourceName) ?? []
+    const others = this.entityHosts.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
+    return [source, others].flat().slice(0, maxReplicas)
   }
 
   #registrationsOf(mapName: string): { readonly replica: Peer; readonly registration: Json }[] {

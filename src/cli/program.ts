@@ -4,7 +4,7 @@ import { generateKey } from '../network/security/keyring.js'
 import { type AddCommand, type CliEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
-import { entity } from './commands/entity.js'
+import { deadLetters, entity } from './commands/entity.js'
 import { get, owner, sharedMap, why } from './commands/inspect.js'
 import { members, watch } from './commands/members.js'
 import { simulate } from './commands/simulate.js'
@@ -21,7 +21,7 @@ const key: AddCommand = (program, { stdout }) =>
     .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
     .action(() => void stdout.write(`${generateKey()}\n`))
 
-const readingCommands = [members, watch, get, sharedMap, owner, entity, why, top]
+const readingCommands = [members, watch, get, sharedMap, owner, entity, deadLetters, why, top]
 const commandGroups = {
   'Look into a running cluster, from any machine that reaches a node:': readingCommands,
   'Change a cluster:': [set, remove, leave, agent],

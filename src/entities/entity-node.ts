@@ -23,6 +23,7 @@ import { Dispatcher } from './client/dispatcher.js'
 import { Reader } from './client/reader.js'
 import type { EntitiesContext } from './context.js'
 import type { Backend } from './backend.js'
+import { serveDeadLetters$ } from './inspection/dead-letter-listing.js'
 import { LookUp } from './inspection/look-up.js'
 import { registryOf } from './inspection/registry.js'
 import { Placement } from './cluster/placement.js'
@@ -125,10 +126,12 @@ export class EntityNode {
     const { gossip, context } = this
     const { placement } = context
     const lookUp = new LookUp(gossip, this.type, { backend: this.#backend, dispatcher: this.dispatcher }, context)
-    const lookUps$ = context.isLossy ? EMPTY : lookUp.serve$()
+    const inspection$ = context.isLossy
+      ? EMPTY
+      : merge(lookUp.serve$(), serveDeadLetters$(gossip, this.type, this.deadLetters))
     const serve$ = this.#keys.membersKnown$.pipe(
       switchMap(() => this.#storeId$()),
-      switchMap((storeId) => merge(placement.follow$(storeId), this.#backend.work$(), lookUps$)),
+      switchMap((storeId) => merge(placement.follow$(storeId), this.#backend.work$(), inspection$)),
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
@@ -176,7 +179,7 @@ export class EntityNode {
   }
 
   #registerEffects(): void {
-    const { relay, clock, effectCounter } = this.context
+    const { relay, clock, effectCounter, handlerConcurrency } = this.context
     const { effects, effectCounters } = registryOf(this.gossip)
     const ageOf = (dueMs: number): number => Math.max(0, clock().wallMs - dueMs)
     const oldestAges = () => {
@@ -184,7 +187,7 @@ export class EntityNode {
       return { eventMs: ageOf(Math.min(eventMs, relay.oldestDueMs)), timerMs: ageOf(timerMs) }
     }
     effectCounters.set(this.type, effectCounter)
-    effects.set(this.type, { deadLetters: this.deadLetters, oldestAges })
+    effects.set(this.type, { handlerConcurrency, deadLetters: this.deadLetters, oldestAges })
     this.#subscriptions.add(() => effects.delete(this.type))
   }
 

@@ -24,3 +24,4 @@ export type {
 } from './types.js'
 export type { DeadLetter, DeadLetters } from './dead-letter-types.js'
 export type { RetryOptions } from '../lib/retry.js'
+export type { EntityTracing } from './tracing.js'

@@ -8,6 +8,7 @@ import {
   aString,
   checkOptions,
   checkValue,
+  hasMethod,
   maxTimerMs,
   numberIn,
   type Rule,
@@ -45,6 +46,7 @@ export interface Settings {
   readonly quorumTimeoutMs: number
   readonly waitForBackup: boolean
   readonly showStates: boolean
+  readonly tracing: AnyOptions['tracing']
   /** Whether the entities prefer availability to consistency: see `createLossyEntities`. */
   readonly isLossy: boolean
   /** The hooks of lossy entities. The states are JSON. */
@@ -79,6 +81,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     idleMs: numberIn(1),
     timeoutMs: aTimeout,
     showStates: aFlag,
+    tracing: where('the result of entityTracing()', (value) => hasMethod(value, 'handler$')),
     delaysReady: aFlag,
   })
   checkValue('option "store"', options.store, aBackend)
@@ -107,6 +110,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     quorumTimeoutMs,
     waitForBackup,
     showStates: options.showStates ?? false,
+    tracing: options.tracing,
     isLossy: false,
   }
 }

@@ -6,6 +6,7 @@ import type { Store } from '../storage/store.js'
 import type { ReplicatedMemory } from './replicated-memory.js'
 import type { RetryOptions } from '../lib/retry.js'
 import type { DeadLetters } from './dead-letter-types.js'
+import type { EntityTracing } from './tracing.js'
 
 /** A side effect that a command requests, as JSON. It is committed to the entity's outbox. `kind` selects its handler. */
 export interface EntityEvent {
@@ -193,6 +194,8 @@ export interface BaseEntitiesOptions<S, C = Commands<S>, V = NoSchema> {
   readonly timeoutMs?: number | undefined
   /** Whether the command line and the dashboards of all nodes may show the state of an entity. By default they show only its size. */
   readonly showStates?: boolean | undefined
+  /** Pass `entityTracing()` of `grapevine-rx/opentelemetry` to get spans for commands and handlers. By default there are none. */
+  readonly tracing?: EntityTracing | undefined
   /**
    * Whether the node becomes ready only after these entities are ready. It applies to entities that are created before `start`, or while
    * the node still waits for other work. Default `true`.

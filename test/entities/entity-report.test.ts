@@ -30,6 +30,15 @@ test.each<[string, Partial<EntityReport>]>([
     { replica: { ...replica, isServing: false }, missing: ['c'] },
   ],
   ['Backup: b, which does not answer', { unresponsive: ['b'] }],
+  [
+    'Timers: finish is quarantined',
+    {
+      replica: {
+        ...replica,
+        contents: { ...contents, timers: [{ name: 'finish', dueInMs: -5000, isQuarantined: true }] },
+      },
+    },
+  ],
   ['Backup: none', { replica: { ...replica, durableStorage: { kind: 'backup', name: null } } }],
   ['No answer: c, d, e, f, g;', { unresponsive: ['c', 'd', 'e', 'f', 'g'] }],
   ['No answer: c, d, e, f, g and 1 more;', { unresponsive: ['c', 'd', 'e', 'f', 'g', 'h'] }],
@@ -48,8 +57,8 @@ test.each([
       durableStorage: { kind: 'store', loadMs: ageMs },
       contents: {
         ...contents,
-        timers: [{ name: 'finish', dueInMs: -ageMs }],
-        events: { count: 1, oldest: { kind: 'news', ageMs } },
+        timers: [{ name: 'finish', dueInMs: -ageMs, isQuarantined: false }],
+        events: { count: 1, oldest: { kind: 'news', ageMs, failures: 0 } },
       },
     },
   })

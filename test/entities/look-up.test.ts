@@ -59,6 +59,15 @@ describe.each(backends)('the look-up of an entity $backend', ({ optionsOf }) => 
     expect(JSON.stringify(await reportOf(games, 'a', '17'))).not.toContain('secret')
   })
 
+  it('shows the failed attempts of an event, without the error', async () => {
+    const news = () => Promise.reject(new Error('secret'))
+    const games = new Games({ ...optionsOf(), onEvent: { news }, retry: { firstDelayMs: 60_000 } }, ['a'])
+    await games.settle(games.latest.dispatch('17', 'announce', ['hello']))
+    await games.cluster.advanceByAsync(1000)
+    expect((await findingsOn(games, 'a', '17')).Events).toMatch(/^! 1; the oldest, news, .*; attempt 1 has failed$/)
+    expect(JSON.stringify(await reportOf(games, 'a', '17'))).not.toContain('secret')
+  })
+
   it('shows the commands that wait on another process for an owner that hangs [slow]', async () => {
     const games = new Games(optionsOf())
     await games.settle(games.latest.dispatch('17', 'note', 'first'))

@@ -19,6 +19,7 @@ export interface CommandRequest {
   readonly input: unknown
   readonly options: DispatchOptions | undefined
   readonly origin: Origin
+  readonly traceparent?: string | undefined
 }
 
 const maxKeyBytes = 255
@@ -34,7 +35,7 @@ const optionRules = {
 
 /** Returns the encoded `Call` for the owner. Throws an `EntityError` if an argument is invalid. */
 export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settings, 'commands'>): string => {
-  const { id, name, input, options } = request
+  const { id, name, input, options, traceparent } = request
   checkId(id, 'a command')
   const command = commands.get(name)
   if (command === undefined) {
@@ -47,7 +48,7 @@ export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settin
     const key = options?.idempotencyKey
     const idempotency = key === undefined ? undefined : { key, fingerprint: fingerprintOf(request, encoded) }
     const mayExceedEventLimit = request.origin === 'handler' || isInCrowdedHandler()
-    return encodeCall({ id, name, mayExceedEventLimit, idempotency, input: encoded })
+    return encodeCall({ id, name, mayExceedEventLimit, idempotency, traceparent, input: encoded })
   } catch (thrown) {
     throw commandError(invalidInput(thrown), request)
   }

@@ -25,6 +25,7 @@ import type {
   LetterPage,
   LetterWrite,
   StoredLetter,
+  VersionedLetter,
 } from '../runtime/outbox/dead-letter-storage.js'
 import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
 import { errorOf } from '../runtime/commands.js'
@@ -51,8 +52,8 @@ export class DeadLetterQueue implements DeadLetters {
   /** Emits when the dead letter is committed and reported. It retries until then. */
   add$(id: string, waiting: WaitingEvent, { reason, attempts, thrown }: Abandonment): Observable<unknown> {
     const { scheduler, random, clock } = this.context
-    const { key, kind, json, isTimerNotice, originalSequence = waiting.sequence } = waiting
-    const event = { key, kind, json, isTimerNotice, originalSequence }
+    const { key, kind, json, isTimerNotice, traceparent, originalSequence = waiting.sequence } = waiting
+    const event = { key, kind, json, isTimerNotice, traceparent, originalSequence }
     const letter = { id, event, reason, attempts, error: storedErrorOf(thrown), atMs: Math.floor(clock().wallMs) }
     return defer(() => this.storage.load$(key)).pipe(
       switchMap(({ version }) => this.storage.save$(this.#writeOf(key, version, letter))),
@@ -70,6 +71,11 @@ export class DeadLetterQueue implements DeadLetters {
       yield* page.letters.map(deadLetterOf)
       cursor = page.nextCursor
     }
+  }
+
+  async find(key: string): Promise<DeadLetter | undefined> {
+    const { letter } = await this.#load(key)
+    return letter && deadLetterOf(letter)
   }
 
   async retry(key: string): Promise<boolean> {
@@ -97,9 +103,13 @@ export class DeadLetterQueue implements DeadLetters {
     return found !== undefined && this.#save(this.#writeOf(key, found.version, undefined))
   }
 
+  async #load(key: string): Promise<VersionedLetter> {
+    const isValid = typeof key === 'string' && validKey.test(key)
+    return isValid ? this.#resultOf(this.storage.load$(key)) : { version: 0, letter: undefined }
+  }
+
   async #findUnleased(key: string): Promise<{ readonly version: number; readonly letter: StoredLetter } | undefined> {
-    if (typeof key !== 'string' || !validKey.test(key)) return undefined
-    const { version, letter } = await this.#resultOf(this.storage.load$(key))
+    const { version, letter } = await this.#load(key)
     const isLeased = (letter?.leasedUntilMs ?? 0) > this.context.clock().wallMs
     return letter === undefined || isLeased ? undefined : { version, letter }
   }

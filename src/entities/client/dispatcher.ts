@@ -63,23 +63,10 @@ export class Dispatcher {
     options?: DispatchOptions,
     origin: Origin = 'application',
   ): Promise<unknown> {
-    const { scheduler } = this.context
-    return new Promise((resolve, reject) => {
-      const request = { id, name, input, options, origin }
-      const { json, queue } = this.#admit(request)
-      const startMs = scheduler.now()
-      const timeoutMs = options?.timeoutMs ?? this.context.timeoutMs
-      const settle = (result: Result): void => {
-        if ('code' in result) reject(commandError(result, { id, name, options }))
-        else if ('refusal' in result)
-          reject(new Refusal(result.refusal.code, result.refusal.message, result.refusal.data))
-        else resolve(result.reply)
-        this.counter.count(name, codeOf(result), scheduler.now() - startMs)
-        this.#remove(command)
-      }
-      const command: DispatchedCommand = { id, name, json, queue, startMs, timeoutMs, settle, mayHaveRun: false }
-      this.#add(command, options?.signal)
-    })
+    const { tracing, type } = this.context
+    const request = { id, name, input, options, origin }
+    if (tracing === undefined) return this.#submit(request)
+    return tracing.command({ type, id, name }, (traceparent) => this.#submit({ ...request, traceparent }))
   }
 
   /** Sends a command of the library. It is not counted, and its senders apply their own backpressure. */
@@ -110,6 +97,26 @@ export class Dispatcher {
 
   pendingCommands(): DispatchedCommand[] {
     return [...this.#withSharedTimer, ...this.#withOwnTimer.keys()]
+  }
+
+  #submit(request: CommandRequest): Promise<unknown> {
+    const { id, name, options } = request
+    const { scheduler } = this.context
+    return new Promise((resolve, reject) => {
+      const { json, queue } = this.#admit(request)
+      const startMs = scheduler.now()
+      const timeoutMs = options?.timeoutMs ?? this.context.timeoutMs
+      const settle = (result: Result): void => {
+        if ('code' in result) reject(commandError(result, { id, name, options }))
+        else if ('refusal' in result)
+          reject(new Refusal(result.refusal.code, result.refusal.message, result.refusal.data))
+        else resolve(result.reply)
+        this.counter.count(name, codeOf(result), scheduler.now() - startMs)
+        this.#remove(command)
+      }
+      const command: DispatchedCommand = { id, name, json, queue, startMs, timeoutMs, settle, mayHaveRun: false }
+      this.#add(command, options?.signal)
+    })
   }
 
   /** Throws an `EntityError` if the command must not be queued. */

@@ -27,8 +27,8 @@ const RecordSummary = t.type({
   /** The stored JSON, if the entity exists and its type has `showStates`. */
   state: orNull(t.string),
   /** The earliest comes first. An overdue timer has a negative time. */
-  timers: t.array(t.type({ name: t.string, dueInMs: t.number })),
-  events: orNull(t.type({ count: t.number, oldest: t.type({ kind: t.string, ageMs: t.number }) })),
+  timers: t.array(t.type({ name: t.string, dueInMs: t.number, isQuarantined: t.boolean })),
+  events: orNull(t.type({ count: t.number, oldest: t.type({ kind: t.string, ageMs: t.number, failures: t.number }) })),
 })
 export type RecordSummary = t.TypeOf<typeof RecordSummary>
 

@@ -72,8 +72,10 @@ const commandsOf = (queues: readonly QueueStatus[]): Statement => {
 }
 
 const timersOf = ({ timers }: RecordSummary): Statement => {
-  const textOf = ({ name, dueInMs }: RecordSummary['timers'][number]): string =>
-    dueInMs < 0 ? `${name} is ${formatDuration(-dueInMs)} overdue` : `${name} in ${formatDuration(dueInMs)}`
+  const textOf = ({ name, dueInMs, isQuarantined }: RecordSummary['timers'][number]): string => {
+    if (isQuarantined) return `${name} is quarantined`
+    return dueInMs < 0 ? `${name} is ${formatDuration(-dueInMs)} overdue` : `${name} in ${formatDuration(dueInMs)}`
+  }
   return {
     text: timers.map(textOf).join(', ') || 'none',
     isProblem: timers.some(({ dueInMs }) => dueInMs <= -notableMs),
@@ -82,8 +84,9 @@ const timersOf = ({ timers }: RecordSummary): Statement => {
 
 const eventsOf = ({ events }: RecordSummary): Statement => {
   if (events === null) return fine('none waits')
-  const { kind, ageMs } = events.oldest
+  const { kind, ageMs, failures } = events.oldest
   const text = `${formatCount(events.count)}; the oldest, ${kind}, has waited for its handler for ${formatMs(ageMs)}`
+  if (failures > 0) return problem(`${text}; attempt ${failures} has failed`)
   return { text, isProblem: ageMs >= notableMs }
 }
 

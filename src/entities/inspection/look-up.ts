@@ -33,7 +33,6 @@ import {
   statusTopic,
 } from './entity-status.js'
 import { nameOf, ownerIn, shardOf } from '../cluster/replica-set.js'
-import type { EntityEvent } from '../types.js'
 import { registryOf } from './registry.js'
 
 /** The longest id in UTF-8 fits. */
@@ -162,16 +161,17 @@ export class LookUp {
     return { node: this.gossip.name, isServing, durableStorage, contents }
   }
 
-  #contentsOf({ state, timers, events }: EntityRecord): RecordSummary {
+  #contentsOf({ state, timers, suspectTimers, events, delivery }: EntityRecord): RecordSummary {
     const { clock, showStates } = this.context
     const nowMs = Math.round(clock().wallMs)
     const [first] = events
-    const oldest = first && { kind: (JSON.parse(first.json) as EntityEvent).kind, ageMs: nowMs - first.atMs }
+    const oldest = first && { kind: first.kind, ageMs: nowMs - first.atMs, failures: delivery.failures ?? 0 }
+    const quarantined = suspectTimers.filter(({ isQuarantined }) => isQuarantined).map(({ name }) => name)
     return {
       stateBytes: state === null ? null : Buffer.byteLength(state),
       state: showStates ? state : null,
       timers: Object.entries(timers)
-        .map(([name, dueMs]) => ({ name, dueInMs: dueMs - nowMs }))
+        .map(([name, dueMs]) => ({ name, dueInMs: dueMs - nowMs, isQuarantined: quarantined.includes(name) }))
         .sort((a, b) => a.dueInMs - b.dueInMs),
       events: oldest === undefined ? null : { count: events.length, oldest },
     }

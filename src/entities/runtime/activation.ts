@@ -128,7 +128,7 @@ export class Activation {
     if (delay === 'catching-up') return deferred
     if (!this.#fitsOutbox(effect, call)) throw new CommandFailure('OVERLOADED', outboxIsFull)
     const { timers } = this.record
-    this.record = applyEffect(this.record, effect, this.about, this.context)
+    this.record = applyEffect(this.record, effect, this.about, this.context, call.traceparent)
     if (this.record.timers !== timers) this.#timerRun()?.deferNewTimers(this.record)
     if (call.idempotency !== undefined) this.#rememberKey(call.idempotency, effect.result)
     return effect.result

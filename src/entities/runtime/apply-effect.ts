@@ -10,10 +10,11 @@ export const applyEffect = (
   { state, events }: Effect,
   about: CommandContext,
   context: EntitiesContext,
+  traceparent?: string,
 ): EntityRecord => {
   const record = state === before.state ? before : withCurrentTimers(applyDiff(before, { state }), about, context)
   if (events.length === 0) return record
-  const keyed = events.map(({ kind, json }) => ({ key: context.newKey(), kind, json }))
+  const keyed = events.map(({ kind, json }) => ({ key: context.newKey(), kind, json, traceparent }))
   return appendEvents(record, keyed, about.nowMs)
 }
 

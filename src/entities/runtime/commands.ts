@@ -13,6 +13,8 @@ export interface Call {
   /** Whether the handler of a crowded outbox has dispatched the command: see `isInCrowdedHandler`. */
   readonly mayExceedEventLimit: boolean
   readonly idempotency?: Idempotency | undefined
+  /** The span of the command: see `EntityTracing`. */
+  readonly traceparent?: string | undefined
   readonly input: unknown
 }
 
@@ -29,9 +31,11 @@ type CallHeaders = Partial<Omit<Call, 'id' | 'name' | 'input'>>
 type CallOnWire = [id: string, name: string, headers: CallHeaders | 0, input?: Json]
 
 /** Throws if the input is not JSON, or is too large. */
-export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, input }: Call): string => {
-  const hasHeaders = mayExceedEventLimit || idempotency !== undefined
-  const headers = hasHeaders ? JSON.stringify({ mayExceedEventLimit, idempotency } satisfies CallHeaders) : '0'
+export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, traceparent, input }: Call): string => {
+  const hasHeaders = mayExceedEventLimit || idempotency !== undefined || traceparent !== undefined
+  const headers = hasHeaders
+    ? JSON.stringify({ mayExceedEventLimit, idempotency, traceparent } satisfies CallHeaders)
+    : '0'
   const head = `${JSON.stringify(id)},${JSON.stringify(name)},${headers}`
   return input === undefined ? `[${head}]` : `[${head},${toJsonString(input)}]`
 }

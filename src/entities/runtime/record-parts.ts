@@ -10,6 +10,8 @@ export const NewEvent = struct(
     originalSequence: t.number,
     /** Marks the notice that the timer named by `kind` is quarantined. It has no handler, and becomes a dead letter. */
     isTimerNotice: t.boolean,
+    /** The span of the command that emitted the event: see `EntityTracing`. */
+    traceparent: t.string,
   },
 )
 export type NewEvent = t.TypeOf<typeof NewEvent>

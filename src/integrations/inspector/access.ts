@@ -31,7 +31,7 @@ export class RequestError extends Error {
   }
 }
 
-/** `read` lets a request see everything. `write` also lets it change values, and let the node leave. */
+/** `read` lets a request see the dashboard. `write` also lets it change things, and see the contents of a dead letter. */
 export type Access = 'none' | 'read' | 'write'
 
 /** Throws a `RequestError` with status 401 or 403 unless the request has the access that its route needs. */
@@ -45,7 +45,10 @@ export const authorize = (
   if (needs === 'none' || access === 'write' || access === needs) return
   if (token === undefined) {
     if (needs === 'read') throw new RequestError(403, 'open the inspector as localhost, or start it with a "token"')
-    throw new RequestError(403, 'start the inspector with a "token" to change something through it')
+    throw new RequestError(
+      403,
+      'start the inspector with a "token" to change something through it, or to read the contents of a dead letter',
+    )
   }
   if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
   throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')

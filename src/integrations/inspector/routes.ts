@@ -1,13 +1,14 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import { type Observable, takeUntil, tap } from 'rxjs'
-import { registryOf } from '../../entities/inspection/registry.js'
 import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type MapFeedOptions, permits } from '../../feed/maps.js'
 import { type Access, authorize, RequestError } from './access.js'
 import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'
+import { deadLetter, deadLetterList, entity, retryDeadLetter } from './entity-routes.js'
+import { sendJson, urlOf } from './http.js'
 
 /** A shared map in the option `maps` of an inspector. */
 export interface InspectedMap extends MapFeedOptions {
@@ -71,22 +72,6 @@ const writeToMap: Handler = async ({ maps = {} }, response, name, key) => {
   sendJson(response, 200, { peers })
 }
 
-/** The id is a parameter, because a path could not be the id `..`. */
-const entity: Handler = async ({ gossip }, response) => {
-  const { type = '', id = '' } = Object.fromEntries(urlOf(response.req).searchParams)
-  const { lookUps } = registryOf(gossip)
-  const lookUp = lookUps.get(type)
-  if (lookUp === undefined) {
-    const known = [...lookUps.keys()].map(show).join(', ') || 'none'
-    throw new RequestError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
-  }
-  try {
-    await lookUp.report$(id).forEach((report) => sendJson(response, 200, report))
-  } catch (cause) {
-    throw cause instanceof GossipError ? new RequestError(400, cause.message) : cause
-  }
-}
-
 const leave: Handler = async ({ gossip }, response) => {
   await gossip.leave()
   response.writeHead(204, { connection: 'close' }).end()
@@ -108,6 +93,9 @@ const routes: readonly Route[] = [
   { path: /^\/events$/, methods: ['GET'], needs: 'read', handle: events },
   { path: /^\/history$/, methods: ['GET'], needs: 'read', handle: history },
   { path: /^\/entity$/, methods: ['GET'], needs: 'read', handle: entity },
+  { path: /^\/dead-letters$/, methods: ['GET'], needs: 'read', handle: deadLetterList },
+  { path: /^\/dead-letters\/([^/]+)$/, methods: ['GET', 'DELETE'], needs: 'write', handle: deadLetter },
+  { path: /^\/dead-letters\/([^/]+)\/retry$/, methods: ['POST'], needs: 'write', handle: retryDeadLetter },
   { path: /^\/values\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeValue },
   { path: /^\/maps\/([^/]+)\/([^/]+)$/, methods: ['PUT', 'DELETE'], needs: 'write', handle: writeToMap },
   { path: /^\/leave$/, methods: ['POST'], needs: 'write', handle: leave },
@@ -133,8 +121,6 @@ export async function answer(inspected: Inspected, request: IncomingMessage, res
     else sendJson(response, 500, { error: `the inspector failed: ${messageOf(error)}` })
   }
 }
-
-const urlOf = ({ url = '/' }: IncomingMessage): URL => new URL(url, 'http://inspector')
 
 const decode = (text: string): string => {
   try {
@@ -224,8 +210,4 @@ export const sendDashboard = async (response: ServerResponse, name: string): Pro
     'referrer-policy': 'no-referrer',
   })
   response.end(file)
-}
-
-export const sendJson = (response: ServerResponse, status: number, body: object): void => {
-  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))
 }

@@ -1,6 +1,7 @@
 import { Subscription } from 'rxjs'
 import { internalsOf } from '../../api/internals.js'
 import { noPressure } from '../../core/state/own/write-throttle.js'
+import { registryOf, type TypeEffects } from '../../entities/inspection/registry.js'
 import type { Diagnostic, Gossip } from '../../index.js'
 import { commandsOf } from './commands.js'
 import { type Shards, shardsOf } from './shards.js'
@@ -116,6 +117,24 @@ const gaugesOf = (gossip: Gossip, tally: Tally): Definitions => ({
     description: 'Shards that this node owns and that have no backup, by type.',
     ...by('type', () => countShards(gossip, 'withoutBackup')),
   },
+  'handlers.running': {
+    description: 'Event handlers of entities that run on this node, by type and kind of event.',
+    ...byEventKind(gossip, 'running'),
+  },
+  'handlers.limit': {
+    description: 'Handlers that may run on this node for each kind of event, by type.',
+    ...byEntityType(gossip, ({ handlerConcurrency }) => handlerConcurrency),
+  },
+  'oldest_event.age': {
+    description: 'Time for which the oldest undelivered event that this node knows has been due, by type.',
+    unit: 's',
+    ...byEntityType(gossip, (effects) => effects.oldestAges().eventMs / 1000),
+  },
+  'oldest_timer.age': {
+    description: 'Time for which the oldest waiting timer that this node knows has been due, by type.',
+    unit: 's',
+    ...byEntityType(gossip, (effects) => effects.oldestAges().timerMs / 1000),
+  },
 })
 
 const countersOf = (gossip: Gossip, tally: Tally): Definitions => ({
@@ -158,6 +177,18 @@ const countersOf = (gossip: Gossip, tally: Tally): Definitions => ({
         attributes: { type, command: name },
         value: durationMs / 1000,
       })),
+  },
+  'handler.successes': {
+    description: 'Calls of event handlers that succeeded, by type and kind of event.',
+    ...byEventKind(gossip, 'succeeded'),
+  },
+  'handler.retries': {
+    description: 'Calls of event handlers that failed and will be retried, by type and kind of event.',
+    ...byEventKind(gossip, 'retries'),
+  },
+  dead_letters: {
+    description: 'Events and timers that became dead letters on this node, by type and kind of event or name of timer.',
+    ...byEventKind(gossip, 'deadLetters'),
   },
   exchanges: {
     description: 'Exchanges and probes that this node started, by result.',
@@ -213,3 +244,21 @@ const by = (attribute: string, read: () => Counts): Reading => ({
   attributeNames: [attribute],
   read: () => Object.entries(read()).map(([name, value]) => ({ attributes: { [attribute]: name }, value })),
 })
+
+const byEventKind = (gossip: Gossip, total: 'running' | 'succeeded' | 'retries' | 'deadLetters'): Reading => ({
+  attributeNames: ['type', 'kind'],
+  read: () =>
+    [...registryOf(gossip).effectCounters].flatMap(([type, { byKind }]) =>
+      [...byKind].map(([kind, totals]) => ({ attributes: { type, kind }, value: totals[total] })),
+    ),
+})
+
+/** A closed type reports 0, because OpenTelemetry would repeat its last value without end. */
+const byEntityType = (gossip: Gossip, read: (effects: TypeEffects) => number): Reading => {
+  const { effectCounters, effects } = registryOf(gossip)
+  const sampleOf = (type: string) => {
+    const open = effects.get(type)
+    return { attributes: { type }, value: open === undefined ? 0 : read(open) }
+  }
+  return { attributeNames: ['type'], read: () => [...effectCounters.keys()].map(sampleOf) }
+}

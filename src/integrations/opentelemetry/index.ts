@@ -9,6 +9,7 @@ import type { Gossip } from '../../index.js'
 import { checkNode } from '../../lib/arguments.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 
+export { entityTracing } from './entity-tracing.js'
 export { withTracing } from './tracing.js'
 
 /**

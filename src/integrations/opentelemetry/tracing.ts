@@ -15,7 +15,7 @@ import { isThenable } from '../../lib/arguments.js'
 import { messageOf } from '../../lib/show.js'
 import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../messages/index.js'
 
-const system = 'grapevine-rx'
+export const system = 'grapevine-rx'
 
 /**
  * The same messages, with a span on both sides of each request, stream and message. The headers carry the context in the format of
@@ -151,11 +151,16 @@ const end = (span: Span): void => {
   if (span.isRecording()) span.end()
 }
 
+/** The value of the attribute `error.type`: the code of an error, or else its name. */
+export const errorTypeOf = (error: unknown): string => {
+  const { code, name = 'Error' } = Object(error) as { code?: unknown; name?: unknown }
+  return String(typeof code === 'string' ? code : name)
+}
+
 const fail = (span: Span, error: unknown): void => {
   if (!span.isRecording()) return
-  const { code, name = 'Error' } = Object(error) as { code?: unknown; name?: unknown }
   span.recordException(error instanceof Error ? error : messageOf(error))
-  span.setAttribute('error.type', String(typeof code === 'string' ? code : name))
+  span.setAttribute('error.type', errorTypeOf(error))
   span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) }).end()
 }
 

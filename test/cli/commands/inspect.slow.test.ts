@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
-import { filter, firstValueFrom, merge } from 'rxjs'
+import { count, filter, firstValueFrom, from, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
@@ -141,6 +141,28 @@ test('entity names the process that runs the commands, also through a seed witho
     err: 'grapevine-rx: no live member holds the entities "game", only cart, menu\n',
   })
   expect((await run(['owner', '17', ...flags])).err).toContain('grapevine-rx entity TYPE ID')
+})
+
+test('dead-letters lists all pages through a seed without the type, and shows no event or error', async () => {
+  const { ada, bob, flags } = await twoNodes()
+  const orders = createEntities(bob, 'order', {
+    store: replicatedMemory(),
+    initial: 0,
+    commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'secret' }] }) },
+    onEvent: { charge: () => Promise.reject(new Refusal('secret')) },
+  })
+  const list = async (...more: string[]) => (await run(['dead-letters', 'order', ...more, ...flags])).out
+  while (ada.namespace('entities').value('bob', 'process/order') === undefined) await delay(10)
+  expect(await list()).toBe('The entities "order" have no dead letters.\n')
+
+  await Promise.all(Array.from({ length: 201 }, (_, i) => orders.dispatch(`\u001b${i}`, 'pay')))
+  while ((await firstValueFrom(from(orders.deadLetters.list()).pipe(count()))) < 201) await delay(10)
+  const table = await list()
+  expect(table).toMatch(/^KEY +ENTITY +KIND +REASON +ATTEMPTS +GIVEN UP\n\S+ +\\u001b\d+ +event charge +refused +1 /)
+  const json = await list('--json')
+  expect(new Set((JSON.parse(json) as { id: string }[]).map(({ id }) => id)).size).toBe(201)
+  expect(table + json).not.toContain('secret')
+  await expectSentence(['dead-letters', 'game', ...flags], 'no live member holds the entities "game"')
 })
 
 test('watch prints events until Ctrl-C', async () => {

@@ -1,9 +1,11 @@
 // Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
-import { BehaviorSubject, interval, throwError } from 'rxjs'
+import { BehaviorSubject, interval, throwError, timer } from 'rxjs'
+import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
 import type { GossipOptions } from '../../../src/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
 import type { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
+import { commands, type GameOptions, initial } from '../../entities/games.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 
 const minutes = 60
@@ -347,6 +349,68 @@ describe('GrapevineReplicaBehind', () => {
     shop.cluster.network.setLinks({ bytesPerSecond: Infinity })
     shop.run(1 * minutes)
     shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('the alerts for side effects', () => {
+  const startGames = (options: GameOptions) => {
+    const games = createEntities(shop.start('a'), 'game', {
+      store: replicatedMemory(),
+      initial,
+      commands,
+      onEvent: undefined,
+      ...options,
+    })
+    shop.run(5)
+    return games
+  }
+
+  test('fire while a backlog drains', () => {
+    const games = startGames({ handlerConcurrency: 2, onEvent: { news: () => timer(10_000, shop.cluster.scheduler) } })
+    for (let id = 0; id < 110; id++) void games.dispatch(`${id}`, 'announce', ['hello'])
+    shop.run(8 * minutes)
+    shop.expectAlerts('HandlersSaturated', 'EventsLate')
+    shop.run(3 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test.each([
+    { failures: 3, alerts: [] },
+    { failures: 100, alerts: ['HandlersFailing'] },
+  ])('are $alerts for a handler that fails $failures times', ({ failures, alerts }) => {
+    const games = startGames({
+      onEvent: { news: (_, { attempt }) => attempt > failures || throwError(() => new Error('down')) },
+    })
+    shop.run(30)
+    void games.dispatch('17', 'announce', ['hello'])
+    shop.run(20 * minutes)
+    shop.expectAlerts(...alerts)
+    shop.verify()
+  })
+
+  test('fire for a timer that keeps failing', () => {
+    const finish = (): never => {
+      throw new Error('a bug')
+    }
+    const games = startGames({ commands: { ...commands, finish }, timers: { finish: ({ endsAtMs }) => endsAtMs } })
+    void games.dispatch('17', 'start', 1000)
+    shop.run(7 * minutes)
+    shop.expectAlerts('TimersLate', 'Errors')
+    shop.verify()
+  })
+
+  test('fire for an hour after a dead letter, even if it comes before the first scrape', () => {
+    const games = startGames({ onEvent: { news: () => throwError(() => new Refusal('DECLINED')) } })
+    void games.dispatch('17', 'announce', ['hello'])
+    shop.run(1 * minutes)
+    shop.expectAlerts('DeadLetters', 'Errors')
+    shop.run(61 * minutes)
+    shop.expectAlerts()
+    void games.dispatch('18', 'announce', ['hello'])
+    shop.run(1 * minutes)
+    shop.expectAlerts('DeadLetters', 'Errors')
     shop.verify()
   })
 })

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
+import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
@@ -91,6 +92,28 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   await page.getByText('Connection lost').waitFor()
   await inspect(ada, { port: Number(new URL(inspector.url).port) })
   await page.getByText('Live', { exact: true }).waitFor()
+  expect(errors).toEqual([])
+}, 240_000)
+
+it('the dashboard lists dead letters on a phone, without their events and errors', async () => {
+  await using gossip = createGossip({ cluster: 'dashboard', name: 'ada' })
+  const { url } = await inspect(gossip)
+  await gossip.start()
+  const orders = createEntities(gossip, 'order', {
+    store: replicatedMemory(),
+    initial: 0,
+    commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'confidential' }] }) },
+    onEvent: { charge: () => Promise.reject(new Refusal('confidential')) },
+  })
+  const { page, errors } = await open(url)
+  await page.locator('dead-letters').getByText('There were none').waitFor()
+
+  await orders.dispatch('17', 'pay')
+  await page.locator('event-list').getByText('has become a dead letter').waitFor()
+  await page.getByRole('button', { name: 'Refresh' }).click()
+  await page.getByRole('row', { name: /order 17 event charge refused 1/ }).waitFor()
+  expect(await page.content()).not.toContain('confidential')
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
   expect(errors).toEqual([])
 }, 240_000)
 

@@ -17,7 +17,7 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   const reader = new Reader()
   const meter = new MeterProvider({ readers: [reader] }).getMeter('test')
   const collect = async () => (await reader.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics)
-  const gossip = createGossip({ cluster: 'opentelemetry', name: 'ada' })
+  await using gossip = createGossip({ cluster: 'opentelemetry', name: 'ada' })
   const registry = new Registry()
   observe(gossip, meter)
   await inspect(gossip, { registry })
@@ -26,7 +26,8 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   const rooms = createEntities(gossip, 'room', {
     store: replicatedMemory(),
     initial: 0,
-    commands: { enter: (count) => ({ state: count + 1 }) },
+    commands: { enter: (count) => ({ state: count + 1, events: [{ kind: 'entered' as const }] }) },
+    onEvent: { entered: () => undefined },
   })
   await rooms.dispatch('lobby', 'enter')
   gossip.namespace('entities').set('shards', { room: { owned: 64, backedUp: 0, withoutBackup: 64 } })

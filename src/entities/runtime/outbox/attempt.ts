@@ -99,7 +99,7 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       return context.handlers.get(event.kind)?.(JSON.parse(event.json) as EntityEvent, about)
     }
     totals.running += 1
-    return inHandlerContext$(withTimeout$(call, report, context), attempt).pipe(
+    return inHandlerContext$(withSpan$(withTimeout$(call, report, context), attempt, context), attempt).pipe(
       tap(() => {
         totals.succeeded += 1
       }),
@@ -110,6 +110,13 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       catchError(handleFailure$),
     )
   })
+
+const withSpan$ = (
+  handler$: Observable<unknown>,
+  { id, event: { kind, key, traceparent }, failures }: Attempt,
+  { tracing, type }: RuntimeContext,
+): Observable<unknown> =>
+  tracing?.handler$({ type, id, kind, key, attempt: failures + 1, traceparent }, handler$) ?? handler$
 
 const inHandlerContext$ = <T>(handler$: Observable<T>, { isCrowded }: Attempt): Observable<T> =>
   new Observable((subscriber) => {

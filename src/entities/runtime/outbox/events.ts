@@ -9,7 +9,7 @@ export const maxEventsLength = 256 * 1024
 export const maxEventsLengthForHandlers = 8 * maxEventsLength
 
 export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
-  events.reduce((sum, { key, json }) => sum + key.length + json.length, 0)
+  events.reduce((sum, { key, json, traceparent = '' }) => sum + key.length + json.length + traceparent.length, 0)
 
 /** Sequence numbers follow the clock, so they keep rising when an id is used again after its record was evicted. */
 export const appendEvents = (record: EntityRecord, events: readonly NewEvent[], nowMs: number): EntityRecord => {

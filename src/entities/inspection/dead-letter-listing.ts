@@ -1,0 +1,59 @@
+/** Lists dead letters for the command line and the dashboard. */
+import { catchError, EMPTY, exhaustMap, Observable, Subject } from 'rxjs'
+import { openChannels } from '../../api/channels.js'
+import { internalsOf } from '../../api/internals.js'
+import type { Gossip } from '../../index.js'
+import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
+import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
+import type { EntityError } from '../errors.js'
+import { deadLetterService, type DeadLetterSummary, type SummaryPage } from './dead-letter-summary.js'
+
+const pageSize = 100
+/** The contents of a request have no meaning. */
+const maxRequestBytes = 1024
+
+/** Reads the dead letters only as far as the pages are consumed. It yields at least one page, and never throws. */
+export async function* summaryPages(deadLetters: DeadLetters): AsyncGenerator<SummaryPage, undefined> {
+  let letters: DeadLetterSummary[] = []
+  try {
+    for await (const letter of deadLetters.list()) {
+      if (letters.length === pageSize) {
+        yield { letters, hasMore: true }
+        letters = []
+      }
+      letters.push(summaryOf(letter))
+    }
+    yield { letters, hasMore: false }
+  } catch (error) {
+    // The message may quote an error of the database.
+    yield { error: `the node cannot read the dead letters (${(error as EntityError).code}); see its diagnostics` }
+  }
+}
+
+const summaryOf = ({ key, id, event, kind, reason, attempts, atMs }: DeadLetter): DeadLetterSummary => {
+  const source = event === undefined ? 'timer' : 'event'
+  return { key, id, source, kind, reason, attempts, atMs }
+}
+
+/** Answers observers while it has a subscriber. No member can connect to an observer, so it cannot use messages. */
+export const serveDeadLetters$ = (gossip: Gossip, type: string, deadLetters: DeadLetters): Observable<never> =>
+  new Observable<never>(() => {
+    const channels = openChannels(internalsOf(gossip), {
+      service: deadLetterService(type),
+      maxFrameBytes: maxRequestBytes,
+      accept: (channel) => acceptObserver(channel, deadLetters),
+    })
+    // The messages of the entities fail for the same reasons as these channels, and report them.
+    channels.listening.catch(() => undefined)
+    return channels.close
+  }).pipe(catchError(() => EMPTY))
+
+const acceptObserver = (channel: Channel, deadLetters: DeadLetters): ChannelEvents => {
+  const pages = summaryPages(deadLetters)
+  const requests = new Subject<void>()
+  const answering = requests.pipe(exhaustMap(() => pages.next())).subscribe(({ value: page }) => {
+    if (page === undefined) channel.end()
+    else channel.write(Buffer.from(JSON.stringify(page)))
+  })
+  return { received: () => requests.next(), drained: () => undefined, closed: () => answering.unsubscribe() }
+}

@@ -1,0 +1,58 @@
+/** The routes for entities and their dead letters. Types and ids are query parameters, because a path cannot contain `..`. */
+import type { ServerResponse } from 'node:http'
+import { summaryPages } from '../../entities/inspection/dead-letter-listing.js'
+import { registryOf } from '../../entities/inspection/registry.js'
+import { type Gossip, GossipError } from '../../index.js'
+import { show } from '../../lib/show.js'
+import { RequestError } from './access.js'
+import { sendJson, urlOf } from './http.js'
+
+type EntityHandler = (inspected: { readonly gossip: Gossip }, response: ServerResponse, key: string) => Promise<void>
+
+export const entity: EntityHandler = async ({ gossip }, response) => {
+  const lookUp = ofRequestedType(registryOf(gossip).lookUps, response)
+  const id = urlOf(response.req).searchParams.get('id') ?? ''
+  await lookUp
+    .report$(id)
+    .forEach((report) => sendJson(response, 200, report))
+    .catch(failWith(400))
+}
+
+/** Sends only the first page, because a database may hold any number of dead letters. */
+export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
+  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  for await (const page of summaryPages(deadLetters)) return sendJson(response, 'error' in page ? 503 : 200, page)
+}
+
+export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
+  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  if (response.req.method === 'DELETE') return confirm(deadLetters.discard(key), response, key)
+  const letter = await deadLetters.find(key).catch(failWith(503))
+  if (letter === undefined) throw new RequestError(404, `there is no dead letter ${show(key)}`)
+  sendJson(response, 200, letter)
+}
+
+export const retryDeadLetter: EntityHandler = ({ gossip }, response, key) => {
+  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  return confirm(deadLetters.retry(key), response, key)
+}
+
+const confirm = async (change: Promise<boolean>, response: ServerResponse, key: string): Promise<void> => {
+  const isChanged = await change.catch(failWith(503))
+  if (!isChanged) throw new RequestError(404, `there is no dead letter ${show(key)}, or another call is retrying it`)
+  response.writeHead(204).end()
+}
+
+const ofRequestedType = <T>(byType: ReadonlyMap<string, T>, { req }: ServerResponse): T => {
+  const type = urlOf(req).searchParams.get('type') ?? ''
+  const found = byType.get(type)
+  if (found !== undefined) return found
+  const known = [...byType.keys()].map(show).join(', ') || 'none'
+  throw new RequestError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
+}
+
+const failWith =
+  (status: number) =>
+  (cause: unknown): never => {
+    throw cause instanceof GossipError ? new RequestError(status, cause.message) : cause
+  }
