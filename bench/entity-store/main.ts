@@ -39,13 +39,13 @@ export const run: Run = async ({ runs, quick }) => {
   try {
     const nodes = await startNodes(server.connectionString)
     const rows: string[][] = []
-    let confirmed = 0
+    let committed = 0
     for (const scenario of scenarios) {
       const pairs = await compare(nodes, scenario, rounds, quick ? 200 : 1500)
-      confirmed += sum(pairs.map(({ entities }) => entities.count))
+      committed += sum(pairs.map(({ entities }) => entities.count))
       rows.push(rowOf(scenario, pairs.slice(1)))
     }
-    await checkTotal(server.connectionString, confirmed)
+    await checkTotal(server.connectionString, committed)
     return paragraphs(
       'Three processes and PostgreSQL on one machine, with `encryptionKeys` and `fsync`. Each process has a pool of 10 connections, ' +
         `and a state has 220 bytes. The systems take turns, and each figure is the median of ${rounds} rounds.`,
@@ -89,12 +89,12 @@ const rowOf = ({ title, figure }: Scenario, pairs: readonly { entities: Sample; 
   ratio(median(pairs.map(({ entities, byHand }) => entities[figure] / byHand[figure]))),
 ]
 
-const checkTotal = async (connectionString: string, confirmed: number): Promise<void> => {
+const checkTotal = async (connectionString: string, committed: number): Promise<void> => {
   const pool = new pg.Pool({ connectionString })
   const { rows } = await pool.query<{ total: number }>(
     `SELECT sum((state->>'count')::int)::int AS total FROM grapevine.rows`,
   )
   await pool.end()
   const { total } = rows[0]!
-  if (total !== confirmed) throw new Error(`the database has ${total} commands, but ${confirmed} were confirmed`)
+  if (total !== committed) throw new Error(`the database has ${total} commands, but ${committed} were committed`)
 }

@@ -16,7 +16,7 @@ import type { Report } from './messages.js'
 import type { Name } from './timeline.js'
 
 /** A report, and when the parent received it by its own clock. */
-export interface Sighting {
+export interface Observation {
   readonly by: Name
   readonly atMs: number
   readonly report: Report
@@ -31,7 +31,7 @@ export interface Expectation {
 
 /** Which expectations came true, when, and which did not. */
 export interface Outcome {
-  readonly seen: readonly Sighting[]
+  readonly seen: readonly Observation[]
   readonly missing: readonly string[]
 }
 
@@ -43,30 +43,30 @@ const maxSilenceMs = 120_000
 
 /** Stores all reports, so that a wait also finds those that arrived before it began. */
 export class Journal {
-  readonly #sightings = new ReplaySubject<Sighting>(Infinity)
-  readonly sightings$: Observable<Sighting> = this.#sightings.asObservable()
+  readonly #observations = new ReplaySubject<Observation>(Infinity)
+  readonly observations$: Observable<Observation> = this.#observations.asObservable()
 
   add(by: Name, report: Report): void {
-    this.#sightings.next({ by, atMs: performance.now(), report })
+    this.#observations.next({ by, atMs: performance.now(), report })
   }
 
   /** Ends every wait, now and later, with an error. */
   abort(cause: Error): void {
-    this.#sightings.error(cause)
+    this.#observations.error(cause)
   }
 
   /** Waits until all expectations have come true after `sinceMs`, or until the processes have fallen silent. */
   async expect(expectations: readonly Expectation[], sinceMs: number): Promise<Outcome> {
-    const givenUp$ = this.sightings$.pipe(
+    const givenUp$ = this.observations$.pipe(
       filter(({ report }) => report.kind !== 'diagnostic'), // a warning may repeat without end
       startWith(undefined),
       debounceTime(maxSilenceMs),
     )
     const waits = expectations.map(({ by, matches }, index) =>
-      this.sightings$.pipe(
-        filter((sighting) => sighting.by === by && sighting.atMs >= sinceMs && matches(sighting.report)),
+      this.observations$.pipe(
+        filter((observation) => observation.by === by && observation.atMs >= sinceMs && matches(observation.report)),
         take(1),
-        map((sighting) => ({ index, sighting })),
+        map((observation) => ({ index, observation })),
       ),
     )
     const met = await lastValueFrom(merge(...waits).pipe(takeUntil(givenUp$), toArray()), { defaultValue: [] })
@@ -74,16 +74,16 @@ export class Journal {
     const missing = expectations
       .filter((_, index) => !indices.has(index))
       .map(({ by, what }) => `${by} did not ${what}`)
-    return { seen: met.map(({ sighting }) => sighting), missing }
+    return { seen: met.map(({ observation }) => observation), missing }
   }
 
   /** Waits for a fixed time, unless the demo is aborted. */
   async watch(forMs: number): Promise<void> {
-    await lastValueFrom(this.sightings$.pipe(takeUntil(timer(forMs))), { defaultValue: undefined })
+    await lastValueFrom(this.observations$.pipe(takeUntil(timer(forMs))), { defaultValue: undefined })
   }
 
   /** Everything so far that matches. */
-  async past(matches: (sighting: Sighting) => boolean): Promise<Sighting[]> {
-    return lastValueFrom(this.sightings$.pipe(filter(matches), takeUntil(timer(0)), toArray()), { defaultValue: [] })
+  async past(matches: (observation: Observation) => boolean): Promise<Observation[]> {
+    return lastValueFrom(this.observations$.pipe(filter(matches), takeUntil(timer(0)), toArray()), { defaultValue: [] })
   }
 }

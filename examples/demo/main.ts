@@ -38,7 +38,7 @@ async function play(): Promise<void> {
 const isInterrupted = (): boolean => interrupted
 
 async function main(): Promise<number> {
-  journal.sightings$.subscribe({
+  journal.observations$.subscribe({
     next: ({ by, report, atMs }) => timeline.saw(by, report, atMs),
     error: () => {}, // ends the waits of the chapters, and so the play
   })

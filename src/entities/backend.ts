@@ -2,8 +2,8 @@ import type { Observable } from 'rxjs'
 import type { IdentityVerdict } from '../storage/identity.js'
 import type { CommandQueue } from './client/command-queue.js'
 import type { EntityRecord } from './runtime/record.js'
-import type { Failure } from './runtime/commands.js'
-import type { DurableStorage } from './inspection/entity-status.js'
+import type { FailureDetails } from './runtime/commands.js'
+import type { StorageStatus } from './inspection/entity-status.js'
 import type { Deregistration } from './cluster/registration.js'
 import type { IdsPage } from './cluster/rpcs.js'
 import type { DeadLetterStorage } from './runtime/outbox/dead-letter-storage.js'
@@ -34,7 +34,7 @@ export interface Backend {
   /** For the metrics. It covers only the entities that this process owns or polls. */
   readonly oldestDue: OldestDue
   /** Why calls fail at present, if the backend knows a cause other than a missing owner. */
-  readonly outage?: (Failure & { readonly cause: string }) | undefined
+  readonly outage?: (FailureDetails & { readonly cause: string }) | undefined
   /** For inspection: emits the entity once if this process is its owner or backup, and completes. It changes nothing. */
   held$(id: string): Observable<HeldEntity>
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
@@ -54,7 +54,7 @@ export interface Backend {
 /** An entity as this process has it now, with changes that are not committed yet. */
 export interface HeldEntity {
   readonly isServing: boolean
-  readonly durableStorage: DurableStorage
+  readonly durableStorage: StorageStatus
   /** `undefined` if the store has not given a readable row. */
   readonly record: EntityRecord | undefined
 }

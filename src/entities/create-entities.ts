@@ -6,7 +6,7 @@ import type { EntitiesOptions } from './checked-options.js'
 import { EntityNode } from './entity-node.js'
 import { checkId } from './runtime/commands.js'
 import { nameOf, ownerIn, shardOf } from './cluster/replica-set.js'
-import { type AnyOptions, type Settings, settingsOf } from './settings.js'
+import { type AnyOptions, type EntitySettings, settingsOf } from './settings.js'
 import type { Commands, Entities, BaseEntitiesOptions, NoSchema } from './types.js'
 
 /**
@@ -65,12 +65,17 @@ export const createLossyEntities = <S, C extends Commands<S>>(
   options: BaseEntitiesOptions<S, C>,
   { merge, onNoQuorum }: PartitionHooks<S> = {},
 ): Entities<S, C> => {
-  const mergeStates: Settings['mergeStates'] =
+  const mergeStates: EntitySettings['mergeStates'] =
     merge && ((winner, loser) => JSON.stringify(merge(JSON.parse(winner) as S, JSON.parse(loser) as S)))
-  return open(gossip, type, { ...settingsOf(options as AnyOptions), isLossy: true, mergeStates, onNoQuorum })
+  return open(gossip, type, {
+    ...settingsOf(options as AnyOptions),
+    prefersAvailability: true,
+    mergeStates,
+    onNoQuorum,
+  })
 }
 
-const open = <S, C, V>(gossip: Gossip, type: string, settings: Settings): Entities<S, C, V> => {
+const open = <S, C, V>(gossip: Gossip, type: string, settings: EntitySettings): Entities<S, C, V> => {
   const node = new EntityNode(gossip, type, settings)
   const { context, dispatcher, reader, deadLetters, closed$ } = node
   const close = (): Promise<void> => {

@@ -30,7 +30,7 @@ import { Placement } from './cluster/placement.js'
 import { RpcBatcher } from './cluster/rpc-batcher.js'
 import { TypeMessages } from './cluster/type-messages.js'
 import { Reports } from './reports.js'
-import type { Settings } from './settings.js'
+import type { EntitySettings } from './settings.js'
 import { answerWithinMsOf, Database } from './database/database.js'
 import { DatabaseBackend } from './database/database-backend.js'
 import { DeadLetterQueue } from './client/dead-letter-queue.js'
@@ -63,7 +63,7 @@ export class EntityNode {
   constructor(
     private readonly gossip: Gossip,
     private readonly type: string,
-    settings: Settings,
+    settings: EntitySettings,
   ) {
     this.#keys = gossip.namespace('entities')
     this.context = contextOf(gossip, this.#keys, type, settings, {
@@ -126,7 +126,7 @@ export class EntityNode {
     const { gossip, context } = this
     const { placement } = context
     const lookUp = new LookUp(gossip, this.type, { backend: this.#backend, dispatcher: this.dispatcher }, context)
-    const inspection$ = context.isLossy
+    const inspection$ = context.prefersAvailability
       ? EMPTY
       : merge(lookUp.serve$(), serveDeadLetters$(gossip, this.type, this.deadLetters))
     const serve$ = this.#keys.membersKnown$.pipe(
@@ -135,7 +135,7 @@ export class EntityNode {
     )
     const handover = `the handover of the entities ${show(this.type)}`
     this.#subscriptions.add(this.#watchForIncompatiblePeers$().subscribe())
-    if (!context.isLossy) this.#registerEffects()
+    if (!context.prefersAvailability) this.#registerEffects()
     this.#subscriptions.add(this.#handlers.work$().subscribe())
     this.#subscriptions.add(serve$.subscribe())
     this.#subscriptions.add(gossip.delayLeave(handover, this.#handover$(), { isHandover: true }))
@@ -229,13 +229,13 @@ const contextOf = (
   gossip: Gossip,
   keys: Namespace,
   type: string,
-  settings: Settings,
+  settings: EntitySettings,
   calls: Pick<RuntimeContext, 'dispatch' | 'send$' | 'addDeadLetter$'>,
 ): EntitiesContext => {
   const { scheduler, clock, random } = keys
   const placement = new Placement(gossip, keys, type, settings)
   const report: Namespace['report'] = (problem) => {
-    if (!settings.isLossy || problem.kind === 'unknown-format') keys.report(problem)
+    if (!settings.prefersAvailability || problem.kind === 'unknown-format') keys.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
   const messages = new TypeMessages(gossip, type, (peer, name) => reports.noteUnreadableRpc(peer, name))
@@ -249,11 +249,11 @@ const contextOf = (
 }
 
 /** The metrics show the commands of the application, and not those of a rate limit. */
-const counterOf = (gossip: Gossip, type: string, { commands, isLossy }: Settings): CommandCounter => {
+const counterOf = (gossip: Gossip, type: string, { commands, prefersAvailability }: EntitySettings): CommandCounter => {
   const { counters } = registryOf(gossip)
   const counter = counters.get(type) ?? new CommandCounter()
   counter.expect(commands.keys())
-  if (!isLossy) counters.set(type, counter)
+  if (!prefersAvailability) counters.set(type, counter)
   return counter
 }
 

@@ -29,7 +29,7 @@ type Timer = (state: unknown) => unknown
 type Handler = (event: EntityEvent, context: EventContext) => Awaitable<unknown>
 
 /** The options with their defaults. {@link BaseEntitiesOptions} explains them. */
-export interface Settings {
+export interface EntitySettings {
   readonly initialJson: string
   readonly commands: ReadonlyMap<string, { readonly run: Commands<unknown>[string]; readonly codec: ValueCodec }>
   readonly timers: ReadonlyMap<string, Timer>
@@ -48,7 +48,7 @@ export interface Settings {
   readonly showStates: boolean
   readonly tracing: AnyOptions['tracing']
   /** Whether the entities prefer availability to consistency: see `createLossyEntities`. */
-  readonly isLossy: boolean
+  readonly prefersAvailability: boolean
   /** The hooks of lossy entities. The states are JSON. */
   readonly mergeStates?: ((winner: string, loser: string) => string) | undefined
   readonly onNoQuorum?: (() => void) | undefined
@@ -65,7 +65,7 @@ const aBackend = where(
 )
 
 /** Throws a `ConfigError` that names the invalid option. */
-export const settingsOf = (options: AnyOptions): Settings => {
+export const settingsOf = (options: AnyOptions): EntitySettings => {
   checkOptions('createEntities', options, {
     initial: anything,
     commands: anything,
@@ -111,7 +111,7 @@ export const settingsOf = (options: AnyOptions): Settings => {
     waitForBackup,
     showStates: options.showStates ?? false,
     tracing: options.tracing,
-    isLossy: false,
+    prefersAvailability: false,
   }
 }
 

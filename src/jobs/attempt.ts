@@ -22,7 +22,7 @@ import { messageOf, stackOf } from '../lib/show.js'
 import { clockToleranceMs } from './cluster-clock.js'
 import type { Job, Lease } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
-import { type Outcome, outcome$ } from './work.js'
+import { type AttemptOutcome, outcome$ } from './work.js'
 
 /** A run that starts later than this is reported. */
 const lateAfterMs = 5000
@@ -60,19 +60,19 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
   const preempted$ = records.changesOf$(job.key).pipe(filter(() => !records.isOwn(job.key)))
   const leaseLost = new Error('this node has lost the lease of the run, so another node may repeat it')
   const aborts$ = merge(lease.expired$, preempted$).pipe(perform(() => controller.abort(leaseLost)))
-  const timeout: Outcome = {
+  const timeout: AttemptOutcome = {
     kind: 'failed',
     error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
   }
   const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, space.scheduler).pipe(map(() => timeout))
-  const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<Outcome>({ kind: 'aborted' }))
+  const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<AttemptOutcome>({ kind: 'aborted' }))
   const work$ = defer(() => {
     reportStart(job, started)
     emit({ ...run, kind: 'started' })
     return outcome$({ ...run, signal }, job.work, space.scheduler)
   })
 
-  const record$ = ({ kind, error }: Outcome): Observable<never> => {
+  const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
     if (gossip.status === 'stopped') return EMPTY
     if (kind === 'completed') return job.write$(started, { ...started, state: 'completed' })
     if (kind === 'failed') return job.failAttempt$(started, messageOf(error), stackOf(error))
@@ -80,7 +80,7 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     if (!records.isOwn(job.key)) return EMPTY
     return job.write$(started, interrupted(started, { isGraceful: signal.reason !== leaseLost }))
   }
-  const emit$ = (outcome: Outcome): Observable<never> => of({ ...run, ...outcome }).pipe(perform(emit))
+  const emit$ = (outcome: AttemptOutcome): Observable<never> => of({ ...run, ...outcome }).pipe(perform(emit))
 
   return merge(aborts$, reportOverrun$(job, started), timedOut$, stopped$, work$).pipe(
     take(1),

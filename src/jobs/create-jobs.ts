@@ -19,7 +19,7 @@ import { MapReplica } from '../shared-map/replica.js'
 import { StoreClient } from '../storage/store-client.js'
 import { aStore } from '../storage/store.js'
 import { ClusterClock } from './cluster-clock.js'
-import { DatabaseBackend } from './database-backend.js'
+import { DatabaseJobBackend } from './database-backend.js'
 import { Job, storable } from './job.js'
 import { byProgress, hasEnded, jobsFormat, recordsName } from './record.js'
 import { Records } from './records.js'
@@ -60,7 +60,9 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
   let closed: Promise<void> | undefined
   const parts = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
-  const backend = storeClient ? new DatabaseBackend(storeClient, parts, () => closed !== undefined) : replicatedBackend
+  const backend = storeClient
+    ? new DatabaseJobBackend(storeClient, parts, () => closed !== undefined)
+    : replicatedBackend
   const context = { ...parts, backend }
   const registry = new JobRegistry(records)
   const { idle$ } = registry

@@ -45,7 +45,7 @@ const retryBackoff = { firstMs: 100, maxMs: 3000 }
 const maxRetriesWhileClosing = 2
 const concurrentImports = 4
 
-export class DatabaseBackend implements JobBackend {
+export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
 
   constructor(

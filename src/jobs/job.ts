@@ -41,6 +41,7 @@ export interface JobBackend {
 /** What all jobs of a node share. */
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners'>
+  /** Provides the local clock, the scheduler, random numbers and diagnostics. */
   readonly space: Namespace
   readonly replica: MapReplica
   readonly records: Records
@@ -57,9 +58,9 @@ export class Job extends Subscription {
   readonly key: string
   /** The error of the last attempt on this node. */
   thrown: unknown
-  /** The end of the last gap in its record that this node has checked. */
+  /** Up to when this node has checked for runs of its cron expression that another node's expression has skipped. */
   checkedGapMs: number | undefined
-  /** The warning that this node has reported about the runner, for as long as the runner is unresponsive. */
+  /** The warning that this node has reported about the node that runs the job, for as long as that node is unresponsive. */
   runnerWarning: string | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number

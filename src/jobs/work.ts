@@ -20,10 +20,10 @@ import { show } from '../lib/show.js'
 import type { JobEvent, JobRun, JobWork } from './types.js'
 
 /** How an attempt has ended. */
-export type Outcome = Pick<JobEvent, 'kind' | 'error'>
+export type AttemptOutcome = Pick<JobEvent, 'kind' | 'error'>
 
 /** Does the work of one attempt. Emits the outcome, and never errors. */
-export const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observable<Outcome> => {
+export const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): Observable<AttemptOutcome> => {
   const work$ = defer(() => {
     run.signal.throwIfAborted() // a subscriber of `runs$` may have closed the jobs
     const result = inEmptyContext(() => work(run))
@@ -31,8 +31,8 @@ export const outcome$ = (run: JobRun, work: JobWork, scheduler: SchedulerLike): 
     return isThenable(result) ? merge(refuseStall$(run, scheduler), end$) : end$
   })
   return work$.pipe(
-    endWith<Outcome>({ kind: 'completed' }),
-    catchError((error: unknown) => of<Outcome>({ kind: run.signal.aborted ? 'aborted' : 'failed', error })),
+    endWith<AttemptOutcome>({ kind: 'completed' }),
+    catchError((error: unknown) => of<AttemptOutcome>({ kind: run.signal.aborted ? 'aborted' : 'failed', error })),
   )
 }
 

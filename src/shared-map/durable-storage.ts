@@ -2,12 +2,12 @@ import type { Observable } from 'rxjs'
 
 /** Changes are collected for this long before a save, unless a caller waits for them. */
 export const saveDelayMs = 500
-/** How long a handover waits for a save if another replica keeps the entries. An outage must not block a deploy. */
+/** How long a closing replica waits for a save if another replica keeps the entries. An outage must not block a deploy. */
 export const handoverSaveMs = 5000
 
 /** Keeps the entries of a map while no process runs. `MapFile` and `StoreSync` implement it. */
 export interface DurableStorage {
-  /** Whether it is known to have all entries of the table. */
+  /** Whether the storage is known to have all entries of this replica. */
   readonly isSaved: boolean
   /** Explains why a save is still outstanding, for an error message. */
   readonly problem: string
@@ -15,6 +15,6 @@ export interface DurableStorage {
   load$(): Observable<unknown>
   /** Emits once, when the writes that this node has made so far are durable. It may error if a save fails. */
   saveOwnWrites$(): Observable<unknown>
-  /** Saves all entries of the table, whichever node has written them, and completes. It never errors. */
+  /** Saves all entries of this replica, whichever node has written them, and completes. It never errors. */
   saveAll$(): Observable<unknown>
 }

@@ -35,7 +35,7 @@ const hashOf = (entry: MapEntry | undefined, horizonMs: number): number =>
 export type EntryOrder = (a: MapEntry, b: MapEntry) => number
 
 /** The table has accepted an entry. Neither an expiry nor the purge of a tombstone is a change. */
-export interface EntryChange {
+export interface MapEntryChange {
   readonly entry: MapEntry
   /** The replaced entry, which may be a tombstone. */
   readonly previous: MapEntry | undefined
@@ -59,7 +59,7 @@ export class EntryTable {
   readonly #buckets = new Array<Map<string, MapEntry> | undefined>(bucketCount)
   /** The horizon for which the hash of each bucket was computed. They differ during a sweep. */
   readonly #horizonsMs: number[]
-  readonly #changes = new Subject<EntryChange>()
+  readonly #changes = new Subject<MapEntryChange>()
   /** Emits inside `put`, when the table has the entry. */
   readonly changes$ = this.#changes.asObservable()
 

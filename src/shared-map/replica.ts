@@ -31,7 +31,7 @@ import { type RemoteReplica, MapReplicaSet } from './replica-set.js'
 import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
 import { serveReaders$ } from './readers.js'
-import { type EntryOrder, EntryTable, type EntryChange } from './entry-table.js'
+import { type EntryOrder, EntryTable, type MapEntryChange } from './entry-table.js'
 import { StoreGuard } from './store-guard.js'
 import { StoreSync } from './store-sync.js'
 import type { SharedMapOptions } from './types.js'
@@ -74,7 +74,7 @@ export class MapReplica implements MapContext {
   /** Set if the replica has closed because its store belongs to another cluster, or differs from that of its peers. */
   refusal: ConfigError | undefined
   /** Emits each entry that the table accepts, from any writer. */
-  readonly changes$: Observable<EntryChange>
+  readonly changes$: Observable<MapEntryChange>
   readonly #closed = new ReplaySubject<void>(1)
   /** Emits when the replica closes or the node stops. All other streams complete then, but this one never does. */
   readonly closed$ = this.#closed.asObservable()

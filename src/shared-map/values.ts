@@ -26,7 +26,7 @@ import type { Codecs } from './codecs.js'
 import type { MapEntry } from './entries.js'
 import { Expiries } from './expiries.js'
 import type { MapReplica } from './replica.js'
-import type { EntryChange } from './entry-table.js'
+import type { MapEntryChange } from './entry-table.js'
 import type { SharedMapChange } from './types.js'
 
 /** A key with the value that the application sees. `undefined` means that it sees none. */
@@ -99,7 +99,7 @@ export class Values {
   }
 
   /** Decodes the new entry of a key, follows its expiry, and tells the subscribers if they now see something else. */
-  #apply({ entry, previous: replaced }: EntryChange): void {
+  #apply({ entry, previous: replaced }: MapEntryChange): void {
     const { key } = entry
     const previous = replaced === undefined ? undefined : this.#emittedValueOf(replaced)
     // An equal value keeps its identity, and the schema does not run again.

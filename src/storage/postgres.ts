@@ -70,7 +70,7 @@ const setUp = async (query: Query, sql: Statements, schema: string): Promise<voi
   }
 }
 
-/** If several processes create the tables at once, the others wait for the first one's commit, and then fail. That needs no lock. */
+/** If several processes create the tables at once, the others wait for the first one's commit, fail, and then find the tables. */
 const createTables = async (query: Query, sql: Statements): Promise<void> => {
   const hasTables = async (): Promise<boolean> => (await query(sql.findTables)).length > 0
   if (await hasTables()) return
@@ -84,6 +84,7 @@ const createTables = async (query: Query, sql: Statements): Promise<void> => {
 type SelectedRow = Record<keyof StoreRow, string | null> & { readonly id: string }
 
 const rowOf = ({ id, version, state, meta, dueMs, eventKind, eventDueMs }: SelectedRow): StoreRow | UnchangedRow => {
+  // The query omits the contents of a row whose version the caller knows.
   if (meta === null) return { id, isUnchanged: true }
   return { id, version: Number(version), state, meta, dueMs: timeOf(dueMs), eventKind, eventDueMs: timeOf(eventDueMs) }
 }

@@ -4,7 +4,7 @@ import { candidatesAmong, type LiveProcess, replicaSetAmong } from '../../src/en
 import { Placement } from '../../src/entities/cluster/placement.js'
 import { nameOf, ShardNumber } from '../../src/entities/cluster/replica-set.js'
 import { RpcBatcher } from '../../src/entities/cluster/rpc-batcher.js'
-import { fullLength, refused } from '../../src/entities/cluster/rpcs.js'
+import { fullBatchLength, refused } from '../../src/entities/cluster/rpcs.js'
 import { RequestError } from '../../src/messages/index.js'
 
 describe('the choice of voters', () => {
@@ -38,7 +38,7 @@ describe('the choice of voters', () => {
 
 describe('a placement', () => {
   /** The placement of `a`, whose membership list the test writes. Its peers `b` and `c` are registered, and `d` is not. */
-  const follow = ({ isLossy = false, current$ = new BehaviorSubject(true) } = {}) => {
+  const follow = ({ prefersAvailability = false, current$ = new BehaviorSubject(true) } = {}) => {
     const time = { nowMs: 0 }
     const members = new Map<string, object>()
     const values = new Map<string, object>()
@@ -61,7 +61,10 @@ describe('a placement', () => {
     const register = (name: string, status = 'alive'): void =>
       see(name, status, { ...values.get('a'), process: `1 ${name}` })
     for (const name of 'abcd') see(name, 'alive')
-    const placement = new Placement(gossip as never, keys as never, 'type', { quorumTimeoutMs: 1000, isLossy } as never)
+    const placement = new Placement(gossip as never, keys as never, 'type', {
+      quorumTimeoutMs: 1000,
+      prefersAvailability,
+    } as never)
     placement.follow$(null).subscribe()
     for (const name of 'bc') register(name)
     return { placement, see, register, members, time }
@@ -119,18 +122,21 @@ describe('a placement', () => {
   })
 
   test.each([
-    { downForMs: 500, isLossy: false, returns: 0 },
-    { downForMs: 501, isLossy: false, returns: 1 },
-    { downForMs: 1, isLossy: true, returns: 1 },
-  ])('signals the return of a process that may have begun a branch: %j', ({ downForMs, isLossy, returns }) => {
-    const { placement, see, time } = follow({ isLossy })
-    const returned = jest.fn()
-    placement.returned$.subscribe(returned)
-    see('b', 'failed')
-    time.nowMs = downForMs
-    see('b', 'alive')
-    expect(returned).toHaveBeenCalledTimes(returns)
-  })
+    { downForMs: 500, prefersAvailability: false, returns: 0 },
+    { downForMs: 501, prefersAvailability: false, returns: 1 },
+    { downForMs: 1, prefersAvailability: true, returns: 1 },
+  ])(
+    'signals the return of a process that may have begun a branch: %j',
+    ({ downForMs, prefersAvailability, returns }) => {
+      const { placement, see, time } = follow({ prefersAvailability })
+      const returned = jest.fn()
+      placement.returned$.subscribe(returned)
+      see('b', 'failed')
+      time.nowMs = downForMs
+      see('b', 'alive')
+      expect(returned).toHaveBeenCalledTimes(returns)
+    },
+  )
 
   test('gives no shards to a process that closes', () => {
     const { placement, see } = follow()
@@ -167,7 +173,7 @@ describe('the RPC batcher', () => {
 
   test('batches by receiver and group, and sends a full batch at once', () => {
     const { ask, scheduler, sent } = create()
-    for (const request of [1, 2, 3]) ask(request, { length: fullLength / 2 })
+    for (const request of [1, 2, 3]) ask(request, { length: fullBatchLength / 2 })
     ask(4, { group: 'other' })
     ask(5, {}, '1 c')
     expect(sent).toEqual([[1, 2]])
@@ -197,7 +203,7 @@ describe('the RPC batcher', () => {
     { code: 'TIMEOUT', isRetrySafe: false, kind: 'inDoubt' },
   ])('translates a failed request: %j', ({ kind, ...details }) => {
     const { ask, answers, firstResponse$ } = create()
-    ask(1, { length: fullLength })
+    ask(1, { length: fullBatchLength })
     firstResponse$.error(new RequestError('failed', details as never))
     expect(answers).toEqual([kind])
   })

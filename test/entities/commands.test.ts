@@ -11,12 +11,12 @@ test('the commands of one node keep their order, and all nodes continue the same
   expect(fleet.problems).toEqual([])
 })
 
-test('a lone node confirms alone, and reports that it has no backup', async () => {
+test('a lone node commits alone, and reports that it has no backup', async () => {
   const fleet = new CounterFleet(['a'])
   expect([await fleet.addToAll('a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
 })
 
-test('a command without a confirmation fails exactly at its timeout, and says that its outcome is unknown', async () => {
+test('a command without an answer fails exactly at its timeout, and says that its outcome is unknown', async () => {
   const fleet = new CounterFleet(['a', 'b'], { timeoutMs: 70 })
   const { scheduler } = fleet.cluster
   fleet.cluster.pause('b')

@@ -27,7 +27,7 @@ const intervalsMs = { owner: 100, any: 250, write: 500, command: 50, hit: 200 }
 
 const entityCount = 256
 const hitsPerKey = 20
-const patienceMs = 15_000
+const maxWaitMs = 15_000
 
 /** An ingress tries another pod if a connection does not open within this time. */
 const connectTimeoutMs = 400
@@ -36,7 +36,7 @@ const fetchResponse = async (
   url: string,
   options: RequestOptions,
 ): Promise<Pick<Request, 'status'> & { body: string }> => {
-  const request = get(url, { ...options, signal: AbortSignal.timeout(patienceMs) })
+  const request = get(url, { ...options, signal: AbortSignal.timeout(maxWaitMs) })
   const [response] = (await once(request, 'response').catch((cause: unknown) => {
     throw request.reusedSocket ? new Error(`${String(cause)}, on a connection that was kept alive`) : cause
   })) as [IncomingMessage]
@@ -53,7 +53,7 @@ export const fetchText = async (url: string): Promise<string> => {
 /** The users of a Service during one event. They never repeat a request, and a slow one holds up no other. */
 export class Users {
   /** Without a timeout, an agent ignores the server's `Keep-Alive` header, and may use a connection just as the server closes it. */
-  readonly #agent = new Agent({ keepAlive: true, timeout: patienceMs })
+  readonly #agent = new Agent({ keepAlive: true, timeout: maxWaitMs })
   /** Gives each event keys of its own. */
   readonly #prefix = Date.now().toString(36)
 
@@ -106,7 +106,7 @@ const keyNumberOf = (route: Request['route'], index: number): number => {
 }
 
 const connectToAnyPod = async (serviceIp: string): Promise<Socket> => {
-  for (let attempt = 0; attempt < patienceMs / connectTimeoutMs; attempt++) {
+  for (let attempt = 0; attempt < maxWaitMs / connectTimeoutMs; attempt++) {
     const socket = connect(80, serviceIp)
     try {
       await once(socket, 'connect', { signal: AbortSignal.timeout(connectTimeoutMs) })

@@ -46,7 +46,7 @@ test('new replicas become ready although one of them has heard of a replica that
 })
 
 describe('on a link that needs longer than the usual timeout of a request', () => {
-  test('a writer sends its entries once, and gets their confirmation', async () => {
+  test('a writer sends its entries once, and gets their acknowledgement', async () => {
     const deployment = new MapDeployment()
     const { cluster } = deployment
     const [a] = deployment.joinAll('a', 'b')

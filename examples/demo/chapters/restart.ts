@@ -45,10 +45,10 @@ export async function restart({ fleet, journal, timeline, results }: Stage): Pro
   results.measured('saw it restarted', msAfter(startMs, seen), 'after its start')
   const news = await told
   const views = await look({ fleet, journal }, names)
-  const strangers = others(victim).filter((name) => Object.keys(views.get(name) ?? {}).length !== names.length - 1)
+  const outdated = others(victim).filter((name) => Object.keys(views.get(name) ?? {}).length !== names.length - 1)
   results.check('restart', [
     ...missing,
-    ...strangers.map((name) => `${name} does not hold exactly ${names.length - 1} peers`),
+    ...outdated.map((name) => `${name} does not hold exactly ${names.length - 1} peers`),
   ])
   const wrong = others(victim).flatMap((name) => {
     const held = JSON.stringify(views.get(name)?.[victim])

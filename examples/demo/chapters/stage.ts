@@ -1,5 +1,5 @@
 import type { Fleet } from '../fleet.js'
-import type { Expectation, Journal, Outcome, Sighting } from '../journal.js'
+import type { Expectation, Journal, Outcome, Observation } from '../journal.js'
 import type { Report, View } from '../messages.js'
 import type { Results } from '../results.js'
 import { type Name, names, type Timeline } from '../timeline.js'
@@ -42,19 +42,20 @@ export const isKind =
 export const each = (by: readonly Name[], what: string, matches: (report: Report) => boolean): Expectation[] =>
   by.map((name) => ({ by: name, what, matches }))
 
-export const msAfter = (startMs: number, seen: readonly Sighting[]): number[] => seen.map(({ atMs }) => atMs - startMs)
+export const msAfter = (startMs: number, seen: readonly Observation[]): number[] =>
+  seen.map(({ atMs }) => atMs - startMs)
 
 /** Waits for the expectations. Throws if one fails, because the demo cannot continue. */
-export const need = ({ seen, missing }: Outcome): readonly Sighting[] => {
+export const need = ({ seen, missing }: Outcome): readonly Observation[] => {
   if (missing.length > 0) throw new Error(missing.join('; '))
   return seen
 }
 
 /** Where a process listens, as it reported after `sinceMs`. */
 export async function addressOf(journal: Journal, name: Name, sinceMs: number): Promise<string> {
-  const [sighting] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs))
-  if (sighting?.report.kind !== 'started') throw new Error(`${name} has no address`)
-  return `${sighting.report.host}:${sighting.report.port}`
+  const [observation] = need(await journal.expect(each([name], 'start to listen', isKind('started')), sinceMs))
+  if (observation?.report.kind !== 'started') throw new Error(`${name} has no address`)
+  return `${observation.report.host}:${observation.report.port}`
 }
 
 /** The current view of each process in `by`. */

@@ -1,7 +1,7 @@
 import { type Observable, Subscription } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
-import type { Failure, Result } from '../runtime/commands.js'
-import { type Answer, fullLength } from '../cluster/rpcs.js'
+import type { FailureDetails, Result } from '../runtime/commands.js'
+import { type Answer, fullBatchLength } from '../cluster/rpcs.js'
 import { nameOf, type Process } from '../cluster/replica-set.js'
 import { overloaded } from './failures.js'
 
@@ -33,10 +33,10 @@ export interface OpenBatch {
 }
 
 /** `failure` is set if the route knows a lasting cause, such as an outage of the database. */
-export type BatchResponse = Answer<string> & { readonly failure?: Failure }
+export type BatchResponse = Answer<string> & { readonly failure?: FailureDetails }
 
 /** Finds the owner for a command queue, and sends batches to it. Each backend has its own route. */
-export interface Route {
+export interface OwnerRoute {
   /** The target of a first attempt. If it is `undefined`, that attempt waits for `servingOwner$` as a retry does. */
   readonly owner: Process | undefined
   /** Emits the target of a retry as soon as the retry can succeed, and completes. */
@@ -74,7 +74,7 @@ export class CommandQueue {
 
   /** @param becameIdle Is called when the command queue has neither a command nor a batch in flight any more. */
   constructor(
-    private readonly route: Route,
+    private readonly route: OwnerRoute,
     private readonly context: Pick<EntitiesContext, 'scheduler' | 'timeoutMs'>,
     private readonly becameIdle: () => void = () => undefined,
   ) {}
@@ -129,7 +129,7 @@ export class CommandQueue {
     for (const command of this.#commands) {
       commands.push(command)
       length += command.json.length
-      if (commands.length === maxBatchCommands || length >= fullLength) break
+      if (commands.length === maxBatchCommands || length >= fullBatchLength) break
     }
     const isFull = commands.length < this.#commands.size
     return { number: this.route.nextNumber(), commands, length, isFull, isInDoubt: false, goneOwners: new Set() }
@@ -173,7 +173,7 @@ export class CommandQueue {
   }
 
   /** Fails commands early while they are known not to have run. A timeout during a later attempt would leave their outcome unknown. */
-  #failLongWaiting(failure: Failure): void {
+  #failLongWaiting(failure: FailureDetails): void {
     const nowMs = this.context.scheduler.now()
     for (const command of this.#commands) {
       const hasWaitedLong = nowMs - command.startMs >= maxBacklogShare * command.timeoutMs

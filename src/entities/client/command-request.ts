@@ -3,14 +3,14 @@ import type { Json } from '../../index.js'
 import { checkOptions, hasMethod, where } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { EntityError } from '../errors.js'
-import { checkId, encodeCall, errorOf, type Failure, invalidInput } from '../runtime/commands.js'
+import { checkId, encodeCall, errorOf, type FailureDetails, invalidInput } from '../runtime/commands.js'
 import { toJsonString } from '../runtime/json-string.js'
 import { isInCrowdedHandler } from '../runtime/outbox/attempt.js'
-import { aTimeout, type Settings } from '../settings.js'
+import { aTimeout, type EntitySettings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
 
 /** Whether a command comes from the `dispatch` in the context of an event handler. */
-export type Origin = 'application' | 'handler'
+export type CommandOrigin = 'application' | 'handler'
 
 /** The arguments of one call of `dispatch`, before validation. */
 export interface CommandRequest {
@@ -18,7 +18,7 @@ export interface CommandRequest {
   readonly name: string
   readonly input: unknown
   readonly options: DispatchOptions | undefined
-  readonly origin: Origin
+  readonly origin: CommandOrigin
   readonly traceparent?: string | undefined
 }
 
@@ -34,7 +34,7 @@ const optionRules = {
 }
 
 /** Returns the encoded `Call` for the owner. Throws an `EntityError` if an argument is invalid. */
-export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settings, 'commands'>): string => {
+export const encodeRequest = (request: CommandRequest, { commands }: Pick<EntitySettings, 'commands'>): string => {
   const { id, name, input, options, traceparent } = request
   checkId(id, 'a command')
   const command = commands.get(name)
@@ -55,7 +55,7 @@ export const encodeRequest = (request: CommandRequest, { commands }: Pick<Settin
 }
 
 export const commandError = (
-  failure: Failure,
+  failure: FailureDetails,
   { id, name, options }: Omit<CommandRequest, 'input' | 'origin'>,
 ): EntityError => errorOf(failure, `the command ${show(name)}`, id, options?.idempotencyKey !== undefined)
 

@@ -3,11 +3,11 @@ import { paced } from '../../core/lib/operators.js'
 import type { Backend } from '../backend.js'
 import type { EntitiesContext } from '../context.js'
 import { EntityError, Refusal } from '../errors.js'
-import type { Failure, Result } from '../runtime/commands.js'
+import type { FailureDetails, Result } from '../runtime/commands.js'
 import type { DispatchOptions } from '../types.js'
 import type { CommandCounter, CommandResult } from './command-counter.js'
 import type { CommandQueue, PendingCommand } from './command-queue.js'
-import { commandError, type CommandRequest, encodeRequest, type Origin } from './command-request.js'
+import { commandError, type CommandRequest, encodeRequest, type CommandOrigin } from './command-request.js'
 import { aborted, closed, type LocalFailure, overloaded, unavailable } from './failures.js'
 import { encodeSystemCall, type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
 
@@ -61,7 +61,7 @@ export class Dispatcher {
     name: string,
     input: unknown,
     options?: DispatchOptions,
-    origin: Origin = 'application',
+    origin: CommandOrigin = 'application',
   ): Promise<unknown> {
     const { tracing, type } = this.context
     const request = { id, name, input, options, origin }
@@ -74,7 +74,8 @@ export class Dispatcher {
     return new Observable((subscriber) => {
       const { scheduler, timeoutMs } = this.context
       const name = systemCommandName
-      const fail = (failure: Failure): void => subscriber.error(commandError(failure, { id, name, options: undefined }))
+      const fail = (failure: FailureDetails): void =>
+        subscriber.error(commandError(failure, { id, name, options: undefined }))
       if (this.#sharedTimer.closed) return fail(closed)
       const settle = (result: Result): void => {
         this.#remove(command)

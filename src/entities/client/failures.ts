@@ -1,9 +1,9 @@
 /** The failures that the calling node detects by itself. */
 import { show } from '../../lib/show.js'
 import type { EntitiesContext } from '../context.js'
-import type { Failure } from '../runtime/commands.js'
+import type { FailureDetails } from '../runtime/commands.js'
 
-export type LocalFailure = Failure & { readonly cause: string }
+export type LocalFailure = FailureDetails & { readonly cause: string }
 
 export const closed: LocalFailure = { code: 'CLOSED', cause: 'the entities of this node are closed' }
 

@@ -1,8 +1,8 @@
 import { filter, map, Observable, Subject, Subscription } from 'rxjs'
 import { deepFreeze, type Json } from '../../core/lib/json.js'
-import type { Failure } from '../runtime/commands.js'
+import type { FailureDetails } from '../runtime/commands.js'
 import { type CommandFailure, migrated } from '../runtime/user-code.js'
-import type { Settings } from '../settings.js'
+import type { EntitySettings } from '../settings.js'
 
 /** A committed state. All subscribers on this node share the object. */
 export interface StateSnapshot {
@@ -11,7 +11,7 @@ export interface StateSnapshot {
   /** The migrated, frozen state. The reader migrates it, because the owner may run another release. */
   readonly value?: Json
   /** Is set instead of `value` if the migration has failed. */
-  readonly failure?: Failure
+  readonly failure?: FailureDetails
 }
 
 /**
@@ -46,7 +46,7 @@ export class Watch {
   /** @param ended Is called when the last subscriber has unsubscribed. The watch must not be used afterwards. */
   constructor(
     private readonly states$: Observable<string | null>,
-    private readonly settings: Pick<Settings, 'migrate'>,
+    private readonly settings: Pick<EntitySettings, 'migrate'>,
     private readonly ended: () => void,
   ) {}
 
@@ -74,7 +74,7 @@ export class Watch {
   }
 }
 
-const snapshotOf = (json: string | null, settings: Pick<Settings, 'migrate'>): StateSnapshot => {
+const snapshotOf = (json: string | null, settings: Pick<EntitySettings, 'migrate'>): StateSnapshot => {
   if (json === null) return { json }
   try {
     return { json, value: deepFreeze(JSON.parse(migrated(json, settings)) as Json) }

@@ -27,7 +27,7 @@ import {
   encodeRegistration,
   type Deregistration,
   registrationPrefix,
-  mayHold,
+  mayHoldShards,
 } from './registration.js'
 import {
   isSameReplicaSet,
@@ -40,7 +40,7 @@ import {
   replicasIn,
   type ReplicaSet,
 } from './replica-set.js'
-import type { Settings } from '../settings.js'
+import type { EntitySettings } from '../settings.js'
 import { IncompatiblePeers } from './incompatible-peers.js'
 import { candidatesAmong, type LiveProcess, replicaSetAmong } from './candidates.js'
 
@@ -68,7 +68,7 @@ export class Placement {
   isSelfLive = false
   /** Whether this process drains, or closes the type. */
   isSelfEnding = false
-  /** Whether this node has heard from all peers that it knew when it began. */
+  /** Whether this node has heard from all peers that it knew when it created this entity type. */
   hasHeardPeers = false
   /** The live members with which this process cannot share entities. While there is one, no process is a candidate. */
   incompatiblePeers: readonly Report[] = []
@@ -80,7 +80,7 @@ export class Placement {
   changedMs = 0
   /** The candidates that are ready. */
   #ready: readonly Process[] = []
-  /** The peers that this node has not heard from since its entities began. */
+  /** The peers that this node has not heard from since it created this entity type. */
   #unheard: readonly PeerName[] = []
   /** The members that this node knew when `hasHeardPeers` became true. Later members know this process from their start. */
   #olderMembers: ReadonlySet<PeerName> = new Set()
@@ -96,14 +96,14 @@ export class Placement {
 
   /** Emits when any of the properties may have changed. */
   readonly changed$ = this.#changed.asObservable()
-  /** Emits after the replica sets have changed, if a process returns so late that either side may have begun a new branch. */
+  /** Emits after the replica sets have changed, if a process returns so late that the two sides of a partition may have diverged. */
   readonly returned$ = this.#returned.asObservable()
 
   constructor(
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
-    private readonly settings: Pick<Settings, 'role' | 'quorumTimeoutMs' | 'isLossy'>,
+    private readonly settings: Pick<EntitySettings, 'role' | 'quorumTimeoutMs' | 'prefersAvailability'>,
   ) {
     this.#key = registrationPrefix + type
     this.#history = new MemberHistory(gossip, keys)
@@ -116,9 +116,9 @@ export class Placement {
   }
 
   /**
-   * The members that may have a configuration of a shard for which this process has none.
+   * The members that may know the voters of a shard for which this process knows none.
    *
-   * A member that joined later cannot create the shard without a promise from this process. So it counts only if it is
+   * A member that joined later cannot create the shard without a Paxos promise from this process. So it counts only if it is
    * among `promisedVoters`, and a stream of joining members does not delay the first failover.
    */
   mayKnow(shard: number, promisedVoters: ReadonlySet<PeerName>): readonly PeerName[] {
@@ -225,7 +225,7 @@ export class Placement {
   }
 
   #update(unheard: readonly PeerName[]): void {
-    const hasRegistration = (member: Peer): boolean => mayHold(this.#registrationOf(member))
+    const hasRegistration = (member: Peer): boolean => mayHoldShards(this.#registrationOf(member))
     const members = [...this.gossip.members.values()].filter(
       (member) => hasRegistration(member) || this.#hasRole(member),
     )
@@ -247,9 +247,9 @@ export class Placement {
     if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
     this.hasHeardPeers = unheard.length === 0
     this.#unheard = unheard
-    // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner. Lossy
-    // entities do not wait for that timeout.
-    const forksAfterMs = this.settings.isLossy ? 0 : this.settings.quorumTimeoutMs / 2
+    // Half of the quorum timeout is enough, because the other side may have noticed the partition sooner. Entities
+    // that prefer availability do not wait for that timeout.
+    const forksAfterMs = this.settings.prefersAvailability ? 0 : this.settings.quorumTimeoutMs / 2
     const hasReturn = this.live.some((one) => this.#history.downForMs(one) > forksAfterMs)
     for (const member of this.gossip.members.values()) this.#remember(member)
     this.#place(this.incompatiblePeers.length > 0 ? [] : candidatesAmong(live))

@@ -35,7 +35,7 @@ export type RegistrationStatus =
   /** The member has published nothing, or the deregistration of another version. */
   | { readonly kind: 'none' }
 
-export const mayHold = ({ kind }: RegistrationStatus): boolean => kind === 'registration' || kind === 'unreadable'
+export const mayHoldShards = ({ kind }: RegistrationStatus): boolean => kind === 'registration' || kind === 'unreadable'
 
 export const encodeRegistration = (value: Registration | Deregistration) => ({
   format: entitiesFormat.version,

@@ -17,7 +17,7 @@ import { RequestError } from '../../messages/index.js'
 import { nameOf, type Process } from './replica-set.js'
 import {
   type Answer,
-  fullLength,
+  fullBatchLength,
   inDoubt,
   refused,
   type RequestOf,
@@ -42,7 +42,7 @@ type RpcHandler<R extends Rpc> = (request: RequestOf<R>, respond: Respond<R>) =>
 interface BatchOptions {
   /** The total length of the request's strings, in characters. */
   readonly length?: number
-  /** A batch is answered as a whole. So RPCs that wait for different third processes belong in different groups. */
+  /** A batch is answered as a whole. So RPCs that wait for different processes, such as backups, belong in different groups. */
   readonly group?: string | undefined
   /** How long a new batch collects more RPCs. Default: the rest of this turn of the event loop. */
   readonly collectMs?: number
@@ -98,7 +98,7 @@ export class RpcBatcher {
     batch.requests.push(request)
     batch.callbacks.push(respond as Respond<Rpc>)
     batch.length += length
-    if (batch.length >= fullLength) this.#send(batch)
+    if (batch.length >= fullBatchLength) this.#send(batch)
   }
 
   /** Sends an RPC at the first subscription, and emits the answer. */
@@ -126,6 +126,7 @@ export class RpcBatcher {
     return batch
   }
 
+  /** Emits when a batch should be sent. As in Nagle's algorithm, it first waits for the response to the previous batch. */
   #due$({ key, rpc: { maxDelayMs } }: RpcBatch, collectMs: number): Observable<unknown> {
     const collected$ = timer(collectMs, this.scheduler)
     const previous$ = this.#inFlight.get(key)

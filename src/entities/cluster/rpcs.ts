@@ -5,7 +5,7 @@ import * as t from 'io-ts'
  * A batch is full when its strings reach this length, in characters. Requests that grew with the backlog would delay
  * all other requests, and so make the backlog grow further.
  */
-export const fullLength = 64 * 1024
+export const fullBatchLength = 64 * 1024
 
 /** Payloads are plain JSON, so the guard of an io-ts codec is enough. It costs less CPU than `decode`. */
 interface Guard<T> {

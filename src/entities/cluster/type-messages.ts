@@ -20,7 +20,7 @@ const untilFailureMs = maxTimerMs
 
 export const messagesNamespace = 'entities'
 
-/** The messages that all types of one node share. They close with the node. */
+/** The `Messages` instance that all entity types of one node share. It closes with the node. */
 interface SharedMessages {
   readonly messages: Messages
   readonly types: Set<string>

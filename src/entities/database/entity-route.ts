@@ -1,10 +1,10 @@
 import { map, type Observable, of, switchMap, take, timer } from 'rxjs'
 import { backoffMs } from '../../core/lib/backoff.js'
 import { filterMap } from '../../core/lib/operators.js'
-import type { BatchResponse, OpenBatch, Route } from '../client/command-queue.js'
+import type { BatchResponse, OpenBatch, OwnerRoute } from '../client/command-queue.js'
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
-import type { Failure } from '../runtime/commands.js'
+import type { FailureDetails } from '../runtime/commands.js'
 import { refused, inDoubt } from '../cluster/rpcs.js'
 import { ownerIn, type Process, shardOf } from '../cluster/replica-set.js'
 import type { StoreCaller } from './store-caller.js'
@@ -17,7 +17,7 @@ const retryBackoff = { firstMs: 16, maxMs: 1024 }
  */
 const minOutageShare = 1 / 6
 
-const outcomeUnknown: Failure = {
+const outcomeUnknown: FailureDetails = {
   code: 'OUTCOME_UNKNOWN',
   cause: 'its row no longer knows whether an earlier attempt was applied',
 }
@@ -26,7 +26,7 @@ const outcomeUnknown: Failure = {
  * Routes this process's commands for one entity. After a failure, the attempts alternate between the owner and a
  * substitute. A slow owner is not replaced, because two processes that write one row cause conflicts.
  */
-export class EntityRoute implements Route {
+export class EntityRoute implements OwnerRoute {
   /** Always `undefined`, so that even a first attempt waits for the next tick. The commands of one tick then share a save. */
   readonly owner = undefined
   /** The number of consecutive failed attempts. */

@@ -15,7 +15,7 @@ import { type Emit, handle } from '../../core/lib/operators.js'
 import type { FailedCall } from '../../storage/store-client.js'
 import type { EntitiesContext } from '../context.js'
 import type { IdList } from '../backend.js'
-import type { Failure } from '../runtime/commands.js'
+import type { FailureDetails } from '../runtime/commands.js'
 import { applyUpdate } from '../runtime/patches.js'
 import type { IdsPage, ResponseOf } from '../cluster/rpcs.js'
 import { backupIn, nameOf, type Process, shardOf } from '../cluster/replica-set.js'
@@ -40,7 +40,7 @@ export class StoreCaller implements IdList {
   ) {}
 
   /** The last failure of the store, if a call that times out now may have met it. */
-  get outage(): (Failure & { readonly cause: string }) | undefined {
+  get outage(): (FailureDetails & { readonly cause: string }) | undefined {
     const { scheduler, timeoutMs } = this.context
     const { setUpFailure } = this.database.client
     if (setUpFailure !== undefined) return { code: 'STORE_FAILED', cause: setUpFailure.reason }

@@ -13,12 +13,12 @@ const QueueStatus = t.type({
 })
 export type QueueStatus = t.TypeOf<typeof QueueStatus>
 
-const DurableStorage = t.union([
+const StorageStatus = t.union([
   t.type({ kind: t.literal('backup'), name: orNull(t.string) }),
   /** `loadMs` is how long the store has taken to read the row for this look-up, or `null` if it has not read it. */
   t.type({ kind: t.literal('store'), loadMs: orNull(t.number) }),
 ])
-export type DurableStorage = t.TypeOf<typeof DurableStorage>
+export type StorageStatus = t.TypeOf<typeof StorageStatus>
 
 /** Summarizes the entity's record. Apart from `state`, it contains no user data: only names from the code, sizes and times. */
 const RecordSummary = t.type({
@@ -36,7 +36,7 @@ export type RecordSummary = t.TypeOf<typeof RecordSummary>
 const ReplicaStatus = t.type({
   node: t.string,
   isServing: t.boolean,
-  durableStorage: DurableStorage,
+  durableStorage: StorageStatus,
   contents: orNull(RecordSummary),
 })
 export type ReplicaStatus = t.TypeOf<typeof ReplicaStatus>

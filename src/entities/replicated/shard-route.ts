@@ -5,7 +5,7 @@ import type { ReplicatedContext } from './context.js'
 import type { IdList } from '../backend.js'
 import { applyUpdate } from '../runtime/patches.js'
 import { backupIn, nameOf, ownerIn, type Process } from '../cluster/replica-set.js'
-import type { OpenBatch, Route } from '../client/command-queue.js'
+import type { OpenBatch, OwnerRoute } from '../client/command-queue.js'
 import type { Answer, IdsPage, ResponseOf } from '../cluster/rpcs.js'
 import { idsTopic, runRpc, servingTopic, type StateNotification, watchTopic } from './rpcs.js'
 
@@ -13,7 +13,7 @@ const retryBackoff = { firstMs: 8, maxMs: 512 }
 const rewatchMs = 1000
 
 /** Routes the commands and reads of this process to the owner of one shard. */
-export class ShardRoute implements Route, IdList {
+export class ShardRoute implements OwnerRoute, IdList {
   #lastNumber = 0
 
   constructor(

@@ -11,7 +11,7 @@ import { lengthOfEvents, maxEventsLength, maxEventsLengthForHandlers } from './o
 import { absent, applyDiff, type EntityRecord, type RecordDiff } from './record.js'
 import { runSystemCommand, SystemCommand, systemCommandName } from './system-commands.js'
 import { type Ownership, TimerRun } from './timers/timer-run.js'
-import { causeOf, CommandFailure, type Effect, effectOf } from './user-code.js'
+import { causeOf, CommandFailure, type CommandEffect, effectOf } from './user-code.js'
 import type { Claim } from './record-parts.js'
 
 /** The command has not run, because a timer comes first. The backend must commit this turn, and run it in the next one. */
@@ -135,7 +135,7 @@ export class Activation {
   }
 
   /** While a timer is overdue, each command is refused unless it deletes the entity. */
-  #deletionOf(call: Call): Effect {
+  #deletionOf(call: Call): CommandEffect {
     try {
       const effect = effectOf(call, this.record.state, this.about, this.context)
       if (effect.state === null) return effect
@@ -145,7 +145,7 @@ export class Activation {
     throw new CommandFailure('OVERLOADED', this.#timers?.delay === 'outbox-full' ? outboxIsFull : timersAreBehind)
   }
 
-  #fitsOutbox(effect: Effect, { mayExceedEventLimit }: Call): boolean {
+  #fitsOutbox(effect: CommandEffect, { mayExceedEventLimit }: Call): boolean {
     const { state, events } = this.record
     if (state !== null && effect.state === null) return true
     // A deletion may always emit events. So a creation needs room, or a cycle of both would grow the outbox without bound.

@@ -3,11 +3,11 @@ import type { EntitiesContext } from '../context.js'
 import type { CommandContext } from '../types.js'
 import { appendEvents, lengthOfEvents } from './outbox/events.js'
 import { absent, applyDiff, type EntityRecord } from './record.js'
-import { dueMsOf, type Effect, migrated } from './user-code.js'
+import { dueMsOf, type CommandEffect, migrated } from './user-code.js'
 
 export const applyEffect = (
   before: EntityRecord,
-  { state, events }: Effect,
+  { state, events }: CommandEffect,
   about: CommandContext,
   context: EntitiesContext,
   traceparent?: string,
@@ -19,7 +19,7 @@ export const applyEffect = (
 }
 
 /** Whether the outbox accepts the events of an effect. The last effect that it accepts may exceed the limit. */
-export const hasRoomFor = ({ events }: Effect, record: EntityRecord, maxLength: number): boolean =>
+export const hasRoomFor = ({ events }: CommandEffect, record: EntityRecord, maxLength: number): boolean =>
   events.length === 0 || lengthOfEvents(record.events) < maxLength
 
 /** Computes the timers from the state. Returns the same record if they have not changed. */

@@ -47,10 +47,10 @@ export const decodeCall = (json: string): Call => {
 }
 
 export type Result =
-  { readonly reply?: unknown } | { readonly refusal: Pick<Refusal, 'code' | 'message' | 'data'> } | Failure
+  { readonly reply?: unknown } | { readonly refusal: Pick<Refusal, 'code' | 'message' | 'data'> } | FailureDetails
 
 /** Becomes an `EntityError` on the calling node. */
-export interface Failure {
+export interface FailureDetails {
   readonly code: EntityError['code']
   readonly cause: RemoteError | string
   readonly issues?: EntityError['issues']
@@ -60,7 +60,7 @@ export interface Failure {
 const maxIssues = 100
 
 /** @param thrown The error of the validation. */
-export const invalidInput = (thrown: unknown): Failure => {
+export const invalidInput = (thrown: unknown): FailureDetails => {
   const cause = reasonOf(thrown)
   const issues = thrown instanceof SchemaError ? thrown.issues.slice(0, maxIssues) : [{ message: cause, path: [] }]
   return { code: 'INVALID_INPUT', cause, issues }
@@ -68,7 +68,7 @@ export const invalidInput = (thrown: unknown): Failure => {
 
 /** @param call Names what has failed, such as `the command "join"`. */
 export const errorOf = (
-  { code, cause, issues = [] }: Failure,
+  { code, cause, issues = [] }: FailureDetails,
   call: string,
   id: string | undefined,
   isIdempotent = false,

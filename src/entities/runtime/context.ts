@@ -4,7 +4,7 @@ import type { Placement } from '../cluster/placement.js'
 import type { RpcBatcher } from '../cluster/rpc-batcher.js'
 import type { TypeMessages } from '../cluster/type-messages.js'
 import type { Reports } from '../reports.js'
-import type { Settings } from '../settings.js'
+import type { EntitySettings } from '../settings.js'
 import type { Abandonment } from './outbox/dead-letter-storage.js'
 import type { EffectCounter } from './outbox/effect-counter.js'
 import type { Semaphore } from './semaphore.js'
@@ -13,7 +13,7 @@ import type { DispatchOptions } from '../types.js'
 import type { WaitingEvent } from './record-parts.js'
 
 /** The part of `EntitiesContext` from which the relay and the timer guard are built. */
-export interface RuntimeContext extends Settings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {
+export interface RuntimeContext extends EntitySettings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {
   readonly type: string
   readonly messages: TypeMessages
   readonly rpcs: RpcBatcher

@@ -3,7 +3,7 @@
  * recognizes a duplicate. Each write of a row carries all its keys, which is why their age, number and size are bounded.
  */
 import * as t from 'io-ts'
-import type { Failure, Idempotency } from './commands.js'
+import type { FailureDetails, Idempotency } from './commands.js'
 
 const keyTtlMs = 24 * 60 * 60 * 1000
 export const maxKeys = 100
@@ -71,12 +71,12 @@ export const resultOfDuplicate = (keys: readonly UsedKey[], { key, fingerprint }
   return used.fingerprint === fingerprint ? (used.result ?? JSON.stringify(replyDropped)) : JSON.stringify(keyReused)
 }
 
-const keyReused: Failure = {
+const keyReused: FailureDetails = {
   code: 'KEY_REUSED',
   cause: 'its idempotency key was used before with another command or input; it was not applied',
 }
 
-const replyDropped: Failure = {
+const replyDropped: FailureDetails = {
   code: 'REPLY_DROPPED',
   cause: 'an earlier call with this idempotency key was committed, but the entity had no room to keep its reply',
 }

@@ -8,31 +8,31 @@ import { reasonOf, show } from '../../lib/show.js'
 import { unixMsOf } from '../../lib/time.js'
 import { remoteErrorOf } from '../../messages/calls/request-error.js'
 import { Refusal } from '../errors.js'
-import { type Failure, invalidInput } from './commands.js'
+import { type FailureDetails, invalidInput } from './commands.js'
 import { toJsonString } from './json-string.js'
-import type { Settings } from '../settings.js'
+import type { EntitySettings } from '../settings.js'
 import type { CommandContext, EntityEvent, Outcome } from '../types.js'
 
-/** Thrown to end a command with a `Failure`. If user code has thrown an error, that error is the `cause`. */
+/** Thrown to end a command with a failure. If user code has thrown an error, that error is the `cause`. */
 export class CommandFailure extends Error {
   constructor(
-    readonly code: Failure['code'],
+    readonly code: FailureDetails['code'],
     reason: string,
     options?: ErrorOptions,
   ) {
     super(reason, options)
   }
 
-  static because(code: Failure['code'], thrown: unknown): CommandFailure {
+  static because(code: FailureDetails['code'], thrown: unknown): CommandFailure {
     return new CommandFailure(code, reasonOf(thrown), { cause: thrown })
   }
 
-  get failure(): Failure {
+  get failure(): FailureDetails {
     const { code, message, cause } = this
     if (code === 'INVALID_INPUT') return invalidInput(cause)
     if (cause === undefined) return { code, cause: message }
     try {
-      return { code, cause: JSON.parse(toJsonString(remoteErrorOf(cause))) as Failure['cause'] }
+      return { code, cause: JSON.parse(toJsonString(remoteErrorOf(cause))) as FailureDetails['cause'] }
     } catch {
       // The error has data that cannot be serialized.
       return { code, cause: message.slice(0, 1000) }
@@ -45,7 +45,7 @@ export const causeOf = (thrown: unknown): unknown =>
   thrown instanceof CommandFailure ? (thrown.cause ?? thrown.message) : thrown
 
 /** The validated outcome of a command, as JSON strings. It has not been applied yet. */
-export interface Effect {
+export interface CommandEffect {
   /** The previous state, unless the command has changed it. A migration alone does not count as a change. */
   readonly state: string | null
   readonly events: readonly { readonly kind: string; readonly json: string }[]
@@ -54,7 +54,7 @@ export interface Effect {
 }
 
 /** Applies `migrate` to a stored state. Throws a `CommandFailure`. */
-export const migrated = (state: string, { migrate }: Pick<Settings, 'migrate'>): string => {
+export const migrated = (state: string, { migrate }: Pick<EntitySettings, 'migrate'>): string => {
   if (migrate === undefined) return state
   try {
     // Serializing the result ensures that no command can mutate a default value that `migrate` has inserted.
@@ -69,8 +69,8 @@ export const effectOf = (
   { name, input }: { readonly name: string; readonly input: unknown },
   state: string | null,
   about: CommandContext,
-  settings: Settings,
-): Effect => {
+  settings: EntitySettings,
+): CommandEffect => {
   const command = settings.commands.get(name)
   if (command === undefined) throw new CommandFailure('NO_HANDLER', 'the release of its owner has no such command')
   let decoded: unknown
@@ -134,9 +134,9 @@ const checkQueryable = (state: string): void => {
 /** A database indexes the kind of an event. */
 const validKind = /^[^\0\p{Surrogate}]{1,200}$/u
 
-const noEvents: Effect['events'] = []
+const noEvents: CommandEffect['events'] = []
 
-const encodeEvents = ({ events }: Outcome<unknown>): Effect['events'] => {
+const encodeEvents = ({ events }: Outcome<unknown>): CommandEffect['events'] => {
   if (events === undefined) return noEvents
   const hasKind = (event: unknown): boolean => {
     const { kind } = Object(event) as { kind?: unknown }
@@ -151,7 +151,7 @@ const encodeEvents = ({ events }: Outcome<unknown>): Effect['events'] => {
 }
 
 /** When a timer is due, in whole Unix ms, or `Infinity`. Throws if this release lacks the timer, or its function fails. */
-export const dueMsOf = (name: string, state: unknown, { timers }: Settings): number => {
+export const dueMsOf = (name: string, state: unknown, { timers }: EntitySettings): number => {
   const timer = timers.get(name)
   if (timer === undefined) throw new Error('this release has no such timer')
   const time: unknown = requireSynchronous(timer(state)) ?? Infinity

@@ -22,7 +22,7 @@ export const checkAccess = (host: string, token: string | undefined): void => {
 }
 
 /** Ends a request with an HTTP status, and one sentence for the client. */
-export class RequestError extends Error {
+export class HttpError extends Error {
   constructor(
     readonly status: number,
     message: string,
@@ -34,7 +34,7 @@ export class RequestError extends Error {
 /** `read` lets a request see the dashboard. `write` also lets it change things, and see the contents of a dead letter. */
 export type Access = 'none' | 'read' | 'write'
 
-/** Throws a `RequestError` with status 401 or 403 unless the request has the access that its route needs. */
+/** Throws an `HttpError` with status 401 or 403 unless the request has the access that its route needs. */
 export const authorize = (
   needs: Access,
   request: IncomingMessage,
@@ -44,14 +44,14 @@ export const authorize = (
   const access = accessOf(request, token)
   if (needs === 'none' || access === 'write' || access === needs) return
   if (token === undefined) {
-    if (needs === 'read') throw new RequestError(403, 'open the inspector as localhost, or start it with a "token"')
-    throw new RequestError(
+    if (needs === 'read') throw new HttpError(403, 'open the inspector as localhost, or start it with a "token"')
+    throw new HttpError(
       403,
       'start the inspector with a "token" to change something through it, or to read the contents of a dead letter',
     )
   }
   if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
-  throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')
+  throw new HttpError(401, 'send the token: Authorization: Bearer TOKEN')
 }
 
 /**

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { RequestError } from './access.js'
+import { HttpError } from './access.js'
 
 /**
  * Returns a compressed file of the dashboard, as `scripts/build-dashboard.mjs` wrote it.
@@ -9,5 +9,5 @@ import { RequestError } from './access.js'
  */
 export const dashboardFile = (name: string): Promise<Buffer> =>
   readFile(new URL(`../../../dist/dashboard/${name}.gz`, import.meta.url)).catch(() => {
-    throw new RequestError(404, 'the dashboard has not been built: npm run build')
+    throw new HttpError(404, 'the dashboard has not been built: npm run build')
   })

@@ -4,7 +4,7 @@ import { summaryPages } from '../../entities/inspection/dead-letter-listing.js'
 import { registryOf } from '../../entities/inspection/registry.js'
 import { type Gossip, GossipError } from '../../index.js'
 import { show } from '../../lib/show.js'
-import { RequestError } from './access.js'
+import { HttpError } from './access.js'
 import { sendJson, urlOf } from './http.js'
 
 type EntityHandler = (inspected: { readonly gossip: Gossip }, response: ServerResponse, key: string) => Promise<void>
@@ -28,7 +28,7 @@ export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
   const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
   if (response.req.method === 'DELETE') return confirm(deadLetters.discard(key), response, key)
   const letter = await deadLetters.find(key).catch(failWith(503))
-  if (letter === undefined) throw new RequestError(404, `there is no dead letter ${show(key)}`)
+  if (letter === undefined) throw new HttpError(404, `there is no dead letter ${show(key)}`)
   sendJson(response, 200, letter)
 }
 
@@ -39,7 +39,7 @@ export const retryDeadLetter: EntityHandler = ({ gossip }, response, key) => {
 
 const confirm = async (change: Promise<boolean>, response: ServerResponse, key: string): Promise<void> => {
   const isChanged = await change.catch(failWith(503))
-  if (!isChanged) throw new RequestError(404, `there is no dead letter ${show(key)}, or another call is retrying it`)
+  if (!isChanged) throw new HttpError(404, `there is no dead letter ${show(key)}, or another call is retrying it`)
   response.writeHead(204).end()
 }
 
@@ -48,11 +48,11 @@ const ofRequestedType = <T>(byType: ReadonlyMap<string, T>, { req }: ServerRespo
   const found = byType.get(type)
   if (found !== undefined) return found
   const known = [...byType.keys()].map(show).join(', ') || 'none'
-  throw new RequestError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
+  throw new HttpError(404, `this node has no entities of the type ${show(type)}; it has ${known}`)
 }
 
 const failWith =
   (status: number) =>
   (cause: unknown): never => {
-    throw cause instanceof GossipError ? new RequestError(status, cause.message) : cause
+    throw cause instanceof GossipError ? new HttpError(status, cause.message) : cause
   }

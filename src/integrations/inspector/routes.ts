@@ -4,7 +4,7 @@ import { type Observable, takeUntil, tap } from 'rxjs'
 import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type MapFeedOptions, permits } from '../../feed/maps.js'
-import { type Access, authorize, RequestError } from './access.js'
+import { type Access, authorize, HttpError } from './access.js'
 import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'
 import { deadLetter, deadLetterList, entity, retryDeadLetter } from './entity-routes.js'
@@ -56,18 +56,18 @@ const writeToMap: Handler = async ({ maps = {} }, response, name, key) => {
   const map = Object.hasOwn(maps, name) ? maps[name] : undefined
   if (map === undefined) {
     const known = Object.keys(maps).map(show).join(', ') || 'none'
-    throw new RequestError(404, `the option "maps" of the inspector has no map ${show(name)}; it has ${known}`)
+    throw new HttpError(404, `the option "maps" of the inspector has no map ${show(name)}; it has ${known}`)
   }
   const { from, keys } = map
   if (!permits(keys, key)) {
-    throw new RequestError(403, `the option "maps.${name}.keys" of the inspector excludes ${show(key)}`)
+    throw new HttpError(403, `the option "maps.${name}.keys" of the inspector excludes ${show(key)}`)
   }
   // The write would lose against an entry with a later time that this node has not received yet.
-  if (!from.isReady) throw new RequestError(503, `the shared map ${show(name)} is not ready here; ask another node`)
+  if (!from.isReady) throw new HttpError(503, `the shared map ${show(name)} is not ready here; ask another node`)
   await write(from, key, response.req)
   const peers = await from.replicated().catch((cause: unknown) => {
     if (!(cause instanceof GossipError)) throw cause
-    throw new RequestError(504, `${cause.message}; the write is not undone, and may still spread`)
+    throw new HttpError(504, `${cause.message}; the write is not undone, and may still spread`)
   })
   sendJson(response, 200, { peers })
 }
@@ -107,17 +107,17 @@ export async function answer(inspected: Inspected, request: IncomingMessage, res
   try {
     const { pathname } = urlOf(request)
     const route = routes.find(({ path }) => path.test(pathname))
-    if (route === undefined) throw new RequestError(404, `there is nothing at ${pathname}`)
+    if (route === undefined) throw new HttpError(404, `there is nothing at ${pathname}`)
     const { path, methods, needs, handle } = route
     // Node leaves out the body of an answer to HEAD.
     const method = request.method === 'HEAD' ? 'GET' : String(request.method)
-    if (!methods.includes(method)) throw new RequestError(405, `use ${methods.join(' or ')}`)
+    if (!methods.includes(method)) throw new HttpError(405, `use ${methods.join(' or ')}`)
     const parts = path.exec(pathname)?.slice(1).map(decode) ?? []
     authorize(needs, request, response, inspected.token)
     await handle(inspected, response, ...parts)
   } catch (error) {
     if (response.headersSent) response.destroy()
-    else if (error instanceof RequestError) sendJson(response, error.status, { error: error.message })
+    else if (error instanceof HttpError) sendJson(response, error.status, { error: error.message })
     else sendJson(response, 500, { error: `the inspector failed: ${messageOf(error)}` })
   }
 }
@@ -126,7 +126,7 @@ const decode = (text: string): string => {
   try {
     return decodeURIComponent(text)
   } catch {
-    throw new RequestError(400, 'the key is not encoded as a part of a URL')
+    throw new HttpError(400, 'the key is not encoded as a part of a URL')
   }
 }
 
@@ -139,7 +139,7 @@ const write = async (values: Pick<InspectedMap['from'], 'set' | 'delete'>, key: 
     else values.set(key as never, (await jsonOf(request)) as never, expiry)
   } catch (cause) {
     const isRefused = cause instanceof ValueError || cause instanceof UnknownKeyError
-    throw isRefused ? new RequestError(400, cause.message) : cause
+    throw isRefused ? new HttpError(400, cause.message) : cause
   }
 }
 
@@ -151,13 +151,13 @@ const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
   let bytes = 0
   for await (const chunk of body) {
     bytes += chunk.length
-    if (bytes > maxValueBytes) throw new RequestError(413, `a value has at most ${maxValueBytes} bytes`)
+    if (bytes > maxValueBytes) throw new HttpError(413, `a value has at most ${maxValueBytes} bytes`)
     chunks.push(chunk)
   }
   try {
     return JSON.parse(Buffer.concat(chunks).toString())
   } catch {
-    throw new RequestError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
+    throw new HttpError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
   }
 }
 

@@ -12,7 +12,7 @@ export type {
   GossipModuleOptions,
   GossipTestingOptions,
   ModuleMessagesOptions,
-  ShutdownOptions,
+  ModuleShutdownOptions,
 } from './options.js'
 export { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
 export { EntitiesExceptionFilter } from './entities.filter.js'

@@ -4,10 +4,10 @@ import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptions } from '../../lib/arguments.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
-import { type ShutdownOptions as HttpShutdownOptions, shutdownTimes } from '../../http/shutdown.js'
+import { type ShutdownOptions, shutdownTimes } from '../../http/shutdown.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
-export interface ShutdownOptions extends Pick<HttpShutdownOptions, 'eventStreamsMs'> {
+export interface ModuleShutdownOptions extends Pick<ShutdownOptions, 'eventStreamsMs'> {
   /**
    * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
    * needs to notice that.
@@ -43,7 +43,7 @@ export interface GossipFeatureOptions {
    * @defaultValue `true`, except in a module from `Test.createTestingModule`
    */
   readonly waitsForListen?: boolean | undefined
-  readonly shutdown?: ShutdownOptions | undefined
+  readonly shutdown?: ModuleShutdownOptions | undefined
 }
 
 /** The options of `GossipTestingModule`. */
@@ -74,7 +74,7 @@ export interface AsyncOptions<O> extends Pick<ModuleMetadata, 'imports'> {
 export const optionsToken = Symbol('GossipModuleOptions')
 
 /** Fills in the defaults, except that of `delayMs`, which depends on the signal. Throws a `ConfigError` that names the option. */
-export const readShutdownOptions = (options: ShutdownOptions = {}) => {
+export const readShutdownOptions = (options: ModuleShutdownOptions = {}) => {
   checkOptions('"shutdown" of GossipModule', options, shutdownTimes, 'shutdown.')
   const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
   return { delayMs, timeoutMs, eventStreamsMs }

@@ -1,5 +1,6 @@
 /** A number of hits that expire at the same time. */
 export interface HitGroup {
+  /** When the hits expire, relative to the creation of their counter. */
   readonly endsMs: number
   readonly hits: number
 }

@@ -1,8 +1,8 @@
 import { map, Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags } from 'socket.io-adapter'
 import type { AckCallback, CountCallback, Namespaces, Selection } from './namespaces.js'
-import type { Routes } from './routes.js'
-import { type Rpc, isGone, type Servers } from './servers.js'
+import type { RoomRoutes } from './routes.js'
+import { type ServerRpc, isGone, type Servers } from './servers.js'
 import { asJson, type EventData, defaultTimeoutMs } from './socket-io.js'
 
 /** An event that asks its receivers for acknowledgements. */
@@ -18,11 +18,11 @@ type AckProgress =
 
 /** Sends an event to the clients of all servers, and collects their answers. Recovery does not repeat such an event. */
 export class Acknowledgements {
-  readonly #askClients$: Rpc<EventWithAck, AckProgress>
+  readonly #askClients$: ServerRpc<EventWithAck, AckProgress>
 
   constructor(
     private readonly servers: Servers,
-    private readonly routes: Routes,
+    private readonly routes: RoomRoutes,
     private readonly namespaces: Namespaces,
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>

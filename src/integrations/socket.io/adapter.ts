@@ -12,7 +12,7 @@ import {
 } from './namespaces.js'
 import { Operations } from './operations.js'
 import { Recovery } from './recovery.js'
-import { Routes } from './routes.js'
+import { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Session, Sessions } from './sessions.js'
 import { type EventData, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
@@ -21,7 +21,7 @@ import { Transfers } from './transfers.js'
 /** The components that all namespaces of one Socket.IO server share. Each part uses only those before it. */
 export interface AdapterParts {
   readonly servers: Servers
-  readonly routes: Routes
+  readonly routes: RoomRoutes
   readonly sessions: Sessions
   readonly namespaces: Namespaces
   readonly recovery: Recovery
@@ -30,7 +30,7 @@ export interface AdapterParts {
 }
 
 export const createParts = (servers: Servers, routeByRoom: boolean): AdapterParts => {
-  const routes = new Routes(servers, routeByRoom)
+  const routes = new RoomRoutes(servers, routeByRoom)
   const sessions = new Sessions(servers, routes)
   const namespaces = new Namespaces()
   const recovery = new Recovery(servers, namespaces, sessions, new Transfers(servers, routes, sessions))

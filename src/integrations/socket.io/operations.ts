@@ -2,8 +2,8 @@ import { firstValueFrom, type Observable } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import type { SocketCommand, Namespaces, Selection } from './namespaces.js'
-import type { Routes } from './routes.js'
-import { type Rpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
+import type { RoomRoutes } from './routes.js'
+import { type ServerRpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
 import type { Sessions } from './sessions.js'
 import { asJson, type EventData, defaultTimeoutMs, type IoSocket, isSmallEnough } from './socket-io.js'
 
@@ -55,12 +55,12 @@ interface Gathered {
 
 /** Carries out the operations of Socket.IO on all servers. On this server they take effect at once, as with the in-memory adapter. */
 export class Operations {
-  readonly #fetch$: Rpc<Selection, unknown[]>
-  readonly #askServer$: Rpc<ServerEvent, unknown[]>
+  readonly #fetch$: ServerRpc<Selection, unknown[]>
+  readonly #askServer$: ServerRpc<ServerEvent, unknown[]>
 
   constructor(
     private readonly servers: Servers,
-    private readonly routes: Routes,
+    private readonly routes: RoomRoutes,
     private readonly namespaces: Namespaces,
     private readonly sessions: Sessions,
   ) {

@@ -1,7 +1,7 @@
 import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, of } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import type { Namespaces } from './namespaces.js'
-import type { Rpc, Servers } from './servers.js'
+import type { ServerRpc, Servers } from './servers.js'
 import type { Session, Sessions } from './sessions.js'
 import { canMove, type SessionOffer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
 
@@ -15,8 +15,8 @@ const sessionsPerHandover = 250
 
 /** Decides when a session moves: to the server at which its client returns, and away from a server that leaves. */
 export class Recovery {
-  readonly #find$: Rpc<RecoveryRequest, SessionOffer | undefined>
-  readonly #handOver$: Rpc<readonly SessionOffer[], boolean>
+  readonly #find$: ServerRpc<RecoveryRequest, SessionOffer | undefined>
+  readonly #handOver$: ServerRpc<readonly SessionOffer[], boolean>
   /** The latest request for each session that is being restored. */
   readonly #requests = new Map<string, RecoveryRequest>()
 

@@ -23,7 +23,7 @@ const renewalMs = 1000
  * A server with the option streams its rooms to each other server. A sender leaves a server out only while that stream runs. So a
  * server without the option, a new server, and one whose stream was interrupted all get every packet.
  */
-export class Routes {
+export class RoomRoutes {
   /** Resolves when all live servers know the rooms that this one holds now. `undefined` without the option. */
   announced: Promise<unknown> | undefined
   /** The hashes of the rooms of each server whose stream runs. */

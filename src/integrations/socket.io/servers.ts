@@ -45,7 +45,7 @@ interface SyncResponse extends SyncState {
 }
 
 /** Calls a handler on another server. */
-export type Rpc<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
+export type ServerRpc<Q, A> = (peer: PeerName, value: Q, timeoutMs?: number) => Observable<A>
 
 /** The longest wait for a complete sync: the time to report a silent server as failed, and the time for its return. */
 export const maxSyncWaitMs = 5000 + returnTimeoutMs
@@ -96,13 +96,13 @@ export class Servers {
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
-  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): Rpc<Q, A> {
+  defineRequest<Q, A>(topic: string, handler: RequestHandler<Q, A>): ServerRpc<Q, A> {
     this.messages.answer(topic, this.#refusingOtherVersions(handler))
     return (peer, value, timeoutMs) => defer(() => this.messages.request<A>(peer, topic, asJson(value), { timeoutMs }))
   }
 
   /** Like `defineRequest`, for any number of responses. */
-  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): Rpc<Q, A> {
+  defineStream<Q, A>(topic: string, handler: StreamHandler<Q, A>): ServerRpc<Q, A> {
     this.messages.answerStream(topic, this.#refusingOtherVersions(handler))
     return (peer, value) => defer(() => this.messages.stream<A>(peer, topic, asJson(value)))
   }

@@ -5,7 +5,7 @@ import { paced } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import type { Gap } from '../../messages/index.js'
 import type { Selection } from './namespaces.js'
-import type { Routes } from './routes.js'
+import type { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type EventData, interrupt, type IoSocket, shorten } from './socket-io.js'
 
@@ -61,7 +61,7 @@ export class Sessions {
 
   constructor(
     private readonly servers: Servers,
-    private readonly routes: Routes,
+    private readonly routes: RoomRoutes,
   ) {
     // If a loss is only possible, connected clients stay. Otherwise each crash would disconnect the clients of all other servers.
     losses$(servers, routes.isEnabled).subscribe((loss) => {

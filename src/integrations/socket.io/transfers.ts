@@ -3,8 +3,8 @@ import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import { isAfter, isBehind, type VersionVector } from './positions.js'
-import type { Routes } from './routes.js'
-import { type Rpc, isGone, maxSyncWaitMs, type Servers } from './servers.js'
+import type { RoomRoutes } from './routes.js'
+import { type ServerRpc, isGone, maxSyncWaitMs, type Servers } from './servers.js'
 import type { Session, Sessions, BufferedEvent } from './sessions.js'
 import { asJson, isSmallEnough } from './socket-io.js'
 
@@ -40,14 +40,14 @@ export const transferTimeoutMs = maxSyncWaitMs + 15_000
  * 3. The new server syncs, so it has read at least as far again. It drops the collected events up to the old server's positions.
  */
 export class Transfers {
-  readonly #take$: Rpc<readonly SessionOffer[], TransferChunk>
+  readonly #take$: ServerRpc<readonly SessionOffer[], TransferChunk>
   readonly #sent = new Subject<void>()
   /** Emits when this server has sent sessions to another one. */
   readonly sent$ = this.#sent.asObservable()
 
   constructor(
     private readonly servers: Servers,
-    private readonly routes: Routes,
+    private readonly routes: RoomRoutes,
     private readonly sessions: Sessions,
   ) {
     this.#take$ = servers.defineStream('take', (offers) => this.#send(offers))

@@ -14,7 +14,7 @@ export class HandlerRun implements Caller {
   readonly timeoutMs: number | undefined
   /** Whether the handler was called. */
   hasStarted = false
-  /** Whether the caller gets nothing more. */
+  /** Whether the call has ended, so that no further response is sent. */
   isOver = false
   /** Unsubscribes from the handler's Observable, or ends its iterator. */
   dispose: (() => unknown) | undefined

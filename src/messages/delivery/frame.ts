@@ -31,7 +31,7 @@ export interface Payload {
 }
 
 /** An envelope as JSON, and the binary parts that JSON cannot carry. */
-export interface Encoded {
+export interface EncodedEnvelope {
   readonly json: string
   readonly parts: readonly Buffer[] | undefined
   /** The size of both together. */
@@ -68,7 +68,7 @@ export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload 
   return { body: headers === undefined ? { value } : { value, headers: { ...headers } }, binaries }
 }
 
-export const encode = (envelope: Envelope, binaries?: Binaries): Encoded => {
+export const encode = (envelope: Envelope, binaries?: Binaries): EncodedEnvelope => {
   const fields = toFields(envelope)
   if (binaries === undefined) {
     const json = JSON.stringify(fields)
@@ -80,14 +80,14 @@ export const encode = (envelope: Envelope, binaries?: Binaries): Encoded => {
   return { json, parts, bytes: sizes.reduce((sum, size) => sum + size, Buffer.byteLength(json)) }
 }
 
-export const frameOf = (envelopes: readonly Encoded[]): Buffer => {
+export const frameOf = (envelopes: readonly EncodedEnvelope[]): Buffer => {
   const json = `[${envelopes.map(({ json }) => json).join()}]\0`
   // ASCII has the same bytes in Latin-1, which Node copies instead of encoding it.
   if (envelopes.every(isAscii)) return Buffer.from(json, 'latin1')
   return Buffer.concat([Buffer.from(json), ...envelopes.flatMap(({ parts }) => parts ?? [])])
 }
 
-const isAscii = ({ json, parts, bytes }: Encoded): boolean => parts === undefined && json.length === bytes
+const isAscii = ({ json, parts, bytes }: EncodedEnvelope): boolean => parts === undefined && json.length === bytes
 
 /** Throws if the frame is invalid. */
 export const envelopesIn = (frame: Buffer): ReceivedEnvelope[] => {

@@ -1,9 +1,9 @@
 import type { Envelope } from './envelope.js'
-import { encode, type Encoded, fullFrameBytes } from './frame.js'
+import { encode, type EncodedEnvelope, fullFrameBytes } from './frame.js'
 
 /** An encoded envelope. For a broadcast, the queues of all peers share one such object. */
 export interface OutgoingEnvelope {
-  readonly encoded: Encoded
+  readonly encoded: EncodedEnvelope
   readonly kind: Envelope['kind']
   /** The topic of a message; `undefined` for the envelopes of calls. */
   readonly topic: string | undefined
@@ -126,10 +126,10 @@ export class SendQueue {
   }
 
   /** The envelopes for the next frame, if any. They count as written from now on. */
-  nextFrame(): Encoded[] {
-    const frame: Encoded[] = []
+  nextFrame(): EncodedEnvelope[] {
+    const frame: EncodedEnvelope[] = []
     let bytes = 0
-    const push = (encoded: Encoded, nextNumber: number): void => {
+    const push = (encoded: EncodedEnvelope, nextNumber: number): void => {
       frame.push(encoded)
       bytes += encoded.bytes + ','.length
       this.#writtenNumber = nextNumber
@@ -155,5 +155,5 @@ export class SendQueue {
   }
 }
 
-const skipTo = ({ number, messagesBefore, broadcastsBefore }: Position): Encoded =>
+const skipTo = ({ number, messagesBefore, broadcastsBefore }: Position): EncodedEnvelope =>
   encode({ kind: 'skip', number, messagesBefore, broadcastsBefore })

@@ -16,7 +16,7 @@ import type { MessagesContext } from '../context.js'
 import type { BroadcastOptions } from '../types.js'
 import type { Connector } from './connector.js'
 import { type CallEnvelope, isMessage, type MessageEnvelope } from './envelope.js'
-import { type Binaries, encode, type Encoded, frameOf } from './frame.js'
+import { type Binaries, encode, type EncodedEnvelope, frameOf } from './frame.js'
 import { type LossCause, causes } from './losses.js'
 import { type DeliveryEvent, PeerSender, type SenderContext, tickMs } from './peer-sender.js'
 import type { QueueEntry, OutgoingEnvelope } from './queue.js'
@@ -261,7 +261,7 @@ export class SendQueues {
 
 /** Like `frameOf`, but peers that get the same envelopes, as after broadcasts, share one buffer. */
 const sharedFrames = (): typeof frameOf => {
-  const byFirstEnvelope = new Map<unknown, { envelopes: readonly Encoded[]; frame: Buffer }>()
+  const byFirstEnvelope = new Map<unknown, { envelopes: readonly EncodedEnvelope[]; frame: Buffer }>()
   return (envelopes) => {
     const known = byFirstEnvelope.get(envelopes[0])
     if (known?.envelopes.length === envelopes.length && known.envelopes.every((one, i) => one === envelopes[i]))

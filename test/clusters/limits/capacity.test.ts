@@ -51,7 +51,7 @@ describe('a delta that leaves a gap and would not fit', () => {
     expect(a.valuesOf('gone')).toEqual({ k: kilobytes(5) })
   })
 
-  it('causes no diagnostic and no back-pressure', () => {
+  it('causes no diagnostic and no backpressure', () => {
     const a = nearlyFull()
     a.tell(delta({ name: 'p', fromVersion: 5, entries: [set(6, 'k1', kilobytes(7)), set(7, 'k3', kilobytes(7))] }))
     expect(a.reported('limit-exceeded')).toEqual([])

@@ -9,7 +9,7 @@ import {
   type BatchResponse,
   CommandQueue,
   type OpenBatch,
-  type Route,
+  type OwnerRoute,
 } from '../../../src/entities/client/command-queue.js'
 import { Dispatcher } from '../../../src/entities/client/dispatcher.js'
 import type { EntitiesContext } from '../../../src/entities/context.js'
@@ -29,7 +29,7 @@ const setUp = (maxPendingLength?: number) => {
   const attempts: { batch: OpenBatch; respond: (answer: BatchResponse) => void }[] = []
   const owners = new Subject<string>()
   let number = 0
-  const route: Route = {
+  const route: OwnerRoute = {
     owner: 'a',
     servingOwner$: () => owners.pipe(take(1)),
     nextNumber: () => ++number,

@@ -155,13 +155,13 @@ describe('a failover', () => {
     [['b', 'c'], true],
     [['b'], false],
   ])('of lossy entities skips the timeout if %j have failed: %s', (missing, serves) => {
-    const network = ShardNetwork.serving({ isLossy: true })
+    const network = ShardNetwork.serving({ prefersAvailability: true })
     Object.assign(network.view, { live: [a], missing, isMinority: true })
     expect(network.failOver([a])).toBe(serves)
   })
 
   test('without a quorum marks the responses until the bypassed voters are back', () => {
-    const network = ShardNetwork.serving({ isLossy: true })
+    const network = ShardNetwork.serving({ prefersAvailability: true })
     const isMarked = (): boolean => network.failOver([a]) && JSON.stringify(network.add(a, '')).includes('lacksQuorum')
     Object.assign(network.view, { live: [a], missing: ['b', 'c'] })
     expect([isMarked(), isMarked()]).toEqual([true, true])
@@ -297,7 +297,7 @@ describe('a merge', () => {
   test('lets lossy entities keep the changes that an isolated owner has answered without its backup', () => {
     const onNoQuorum = jest.fn()
     const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`
-    const network = ShardNetwork.serving({ waitForBackup: false, isLossy: true, mergeStates, onNoQuorum })
+    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, mergeStates, onNoQuorum })
     network.delays = 'append'
     network.add(a, 'a')
     network.view.live = [b, c]

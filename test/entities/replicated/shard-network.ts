@@ -9,7 +9,7 @@ import { LossReports } from '../../../src/entities/replicated/loss-reports.js'
 import { ShardHost } from '../../../src/entities/replicated/shards/shard-host.js'
 import type { Shard } from '../../../src/entities/replicated/shards/shard.js'
 import { encodeCall } from '../../../src/entities/runtime/commands.js'
-import { type AnyOptions, type Settings, settingsOf } from '../../../src/entities/settings.js'
+import { type AnyOptions, type EntitySettings, settingsOf } from '../../../src/entities/settings.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
 export const [a, b, c, d, e] = ['1 a', '1 b', '1 c', '1 d', '1 e']
@@ -65,7 +65,7 @@ export class ShardNetwork {
   readonly #handlers = new Map<string, Handler>()
   #lastNumber = 0
 
-  constructor(settings: Partial<Settings> = {}) {
+  constructor(settings: Partial<EntitySettings> = {}) {
     const { context } = new EntityNode(this.cluster.prepare('unstarted'), 'text', {
       ...settingsOf(options),
       ...settings,
@@ -75,7 +75,7 @@ export class ShardNetwork {
   }
 
   /** A network in which `a` is the owner, `b` the backup and `c` the witness, and the entity `x` has the state `1`. */
-  static serving(settings?: Partial<Settings>): ShardNetwork {
+  static serving(settings?: Partial<EntitySettings>): ShardNetwork {
     const network = new ShardNetwork(settings)
     network.failOver([a, b, c])
     network.add(a, '1')

@@ -1,5 +1,5 @@
 import { of } from 'rxjs'
-import { done, fullLength, inDoubt, refused } from '../../../src/entities/cluster/rpcs.js'
+import { done, fullBatchLength, inDoubt, refused } from '../../../src/entities/cluster/rpcs.js'
 import { ReplicaBuilder } from '../../../src/entities/replicated/shards/replica-builder.js'
 import { ShardReplica } from '../../../src/entities/replicated/shards/shard-replica.js'
 import { sweepOf } from '../../../src/entities/replicated/shards/sweep.js'
@@ -129,7 +129,7 @@ describe('an owner', () => {
     const network = ShardNetwork.serving({ waitForBackup: false })
     for (const id of ['large', 'also large']) {
       network.delays = 'append'
-      expect([network.add(a, 'x'.repeat(fullLength), { id }).length, network.add(a, '2').length]).toEqual([1, 0])
+      expect([network.add(a, 'x'.repeat(fullBatchLength), { id }).length, network.add(a, '2').length]).toEqual([1, 0])
       network.deliver()
     }
   })
@@ -155,7 +155,7 @@ describe('an owner', () => {
   test('ends a turn at the next entity when its change is full, and at any command after 1 MiB of states', () => {
     const countOf = (ids: string[]): number => {
       const calls = ids.map((id, i) =>
-        encodeCall({ id, name: 'add', input: i === 0 ? 'x'.repeat(fullLength) : '', mayExceedEventLimit: false }),
+        encodeCall({ id, name: 'add', input: i === 0 ? 'x'.repeat(fullBatchLength) : '', mayExceedEventLimit: false }),
       )
       let results = '[]'
       ShardNetwork.serving()

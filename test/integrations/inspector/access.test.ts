@@ -1,6 +1,6 @@
 import { type IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
-import { type Access, authorize, checkAccess, type RequestError } from '../../../src/integrations/inspector/access.js'
+import { type Access, authorize, checkAccess, type HttpError } from '../../../src/integrations/inspector/access.js'
 
 const token = 'sixteen:letters!'
 const login = (text: string): string => `Basic ${btoa(text)}`
@@ -12,7 +12,7 @@ const answerTo = (needs: Access, headers: IncomingHttpHeaders, required?: string
     authorize(needs, request, response, required)
     return { status: 200 }
   } catch (cause) {
-    const { status, message } = cause as RequestError
+    const { status, message } = cause as HttpError
     return { status, message, challenge: response.getHeader('www-authenticate') }
   }
 }

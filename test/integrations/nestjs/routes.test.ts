@@ -1,7 +1,7 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { brokerOf, type Route } from '../../../src/integrations/nestjs/microservices/broker.js'
+import { brokerOf, type HandlerRoute } from '../../../src/integrations/nestjs/microservices/broker.js'
 
-const twoNodes = (...published: Route[]) => {
+const twoNodes = (...published: HandlerRoute[]) => {
   const cluster = new SimulatedCluster()
   const [caller, service] = cluster.startMany(['caller', 'service'])
   const serviceRoutes = brokerOf(service, {})

@@ -11,7 +11,7 @@ import { reservePorts } from '../../support/ports.js'
 import { jsonCodec, testSessions } from './json-codec.js'
 
 // Only a failing test waits this long.
-const patienceMs = 10_000
+const maxWaitMs = 10_000
 
 const cleanups: (() => unknown)[] = []
 
@@ -46,7 +46,7 @@ export const listening = async (
 /** The next `count` values; rejects when they do not come. */
 export const several = <T>(stream$: Observable<T>, count: number): Promise<T[]> =>
   new Promise((resolve, reject) => {
-    stream$.pipe(take(count), toArray(), timeout(patienceMs)).subscribe({ next: resolve, error: reject })
+    stream$.pipe(take(count), toArray(), timeout(maxWaitMs)).subscribe({ next: resolve, error: reject })
   })
 
 /** The next value that fits; rejects when none comes. */

@@ -136,7 +136,7 @@ export class Replica implements PeerState {
   }
 
   /**
-   * Back-pressure: digests name a declined peer, so that other nodes do not send the same deltas again in each exchange. After a backoff
+   * Backpressure: digests name a declined peer, so that other nodes do not send the same deltas again in each exchange. After a backoff
    * the node tries whether the state fits now, as TCP probes a closed window (RFC 9293, section 3.8.6.1).
    */
   decline(): void {

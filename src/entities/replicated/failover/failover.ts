@@ -153,7 +153,7 @@ export class Failover {
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
-    if (phase.lacksOtherBranch && !this.context.isLossy) {
+    if (phase.lacksOtherBranch && !this.context.prefersAvailability) {
       this.shard.mustAskAll = true
       return { kind: 'retry' }
     }
@@ -181,13 +181,14 @@ export class Failover {
 
   #decideWhileBlocked({ config, heads }: PreparePhase, awaited: readonly PeerName[]): Decision {
     const { shard } = this
-    const { placement, quorumTimeoutMs, isLossy, reports } = this.context
+    const { placement, quorumTimeoutMs, prefersAvailability, reports } = this.context
     const reason = `these processes do not answer: ${[...awaited].sort().join(', ')}`
     const waitedMs = shard.quorumTimeout.noteBlocked(config?.epoch ?? 0)
-    const hasWaitedEnough = waitedMs >= quorumTimeoutMs || (isLossy && awaited.every((name) => placement.isGone(name)))
+    const hasWaitedEnough =
+      waitedMs >= quorumTimeoutMs || (prefersAvailability && awaited.every((name) => placement.isGone(name)))
     // The larger side of a partition may continue without a loss, so the smaller side begins a branch only when a
     // caller waits. Lossy entities always begin one, because their first caller cannot wait for the next attempt.
-    const isNeeded = isLossy || shard.isWanted || !placement.isMinority
+    const isNeeded = prefersAvailability || shard.isWanted || !placement.isMinority
     // A successor with a branch of its own cannot keep a spare, so only a merge saves the branch of a leaving process.
     const hasLeavingBranch = heads.length > 1 && heads.some(({ process }) => !placement.candidates.includes(process))
     const mustMergeNow = hasLeavingBranch && waitedMs >= leavingBranchWaitMs

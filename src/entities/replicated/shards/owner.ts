@@ -30,7 +30,15 @@ import type { Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 import { sweepOf } from './sweep.js'
 import { ShardTurn } from './turn.js'
-import { type Answer, done, fullLength, type IdsPage, inDoubt, refused, type RequestOf } from '../../cluster/rpcs.js'
+import {
+  type Answer,
+  done,
+  fullBatchLength,
+  type IdsPage,
+  inDoubt,
+  refused,
+  type RequestOf,
+} from '../../cluster/rpcs.js'
 import { appendRpc, type runRpc, type StateNotification } from '../rpcs.js'
 import { newBranch, type ShardChange } from '../shard-data.js'
 
@@ -90,7 +98,7 @@ export class Owner {
   stop(): void {
     this.#isStopped = true
     this.#work.unsubscribe()
-    if (this.context.isLossy) this.#branchIfCutOff()
+    if (this.context.prefersAvailability) this.#branchIfCutOff()
     for (const turn of this.#openTurns) this.#endTurn(turn, false)
   }
 
@@ -108,7 +116,7 @@ export class Owner {
     const results = { kind: 'done', response: { branch: replica.branch, results: json } } as const
     this.#warnOfWeakBackup()
     // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
-    if (context.waitForBackup || turn.hasSystemCommand || this.#uncommittedLength >= fullLength) {
+    if (context.waitForBackup || turn.hasSystemCommand || this.#uncommittedLength >= fullBatchLength) {
       this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : inDoubt), turn)
     } else {
       this.#commit(change, () => undefined, turn)

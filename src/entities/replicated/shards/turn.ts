@@ -3,7 +3,7 @@ import { Activation, deferred } from '../../runtime/activation.js'
 import { absent, diffRecords, isEmptyDiff } from '../../runtime/record.js'
 import { decodeCall } from '../../runtime/commands.js'
 import type { ShardReplica } from './shard-replica.js'
-import { fullLength } from '../../cluster/rpcs.js'
+import { fullBatchLength } from '../../cluster/rpcs.js'
 import type { ShardChange, Written } from '../shard-data.js'
 import { systemCommandName } from '../../runtime/system-commands.js'
 import { maxTimerWork, type Ownership } from '../../runtime/timers/timer-run.js'
@@ -31,7 +31,7 @@ export class ShardTurn {
 
   /** Whether the change has no room for a further entity. */
   get isFull(): boolean {
-    return this.#length >= fullLength || this.#timerWork >= maxTimerWork
+    return this.#length >= fullBatchLength || this.#timerWork >= maxTimerWork
   }
 
   /** Returns the JSON of a `Result[]`. It stops early if the change is full, and the caller then sends the other calls again. */

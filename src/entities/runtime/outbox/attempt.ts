@@ -34,8 +34,8 @@ export interface Attempt {
   /** The earlier attempts of this event that have failed, and the runners that it has outlived. */
   readonly failures: number
   readonly crashes: number
-  /** Whether the outbox of the entity is at least half full. */
-  readonly isCrowded: boolean
+  /** If so, the commands that the handler dispatches may exceed the limit of an outbox. */
+  readonly isOutboxHalfFull: boolean
 }
 
 /** An event is done if its handler has succeeded, or its dead letter is committed. */
@@ -118,10 +118,10 @@ const withSpan$ = (
 ): Observable<unknown> =>
   tracing?.handler$({ type, id, kind, key, attempt: failures + 1, traceparent }, handler$) ?? handler$
 
-const inHandlerContext$ = <T>(handler$: Observable<T>, { isCrowded }: Attempt): Observable<T> =>
+const inHandlerContext$ = <T>(handler$: Observable<T>, { isOutboxHalfFull }: Attempt): Observable<T> =>
   new Observable((subscriber) => {
     const start = () => handler$.subscribe(subscriber)
-    return inEmptyContext(() => (isCrowded ? crowded.run(true, start) : start()))
+    return inEmptyContext(() => (isOutboxHalfFull ? crowded.run(true, start) : start()))
   })
 
 /**

@@ -43,8 +43,9 @@ type Phase =
   | { readonly kind: 'ending'; readonly end: ClaimEnd }
 
 /**
- * One claim of this process. It delivers the events of an entity in their order, and reports its progress to whichever
- * process owns the entity. So it does not depend on a backend, and a running handler survives a move of its entity.
+ * Delivers the events of one entity in their order, under a claim: an entry in the entity's record that lets only this
+ * process start them. It reports its progress to whichever process owns the entity. So it does not depend on a
+ * backend, and a running handler survives a move of its entity.
  */
 export class Delivery {
   /** Closes when the end of the claim is committed. Unsubscribing abandons the claim, and aborts its handler. */
@@ -52,15 +53,17 @@ export class Delivery {
   #phase: Phase = { kind: 'pending' }
   /** The last committed record that has this claim. */
   #record = absent
-  /** The characters of its events, and the index of the first one that is not done. */
+  /** The total length of its events, in characters. */
   #eventsLength = 0
+  /** The index of the first event that is not done. */
   #nextIndex = 0
+  /** The sequence number of the last event that is done, or 0. */
   #doneUpTo = 0
   #isStopped = false
   #isCommitting = false
   #reportedUpTo = 0
 
-  /** @param permit The room for the first event. */
+  /** @param permit Counts the first event against the capacity of this process. */
   constructor(
     readonly id: string,
     private readonly claimId: string,
@@ -129,9 +132,9 @@ export class Delivery {
     }
     const { delivery } = this.#record
     const { failures = 0, crashes = 0 } = this.#doneUpTo === 0 ? delivery : {}
-    const isCrowded = this.#eventsLength >= maxEventsLength / 2
+    const isOutboxHalfFull = this.#eventsLength >= maxEventsLength / 2
     const startMs = context.scheduler.now()
-    const attempt = attempt$({ id, event, failures, crashes, isCrowded }, context).subscribe((result) => {
+    const attempt = attempt$({ id, event, failures, crashes, isOutboxHalfFull }, context).subscribe((result) => {
       handlerPermit.unsubscribe()
       this.#handleResult(result, event, context.scheduler.now() - startMs)
       host.starts.resume()
@@ -156,7 +159,7 @@ export class Delivery {
     else this.host.flushLater()
   }
 
-  /** Each further event needs room of its own. If it gets none, it waits behind the other entities. */
+  /** Each further event needs a permit of its own. If it gets none, it waits behind the other entities. */
   #continue(): void {
     const event = this.#nextEvent
     if (event === undefined) return
@@ -174,7 +177,7 @@ export class Delivery {
     this.#commit()
   }
 
-  /** One report is in flight at a time. It is retried until it is committed. */
+  /** One progress report is in flight at a time. It is retried until it is committed. */
   #commit(): void {
     if (this.#isCommitting || this.lifetime.closed) return
     const { id, claimId, host } = this
@@ -184,7 +187,7 @@ export class Delivery {
     if (this.#phase.kind === 'idle') this.#phase = { kind: 'ending', end: released }
     const end = this.#phase.kind === 'ending' ? this.#phase.end : undefined
     const doneUpTo = this.#doneUpTo
-    const backOff$ = (_: unknown, failures: number) => {
+    const backoff$ = (_: unknown, failures: number) => {
       if (failures === 1) host.claimInDoubt()
       return timer(backoffMs(failures, commitBackoff, random), scheduler)
     }
@@ -195,6 +198,6 @@ export class Delivery {
       else if (this.#phase.kind === 'ending' || this.#doneUpTo !== doneUpTo) this.#commit()
     }
     const reply$ = send$(id, { kind: 'progress', progress: { claimId, doneUpTo, end } })
-    this.lifetime.add(reply$.pipe(retry({ delay: backOff$ })).subscribe(handleReply))
+    this.lifetime.add(reply$.pipe(retry({ delay: backoff$ })).subscribe(handleReply))
   }
 }

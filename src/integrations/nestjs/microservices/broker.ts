@@ -21,21 +21,21 @@ export type GossipStatus = 'connected' | 'disconnected'
 export const nestjsFormat = new Format('nestjs', 1)
 
 /** A call or an event. Its pattern differs from the topic if the handler's has wildcards. */
-export interface Packet {
+export interface TransportPacket {
   readonly format: number
   readonly pattern: string
   readonly data: unknown
 }
 
 export const writePacket = (pattern: string, data: unknown): string =>
-  JSON.stringify({ format: nestjsFormat.version, pattern, data } satisfies Packet)
+  JSON.stringify({ format: nestjsFormat.version, pattern, data } satisfies TransportPacket)
 
 /** The `code` of the error that ends a call when its handler fails. The error's `data` is the JSON of what Nest's filters made. */
 export const rpcErrorCode = 'RPC_EXCEPTION'
 
 export const queueTopic = (pattern: string, queue: string): string => `${pattern} in queue ${queue}`
 
-export interface Route {
+export interface HandlerRoute {
   /** Normalized by Nest. It may have the wildcards of NATS. */
   readonly pattern: string
   /** `true` for a `@MessagePattern`, `false` for an `@EventPattern`. */
@@ -78,7 +78,7 @@ export class Broker {
   /** Emits when `matching` may give another result. */
   readonly changes$ = this.#changes.asObservable()
   readonly #wildcards = new Set<string>()
-  readonly #bySubject = new BoundedMap<string, readonly Route[]>(1000)
+  readonly #bySubject = new BoundedMap<string, readonly HandlerRoute[]>(1000)
 
   constructor(
     private readonly gossip: Gossip,
@@ -94,7 +94,7 @@ export class Broker {
   }
 
   /** Tells all processes of a handler, until the returned function is called. */
-  publish({ pattern, ...rest }: Route): () => void {
+  publish({ pattern, ...rest }: HandlerRoute): () => void {
     this.keys.set(pattern, { format: nestjsFormat.version, ...rest })
     this.#changed(pattern)
     return () => {
@@ -109,8 +109,8 @@ export class Broker {
   }
 
   /** Reports a packet of another version, and throws. A caller gets that error. */
-  readPacket(peer: PeerName, json: string): Packet {
-    const packet = JSON.parse(json) as Packet
+  readPacket(peer: PeerName, json: string): TransportPacket {
+    const packet = JSON.parse(json) as TransportPacket
     const version = versionOf(packet)
     if (version === nestjsFormat.version) return packet
     const unreadable = { subject: `a NestJS packet of ${peer}`, version, consequence: 'no handler gets it', peer }
@@ -119,7 +119,7 @@ export class Broker {
   }
 
   /** The distinct routes for the pattern of a caller: first the exact ones, then those with wildcards in alphabetical order. */
-  matching(subject: string): readonly Route[] {
+  matching(subject: string): readonly HandlerRoute[] {
     const cached = this.#bySubject.get(subject)
     if (cached !== undefined) return cached
     const wildcards = [...this.#wildcards].filter((pattern) => pattern !== subject && matches(pattern, subject))
@@ -128,8 +128,8 @@ export class Broker {
     return routes
   }
 
-  #routesOf(pattern: string): readonly Route[] {
-    const distinct = new Map<string, Route>()
+  #routesOf(pattern: string): readonly HandlerRoute[] {
+    const distinct = new Map<string, HandlerRoute>()
     for (const { name, status } of this.gossip.members.values()) {
       const published = this.keys.value(name, pattern)
       if (published === undefined || status === 'left') continue
@@ -141,7 +141,7 @@ export class Broker {
   }
 
   /** A route of another version still has a handler. Its process gets the packets, and either reads them or refuses them. */
-  #read(peer: PeerName, pattern: string, published: Json): Route {
+  #read(peer: PeerName, pattern: string, published: Json): HandlerRoute {
     if (routeCodec.is(published)) {
       const { takesCalls, queue } = published
       return { pattern, takesCalls, ...(queue !== undefined && { queue }) }
