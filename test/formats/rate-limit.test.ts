@@ -40,4 +40,11 @@ describe.each<{ title: string; algorithm: Algorithm<Counter, CounterCommand> }>(
     expect(() => applyUpdate(algorithm, bucket, { ...update, format: 2 }, wallMs)).toThrow(bothVersions)
     expect(() => applyUpdate(algorithm, { ...bucket, format: 2 }, update, wallMs)).toThrow(bothVersions)
   })
+
+  test.each<object>([{ hash: 1 }, { reports: [{ hits: '1' }] }, { command: { windowMs: 1 } }])(
+    'refuses an update with %j',
+    (fields) => {
+      expect(() => applyUpdate(algorithm, bucket, { ...update, ...fields }, wallMs)).toThrow('malformed')
+    },
+  )
 })

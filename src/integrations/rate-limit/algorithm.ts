@@ -22,6 +22,8 @@ export interface Algorithm<S extends Counter, C extends CounterCommand> {
   readonly prefix: string
   /** The counter of a key without hits. */
   readonly empty: S
+  /** Validates a command that a peer has sent. */
+  readonly isCommand: (json: unknown) => json is C
   /** Applies a command. The counter may have ended. */
   step(counter: S, command: C, nowMs: number): S
   /** Adds hits that a node has admitted locally, one window before `group.endsMs`. They count even if they exceed the limit. */

@@ -1,5 +1,6 @@
 // The owner's side of a rate limit. Keys are hashed into buckets of counters, and each bucket is an entity with one command.
 import { hash as digestOf } from 'node:crypto'
+import * as t from 'io-ts'
 import type { Entities } from '../../entities/index.js'
 import { Format } from '../../lib/format.js'
 import {
@@ -66,6 +67,13 @@ export interface CounterUpdate<C> {
   readonly command?: C | undefined
 }
 
+/** The fields of an update that are the same for all algorithms. */
+const commonFields = t.type({
+  hash: t.string,
+  windowMs: t.number,
+  reports: t.array(t.type({ hits: t.number, remainingMs: t.number })),
+})
+
 interface UpdateResult<S> {
   readonly state: Bucket<S>
   readonly reply: Reading<S>
@@ -111,6 +119,8 @@ export const applyUpdate = <S extends Counter, C extends CounterCommand>(
   checkFormat('a bucket of counters', bucket.format)
   checkFormat('the update of a counter', update.format)
   const { hash, command } = update
+  const isValid = commonFields.is(update) && (command === undefined || algorithm.isCommand(command))
+  if (!isValid) throw new Error('the update of a counter is malformed, so its owner does not count the request')
   const recent = unexpired(bucket.counters, wallMs, graceMs)
   const existing = recent.find((entry) => entry.hash === hash)
   let others = recent.filter((entry) => entry !== existing)

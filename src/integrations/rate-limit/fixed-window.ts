@@ -1,3 +1,4 @@
+import * as t from 'io-ts'
 import { infiniteMs, type Algorithm } from './algorithm.js'
 
 /** A window that begins with its first hit. */
@@ -9,9 +10,12 @@ export interface FixedWindow {
 }
 
 /** `add` also reads the window, with 0 hits, and takes a hit back, with -1. */
-export type FixedCommand =
-  | { readonly kind: 'add'; readonly hits: number; readonly windowMs: number }
-  | { readonly kind: 'reset'; readonly windowMs: number }
+export type FixedCommand = Readonly<t.TypeOf<typeof fixedCommand>>
+
+const fixedCommand = t.union([
+  t.type({ kind: t.literal('add'), hits: t.number, windowMs: t.number }),
+  t.type({ kind: t.literal('reset'), windowMs: t.number }),
+])
 
 const withHits = (window: FixedWindow, hits: number, atMs: number, windowMs: number): FixedWindow => {
   if (atMs < window.sinceMs) return window
@@ -29,6 +33,7 @@ export const fixedWindow: Algorithm<FixedWindow, FixedCommand> = {
   factory: 'createRateLimitStore',
   prefix: 'rate-limit',
   empty: { hits: 0, sinceMs: -infiniteMs, endsMs: -infiniteMs },
+  isCommand: fixedCommand.is,
   step: (window, command, nowMs) => {
     if (command.kind === 'reset') return { hits: 0, sinceMs: nowMs, endsMs: nowMs }
     return withHits(window, command.hits, nowMs, command.windowMs)

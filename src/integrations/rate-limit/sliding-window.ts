@@ -1,3 +1,4 @@
+import * as t from 'io-ts'
 import { type HitGroup, hitsOf, liveAt, maxOfGroups, withGroup } from './hit-groups.js'
 import type { Algorithm, Reading } from './algorithm.js'
 
@@ -15,11 +16,9 @@ export interface SlidingWindow {
 }
 
 /** A request. Without a positive `blockMs`, a refused one starts no block. */
-export interface SlidingCommand {
-  readonly windowMs: number
-  readonly limit: number
-  readonly blockMs: number
-}
+export type SlidingCommand = Readonly<t.TypeOf<typeof slidingCommand>>
+
+const slidingCommand = t.type({ windowMs: t.number, limit: t.number, blockMs: t.number })
 
 /** Removes what has ended, and extends the window for a hit that counts until `hitEndsMs`. The end of a block clears the window. */
 const advanced = (window: SlidingWindow, hitEndsMs: number, nowMs: number): SlidingWindow => {
@@ -57,6 +56,7 @@ export const slidingWindow: Algorithm<SlidingWindow, SlidingCommand> = {
   factory: 'createThrottlerStorage',
   prefix: 'throttler',
   empty: { groups: [], resetMs: 0, blockEndsMs: 0, isRefused: false, endsMs: 0 },
+  isCommand: slidingCommand.is,
   step: (last, { windowMs, limit, blockMs }, nowMs) => {
     const window = advanced(last, nowMs + windowMs, nowMs)
     const isFull = blockMs <= 0 && hitsOf(window.groups) >= limit
