@@ -1,5 +1,6 @@
 import {
   catchError,
+  concatMap,
   connect,
   defer,
   EMPTY,
@@ -13,7 +14,6 @@ import {
   share,
   Subject,
   Subscription,
-  take,
   takeUntil,
   takeWhile,
   tap,
@@ -98,8 +98,10 @@ export class Draining {
     const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
     const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
     const withHandovers$ = (shared$: Observable<never>): Observable<never> => {
-      const due$ = merge(shared$.pipe(endWith(0)), timer(workShare * limitMs, scheduler)).pipe(take(1))
-      return merge(shared$, due$.pipe(mergeMap(() => handovers$)))
+      const ended$ = shared$.pipe(endWith(0))
+      const overdue$ = timer(workShare * limitMs, scheduler).pipe(takeUntil(ended$))
+      // Overdue work may still change the state, so the handovers run again after its end.
+      return merge(overdue$, ended$).pipe(concatMap(() => handovers$))
     }
     const timeout$ = timer(limitMs, scheduler).pipe(tap(() => this.#reportTimeout(timeoutMs)))
     return (isLeaving ? work$.pipe(connect(withHandovers$)) : work$).pipe(takeUntil(merge(this.stopped$, timeout$)))

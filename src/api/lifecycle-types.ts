@@ -28,7 +28,7 @@ export type Work = PromiseLike<unknown> | Subscribable<unknown>
 export interface DelayLeaveOptions {
   /**
    * Marks work that passes the state of this node to its peers. It begins when all other work has ended, and at the latest after
-   * three quarters of the timeout. `drain` does not begin it.
+   * three quarters of the timeout. If other work ends later than that, the handover runs once more. `drain` does not begin it.
    */
   readonly isHandover?: boolean | undefined
 }

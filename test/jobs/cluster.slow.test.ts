@@ -78,6 +78,13 @@ describe('an interrupted run', () => {
     expect([repeated === first, next === first]).toEqual([true, false])
   })
 
+  test('is not repeated if it completes just before the timeout of leave', () => {
+    const fleet = scheduling(every10s, 3000)
+    void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 3500 })
+    fleet.cluster.advanceBy(8000)
+    expect(fleet.events.map(({ kind }) => kind)).toEqual(['started', 'completed'])
+  })
+
   test('fails after maxAttempts, so a job that kills its process spares the last node', () => {
     const fleet = scheduling('0 * * * * *', 3000, { maxAttempts: 2 })
     for (let i = 0; i < 2; i++) fleet.cluster.crash(fleet.untilNextCall().node)
