@@ -29,7 +29,8 @@ interface Span {
 export const socketIo: Workload = {
   name: 'socket.io',
   actEveryMs: 300,
-  settleMs: 20_000,
+  // A client may wait 25 s for a machine that has vanished, and the fault may come just before the applications stop.
+  settleMs: 30_000,
   begin: (history) => {
     const { dice } = history
     const site: Site = { history, servers: new Map(), events: [], routeByRoom: dice.chance(0.3) }
