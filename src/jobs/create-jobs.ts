@@ -1,4 +1,4 @@
-import { concat, firstValueFrom, merge, Subject, take } from 'rxjs'
+import { concat, firstValueFrom, merge, mergeMap, Subject, take, takeUntil, timer } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import {
   aFlag,
@@ -88,6 +88,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   }
   if (delaysReady) replica.gateReadiness('jobs')
   gossip.delayLeave('jobs', idle$)
+  if (store !== undefined) releaseClaimsBeforeTimeout(replica, registry)
   replica.closed$.subscribe(() => void close())
   concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })
 
@@ -123,6 +124,17 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   }
 }
 
+/** A stopped node cannot release its claims, and its peers would wait for the leases to expire. So a shutdown aborts the work earlier. */
+const releaseClaimsBeforeTimeout = ({ space, closed$ }: MapReplica, registry: JobRegistry): void => {
+  const deadline$ = (timeoutMs: number) => timer(timeoutMs - Math.min(timeoutMs / 10, maxAbortLeadMs), space.scheduler)
+  space.drainTimeout$.pipe(mergeMap(deadline$), takeUntil(closed$)).subscribe(() => {
+    const names = registry.abortAttempts()
+    if (names.length === 0) return
+    const message = `this node aborts the jobs ${show(names)}, because its shutdown is about to time out; raise "timeoutMs" to let them finish`
+    space.report({ kind: 'leave-timeout', message })
+  })
+}
+
 /** Settles when the run of `once` has ended on any node, and removes the job. */
 const endOf = (job: Job): Promise<void> =>
   new Promise((resolve, reject) => {
@@ -149,6 +161,8 @@ const endOf = (job: Job): Promise<void> =>
 const closedError = ({ refusal }: MapReplica): Error =>
   refusal ?? new LifecycleError('the jobs of this node are closed, or the node has stopped')
 
+/** The time that a shutdown reserves for aborted work to end, and for the store to record that. */
+const maxAbortLeadMs = 1000
 const jobsPerTurn = 50
 const maxNameBytes = 200
 const jobRules = { role: aString, retry: anObject, maxAttempts: wholeNumberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

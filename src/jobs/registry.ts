@@ -4,7 +4,7 @@ import { show } from '../lib/show.js'
 import { attempt$ } from './attempt.js'
 import { claims$, reportGap } from './claims.js'
 import type { Job } from './job.js'
-import type { RunRecord } from './record.js'
+import { nameOf, type RunRecord } from './record.js'
 import type { Records } from './records.js'
 
 /** The jobs of this node and their attempts. Each job alternates between the search for a claim and the attempt that follows it. */
@@ -31,7 +31,14 @@ export class JobRegistry {
   /** Removes all jobs, and aborts their attempts. */
   clear(): void {
     for (const job of this.#jobs.values()) job.unsubscribe()
+    this.abortAttempts()
+  }
+
+  /** Returns the names of the jobs that had an attempt. */
+  abortAttempts(): string[] {
+    const names = [...this.#attempts.keys()].map(nameOf)
     for (const controller of this.#attempts.values()) controller.abort()
+    return names
   }
 
   /** Runs after each change of the record. It also reports gaps, because a separate `tap` would cost each waiting job about 1 kB. */

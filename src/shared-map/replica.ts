@@ -272,7 +272,9 @@ export class MapReplica implements MapContext {
     if (this.#isClosed) return
     this.#isClosed = true
     const hasLastCopy = this.ownWrites.isUnacked || (this.storeSync !== undefined && this.replicaSet.live.size === 0)
-    if (isGraceful && hasLastCopy && this.storage?.isSaved !== true) {
+    // Jobs with a store have no `storage`: they save each record before they write it here.
+    const isSaved = this.storage?.isSaved ?? this.options.storeClient !== undefined
+    if (isGraceful && hasLastCopy && !isSaved) {
       const message = `this node ends with writes to the shared map "${this.name}" that no peer, file or store is known to hold, so they may be lost`
       this.space.report({ kind: 'not-handed-over', message })
     }

@@ -127,6 +127,21 @@ describe('a lease', () => {
     expect(stored().interruptions).toBe(fault === 'close' ? 0 : 1)
   })
 
+  test('is released before a leave times out, so the next attempt starts at once', () => {
+    const { fleet, cluster, stored } = withDatabase(({ jobs, work }) =>
+      jobs.schedule('report', '2 0 * * * *', work(600_000)),
+    )
+    fleet.startAll('ab', 0)
+    const first = fleet.untilNextCall()
+    const kinds: string[] = []
+    cluster.gossip(first.node).diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+    void cluster.gossip(first.node).leave({ timeoutMs: 2000 })
+    expect(fleet.untilNextCall().startMs - first.startMs).toBeLessThan(3000)
+    expect(first.endMs - first.startMs).toBeGreaterThanOrEqual(1800)
+    expect([stored().interruptions, overlapping(fleet.calls)]).toEqual([0, []])
+    expect(kinds).toEqual(['leave-timeout'])
+  })
+
   test('does not keep close waiting during an outage', async () => {
     const { fleet, cluster, database } = beforeRun('a', 600_000)
     fleet.untilNextCall()
@@ -151,6 +166,16 @@ describe('a lease', () => {
 })
 
 describe('after the end of all processes', () => {
+  test('the last process has reported no loss, because the store has its records', async () => {
+    const { fleet, cluster } = withDatabase()
+    const { gossip, jobs } = fleet.start('a')
+    await cluster.settle(jobs.once('import', nothing))
+    const onDiagnostic = jest.fn()
+    gossip.diagnostics$.subscribe(onDiagnostic)
+    await cluster.settle(gossip.leave())
+    expect(onDiagnostic).not.toHaveBeenCalled()
+  })
+
   test('the runs that were due meanwhile follow catchUpMs', () => {
     const { fleet, cluster } = withDatabase(({ jobs, work }) =>
       jobs.schedule('report', '*/2 * * * * *', work(), { catchUpMs: 2000 }),
