@@ -1,5 +1,6 @@
 import type { StoreRow } from 'grapevine-rx/storage'
 import { decodeRow, encodeRow, rowFormat } from '../../src/entities/database/row.js'
+import type { EntityTracing } from '../../src/entities/tracing.js'
 import { StoredGames } from '../entities/database/stored-games.js'
 import { goldenExamples } from './golden.js'
 
@@ -22,6 +23,21 @@ test('entities deliver the event of a golden row, and fire its timer', async () 
     ],
   ])
   expect(games.storedLogOf('17')).toEqual(['ada', 'finished'])
+})
+
+test('tracing receives the traceparent of an event in a golden row', async () => {
+  const traceparents: (string | undefined)[] = []
+  const tracing: EntityTracing = {
+    command: (_, dispatch) => dispatch(undefined),
+    handler$: ({ traceparent }, attempt$) => {
+      traceparents.push(traceparent)
+      return attempt$
+    },
+  }
+  const games = new StoredGames({ onEvent: { news: jest.fn() }, tracing }, ['a'])
+  games.database.edit('game', '20', golden['a game with a traced event']!)
+  await games.cluster.advanceByAsync(21_000)
+  expect(traceparents).toEqual(['00-7d3f1c9a52e84b60a1c5e9f20b6d8437-3e9a61c07f52d4b8-01'])
 })
 
 test.each([
