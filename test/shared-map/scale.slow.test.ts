@@ -23,7 +23,8 @@ test(`${count} replicas start together, keep few connections at rest, and spread
 
   for (const name of names.slice(3)) cluster.network.cut('pod-1', name)
   maps[1]!.set('missed', 1)
-  cluster.advanceBy(50)
+  // The writer crashes as soon as its pushes have arrived, before anti-entropy spreads the write.
+  deployment.untilSync(() => maps.slice(0, 3).every((map) => map.get('missed') === 1))
   cluster.crash('pod-1')
   expect(maps.filter((map) => map.get('missed') === 1)).toHaveLength(3)
   expect(cluster.runUntil(() => maps.every((map) => map.get('missed') === 1), 20_000)).toBeDefined()
