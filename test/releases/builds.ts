@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
-export const previousRelease = '88f828dd582a627ea6c6fa8e8296fbd55470daad'
+export const previousRelease = '463dc3fa2ae73f89a2d68c227404d3c9a1ef3fe1'
 
 export const root = join(__dirname, '../..')
 
