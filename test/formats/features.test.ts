@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { firstValueFrom } from 'rxjs'
 import { ConfigError, type Diagnostic, type Json } from '../../src/index.js'
 import { createJobs, JobError } from '../../src/jobs/index.js'
 import { byProgress, jobsFormat, recordsName } from '../../src/jobs/record.js'
@@ -57,6 +58,19 @@ describe('the format of shared maps', () => {
       const answer = await cluster.settle(peer.request('a:7000', topic, request))
       expect(answer).toEqual({ ...response, id: anyNumber, wallMs: anyNumber })
     }
+  })
+
+  it('says in a comparison that the replica is catching up', async () => {
+    const { request, response } = golden['comparison during a catch-up'] as { request: Json; response: object }
+    const map = createSharedMap(start('a'), 'flags')
+    const peer = createMessages(start('b'), { namespace: 'map:flags' })
+    await cluster.settle(map.ready())
+    await cluster.settle(peer.request('a:7000', 'compare', { root: 0 }))
+    cluster.pause('a')
+    const answer = firstValueFrom(peer.request('a:7000', 'compare', request))
+    cluster.advanceBy(3000)
+    cluster.resume('a')
+    expect(await cluster.settle(answer)).toEqual({ ...response, id: anyNumber, wallMs: anyNumber })
   })
 
   it('makes a map and jobs wait for a replica of a later version', () => {
