@@ -1,4 +1,6 @@
 import {
+  auditTime,
+  BehaviorSubject,
   combineLatest,
   concat,
   defer,
@@ -11,7 +13,7 @@ import {
   NEVER,
   type Observable,
   of,
-  type SchedulerLike,
+  share,
   shareReplay,
   switchMap,
   take,
@@ -22,10 +24,13 @@ import {
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
+import { introduce$ } from '../messages/introduction.js'
 import { inSlices$, type PresenceContext, MemberSession } from './session.js'
 
 /** How long the lists wait for a peer whose state cannot be replicated, because this node is at a limit or cannot reach the peer. */
 const maxLagMs = 20_000
+/** A timer that fires later than this has expired during a pause of the process. */
+const maxLatenessMs = 250
 
 const atOnce$ = of('now')
 
@@ -40,6 +45,10 @@ export class PeerSessions {
   readonly #sessions = new Map<PeerName, MemberSession>()
   readonly #flags: Namespace
   readonly #grace$: Observable<unknown>
+  /** The number of peers whose entries this node is reading into the lists, or whose replicated state is not current. */
+  readonly #pendingPeers = new BehaviorSubject(0)
+  /** The timers that have expired during one pause share one catch-up. */
+  readonly #caughtUp$ = defer(() => this.#catchUp$()).pipe(share())
 
   constructor(
     private readonly gossip: Gossip,
@@ -47,7 +56,7 @@ export class PeerSessions {
     private readonly graceMs: number,
   ) {
     this.#flags = gossip.namespace('presence:grace')
-    this.#grace$ = graceMs === 0 ? atOnce$ : pauseTolerantTimer$(graceMs, context.keys.scheduler)
+    this.#grace$ = graceMs === 0 ? atOnce$ : this.#pauseTolerantTimer$(graceMs)
   }
 
   /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
@@ -67,7 +76,7 @@ export class PeerSessions {
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
     // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
     const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
-    const start$ = merge(allCurrent$, this.#grace$, pauseTolerantTimer$(maxLagMs, keys.scheduler)).pipe(
+    const start$ = merge(allCurrent$, this.#grace$, this.#pauseTolerantTimer$(maxLagMs)).pipe(
       take(1),
       shareReplay({ bufferSize: 1, refCount: true }),
     )
@@ -91,10 +100,12 @@ export class PeerSessions {
       session.isCurrent = isCurrent
     }
     const read$ = () => inSlices$(this.context, keys.scan(peer), ([key, json]) => session.write(key, json))
+    const addPending = (count: number) => () => this.#pendingPeers.next(this.#pendingPeers.value + count)
+    const countAsPending = tap({ subscribe: addPending(1), finalize: addPending(-1) })
     const indexed$ = start$.pipe(
       switchMap(() => keys.isCurrent$(peer)),
       tap(setIsCurrent),
-      switchMap((isCurrent) => (isCurrent ? read$() : EMPTY)),
+      switchMap((isCurrent) => (isCurrent ? read$() : NEVER).pipe(countAsPending)),
     )
     const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
     const live$ = merge(indexed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))
@@ -109,7 +120,7 @@ export class PeerSessions {
     const { keys } = this.context
     const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
     return keys.isCurrent$(peer).pipe(
-      switchMap((isCurrent) => (isCurrent ? EMPTY : pauseTolerantTimer$(maxLagMs, keys.scheduler))),
+      switchMap((isCurrent) => (isCurrent ? EMPTY : this.#pauseTolerantTimer$(maxLagMs))),
       tap(() => keys.report({ kind: 'replication-lag', message, peer })),
     )
   }
@@ -127,6 +138,28 @@ export class PeerSessions {
     )
   }
 
+  /**
+   * Emits after a grace period or another timeout. If that expires during a pause of this process, the node catches up first, because it
+   * has not yet read what its peers wrote in time, such as the new entry of a user who has moved.
+   */
+  #pauseTolerantTimer$(durationMs: number): Observable<unknown> {
+    const { scheduler } = this.context.keys
+    return timer(durationMs, scheduler).pipe(
+      timeInterval(scheduler),
+      mergeMap(({ interval }) => (interval > durationMs + maxLatenessMs ? this.#caughtUp$ : atOnce$)),
+    )
+  }
+
+  /** Gossips with all live peers, and emits when the lists have their entries, or after `maxLagMs`. */
+  #catchUp$(): Observable<unknown> {
+    const { keys } = this.context
+    const listed$ = this.#pendingPeers.pipe(
+      auditTime(0, keys.scheduler), // the count drops for an instant when a peer becomes current
+      filter((count) => count === 0),
+    )
+    return merge(concat(introduce$(this.gossip, keys), listed$), timer(maxLagMs, keys.scheduler)).pipe(take(1))
+  }
+
   /** This reads the current value, because a scan may have seen the result of later changes already. */
   #applyUpdate(peer: PeerName, key: string): void {
     this.#sessions.get(peer)?.write(key, this.context.keys.value(peer, key))
@@ -142,19 +175,3 @@ export class PeerSessions {
     }
   }
 }
-
-/** A timer that fires later than this has expired during a pause of the process. */
-const maxLatenessMs = 250
-const maxExtensionMs = 3000
-
-/**
- * Emits after a grace period or another timeout. If that expires during a pause of this process, it is extended once, because the node
- * has not yet read what its peers wrote in time, such as the new entry of a user who has moved.
- */
-const pauseTolerantTimer$ = (durationMs: number, scheduler: SchedulerLike): Observable<unknown> =>
-  timer(durationMs, scheduler).pipe(
-    timeInterval(scheduler),
-    mergeMap(({ interval }) =>
-      interval > durationMs + maxLatenessMs ? timer(Math.min(durationMs, maxExtensionMs), scheduler) : of('expired'),
-    ),
-  )

@@ -15,7 +15,6 @@ import {
   mergeMap,
   type Observable,
   startWith,
-  Subject,
   switchMap,
   takeUntil,
   tap,
@@ -23,14 +22,12 @@ import {
 } from 'rxjs'
 import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
-import type { Namespace, PeerName } from '../index.js'
+import type { PeerName } from '../index.js'
+import { pauseCheckIntervalMs, PauseDetector } from '../lib/pause-detector.js'
 import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from './store-sync.js'
 
-const tickMs = 1000
-/** A longer time between two ticks means that this process was paused. Peers need a longer pause to declare it failed. */
-const pauseMs = 2500
 const parallelExchanges = 4
 
 /**
@@ -44,9 +41,7 @@ export class CatchUp {
   /** Emits the value of `isCurrent`, and then each change. */
   readonly isCurrent$: Observable<boolean>
   readonly #hasCaughtUp = new BehaviorSubject(false)
-  readonly #pauses = new Subject<void>()
-  /** The last moment at which this process is known to have run. */
-  #awakeAt: ReturnType<Namespace['clock']>
+  readonly #pauseDetector: PauseDetector
 
   /** @param loaded$ Completes when durable storage no longer delays the first comparison. */
   constructor(
@@ -56,7 +51,7 @@ export class CatchUp {
     loaded$: Observable<unknown>,
   ) {
     const { space, storeSync, closed$ } = context
-    this.#awakeAt = space.clock()
+    this.#pauseDetector = new PauseDetector(space.clock)
     this.isCurrent$ = merge(this.#hasCaughtUp, storeSync?.loaded$ ?? EMPTY).pipe(
       map(() => this.isCurrent()),
       distinctUntilChanged(),
@@ -64,7 +59,7 @@ export class CatchUp {
     )
     const answering$ = written$(space, () => rpc.answerComparisons(() => this.isCurrent()))
     const running$ = defer(() => {
-      this.#awakeAt = space.clock()
+      this.#pauseDetector.check() // the time of the load is not a pause
       return merge(this.#catchUps$(), this.#antiEntropy$())
     })
     const steps$ = concat(loaded$, space.membersKnown$, answering$, running$)
@@ -73,16 +68,8 @@ export class CatchUp {
 
   /** Checks for a pause first, because after a pause a timer of the application may run before the next tick. */
   isCurrent(): boolean {
-    this.#detectPause()
+    this.#pauseDetector.check()
     return this.#hasCaughtUp.value && this.context.storeSync?.isLoaded !== false
-  }
-
-  /** A suspension of the machine shows only in the wall clock. */
-  #detectPause(): void {
-    const before = this.#awakeAt
-    const now = this.context.space.clock()
-    this.#awakeAt = now
-    if (Math.max(now.monotonicMs - before.monotonicMs, now.wallMs - before.wallMs) > pauseMs) this.#pauses.next()
   }
 
   /**
@@ -107,7 +94,7 @@ export class CatchUp {
         startWith('now'),
         exhaustMap(() => this.#catchUp$(answered)),
       )
-    return this.#pauses.pipe(
+    return this.#pauseDetector.pauses$.pipe(
       startWith('now'),
       switchMap(() => whileAwake$(new Set())),
     )
@@ -152,8 +139,8 @@ export class CatchUp {
 
   /** Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again. */
   #antiEntropy$(): Observable<unknown> {
-    return interval(tickMs, this.context.space.scheduler).pipe(
-      tap(() => this.#detectPause()),
+    return interval(pauseCheckIntervalMs, this.context.space.scheduler).pipe(
+      tap(() => this.#pauseDetector.check()),
       filter(() => this.#hasCaughtUp.value),
       filterMap((tick) => this.replicaSet.partner(tick)),
       exhaustMapBy(

@@ -305,17 +305,24 @@ describe('with graceMs', () => {
   })
 })
 
-test('a grace period that ends during a pause of the node does not remove a user who has moved meanwhile', () => {
-  const { cluster, a, b, c } = startThree({ graceMs: 3000 })
-  c.track('room', 'ada', {})
-  cluster.advanceBy(500)
-  const told = announcements(a)
-  cluster.leave('c')
-  cluster.runUntil(() => cluster.gossip('a').peers.get('c:7000')?.status === 'left', 5000)
-  cluster.pause('a')
-  b.track('room', 'ada', {})
-  cluster.advanceBy(6000)
-  cluster.resume('a')
-  cluster.advanceBy(4000)
-  expect([told, a.list('room').size]).toEqual([[], 1])
-})
+test.each([
+  { graceMs: 3000, latencyMs: 1 },
+  { graceMs: 200, latencyMs: 300 },
+])(
+  'a grace period of $graceMs ms that ends during a pause of the node does not remove a user who has moved meanwhile',
+  ({ graceMs, latencyMs }) => {
+    const { cluster, a, b, c } = startThree({ graceMs })
+    c.track('room', 'ada', {})
+    cluster.advanceBy(500)
+    const told = announcements(a)
+    cluster.leave('c')
+    cluster.runUntil(() => cluster.gossip('a').peers.get('c:7000')?.status === 'left', 5000, 10)
+    cluster.network.setLink('a', 'b', { latencyMs })
+    cluster.pause('a')
+    b.track('room', 'ada', {})
+    cluster.advanceBy(6000)
+    cluster.resume('a')
+    cluster.advanceBy(4000)
+    expect([told, a.list('room').size]).toEqual([[], 1])
+  },
+)

@@ -58,8 +58,9 @@ export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): Ada
     maxUnackedBytes: anything,
   })
   const { name = 'main', routeByRoom = false, ...limits } = options
-  const messages = createAdapterMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
-  const parts = createParts(new Servers(gossip, messages), routeByRoom)
+  const namespace = `socket.io:${name}`
+  const messages = createAdapterMessages(gossip, { ...limits, namespace })
+  const parts = createParts(new Servers(gossip, messages, namespace), routeByRoom)
   let server: IoServer | undefined
 
   // no arrow function: Socket.IO calls it with `new`

@@ -13,6 +13,7 @@ import {
 } from '../../messages/index.js'
 import { startTimeoutMs } from '../../messages/introduction.js'
 import { Gate } from '../gate.js'
+import { PauseCatchUp } from './pause-catch-up.js'
 import { Positions, senderOf } from './positions.js'
 import {
   type Departure,
@@ -65,6 +66,7 @@ export class Servers {
   readonly start = new Gate()
   readonly started = new Promise<void>((resolve) => this.start.whenOpen(resolve))
   #nextSync: Promise<boolean> | undefined
+  readonly #catchUp: PauseCatchUp
   readonly #retry$: Observable<unknown>
   /** The live servers that name another version of the format. */
   readonly #otherVersions = new Map<PeerName, unknown>()
@@ -73,6 +75,7 @@ export class Servers {
   constructor(
     readonly gossip: Gossip,
     readonly messages: Messages,
+    messagesNamespace: string,
   ) {
     this.keys = gossip.namespace('socket.io')
     this.closed$ = messages.peers$.pipe(ignoreElements(), endWith(undefined))
@@ -83,6 +86,8 @@ export class Servers {
     this.keys.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
       if (event.kind === 'left' && this.tracker.hasMissing) void this.sync() // the responses name its last event
     })
+    this.#catchUp = new PauseCatchUp(gossip, this.keys, messagesNamespace, this.tracker)
+    this.start.whenOpen(() => this.#catchUp.work$().pipe(takeUntil(this.closed$)).subscribe())
     this.start.whenOpen(() => this.tracker.startServing())
     this.#retry$ = timer(syncRetryMs, this.keys.scheduler).pipe(share())
     messages.answer('sync', (theirs: SyncState, { peer }) => this.#answerSync(peer, theirs))
@@ -125,7 +130,7 @@ export class Servers {
   /** Like `sync`, but it waits for a server that may be back soon, because it is paused or partitioned. */
   async syncWithAll(): Promise<boolean> {
     const endMs = this.nowMs + maxSyncWaitMs
-    while (!(await this.sync())) {
+    while (!(await this.#syncWhileCurrent())) {
       const { missing } = this.tracker
       const isWaitOver = missing.length > 0 && missing.every(({ waitMs }) => waitMs === 0)
       if (isWaitOver || this.#otherVersions.size > 0 || !this.#isConnected || this.nowMs >= endMs) return false
@@ -213,6 +218,11 @@ export class Servers {
     this.tracker.recordSync({ peer, generation, sender: senderOf(lastId) }, isLeaving)
   }
 
+  /** A sync proves nothing if it overlaps a pause of this process or the catch-up after it. */
+  async #syncWhileCurrent(): Promise<boolean> {
+    return this.#catchUp.isCurrent() && (await this.sync()) && this.#catchUp.isCurrent()
+  }
+
   async #syncNow(): Promise<boolean> {
     const departed = this.tracker.missing.filter((server) => this.#hasLeft(server))
     const haveAnswered = this.live.length === 0 || (await this.#syncWith(this.live, new Set([this.gossip.name])))
@@ -258,7 +268,7 @@ export class Servers {
   }
 
   #hasLeft({ peer, generation }: ServerProcess): boolean {
-    const member = this.gossip.peers.get(peer)
+    const member = internalsOf(this.gossip).node?.peers.get(peer)
     return member?.status === 'left' && member.generation === generation
   }
 

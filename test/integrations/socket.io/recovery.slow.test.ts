@@ -214,6 +214,47 @@ describe.each([
     expect([await site.reconnect(client, b), client.heard]).toEqual(expected)
   })
 
+  test.each([
+    ['left', 0],
+    ['left', 1000],
+    ['crashed', 0],
+  ])(
+    'a client is not recovered if a server has started, emitted and %s during a pause of all others that ended %i ms ago',
+    async (end, delayMs) => {
+      const { client, a } = await start({ routeByRoom })
+      site.cluster.start('seed', { seeds: ['a'] })
+      await site.advance(2000)
+      client.drop()
+      for (const name of 'abc') site.cluster.pause(name)
+      await site.advance(7000)
+      site.cluster.start('d', { seeds: ['seed'] })
+      const shortLived = site.start('d')
+      await site.settle(shortLived.gossipAdapter.ready())
+      shortLived.to('room').emit('x', 1)
+      await site.advance(1000)
+      if (end === 'left') void shortLived.gossip.leave({ timeoutMs: 1000 })
+      else site.cluster.crash('d')
+      await site.advance(4000)
+      for (const name of 'abc') site.cluster.resume(name)
+      await site.advance(delayMs)
+      expect([await site.reconnect(client, a), client.heard]).toEqual([false, []])
+    },
+  )
+
+  test('a client recovers after a pause of all servers during which a member without Socket.IO has come and gone', async () => {
+    const { client, a } = await start({ routeByRoom })
+    site.cluster.start('seed', { seeds: ['a'] })
+    await site.advance(2000)
+    client.drop()
+    for (const name of 'abc') site.cluster.pause(name)
+    await site.advance(7000)
+    site.cluster.start('d', { seeds: ['seed'] })
+    await site.advance(2000)
+    await site.settle(site.cluster.gossip('d').leave())
+    for (const name of 'abc') site.cluster.resume(name)
+    expect(await site.reconnect(client, a)).toBe(true)
+  })
+
   test('a client stops waiting for a paused server when that server is killed', async () => {
     const { client, b } = await start({ routeByRoom })
     site.cluster.pause('c')

@@ -1,0 +1,61 @@
+import { endWith, interval, merge, type Observable, switchMap, tap } from 'rxjs'
+import { internalsOf } from '../../api/internals.js'
+import { prefixOf } from '../../api/namespace.js'
+import { perform } from '../../core/lib/operators.js'
+import { pauseCheckIntervalMs, PauseDetector } from '../../lib/pause-detector.js'
+import { endpointKey } from '../../messages/delivery/registration.js'
+import { introduce$ } from '../../messages/introduction.js'
+import type { Gossip, Namespace } from '../../index.js'
+import type { ServerTracker } from './server-tracker.js'
+
+/**
+ * Finds the servers that have started during a pause of this process. If the other servers were paused too, no sync response names
+ * them. So this server gossips with all live members, including those without Socket.IO.
+ */
+export class PauseCatchUp {
+  readonly #detector: PauseDetector
+  /** The monotonic time at which the pause began, or `Infinity` once this server has caught up. */
+  #staleSinceMs = Infinity
+
+  /** @param messagesNamespace The namespace of the messages between the servers. */
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly keys: Namespace,
+    private readonly messagesNamespace: string,
+    private readonly tracker: ServerTracker,
+  ) {
+    this.#detector = new PauseDetector(keys.clock)
+  }
+
+  /** Whether this server has caught up since its last pause. */
+  isCurrent(): boolean {
+    this.#detector.check()
+    return this.#staleSinceMs === Infinity
+  }
+
+  work$(): Observable<never> {
+    const checks$ = interval(pauseCheckIntervalMs, this.keys.scheduler).pipe(perform(() => this.#detector.check()))
+    const catchUps$ = this.#detector.pauses$.pipe(
+      tap((sinceMs) => {
+        this.#staleSinceMs = Math.min(this.#staleSinceMs, sinceMs)
+      }),
+      switchMap(() => introduce$(this.gossip, this.keys).pipe(endWith('done'))),
+      perform(() => {
+        this.#recordGoneServers()
+        this.#staleSinceMs = Infinity
+      }),
+    )
+    return merge(catchUps$, checks$)
+  }
+
+  /** Reads the core, because `gossip.peers` hides a peer that had failed or left when this node first heard of it. */
+  #recordGoneServers(): void {
+    const registrationKey = prefixOf(`messages:${this.messagesNamespace}`) + endpointKey
+    const members = internalsOf(this.gossip).node?.peers.all() ?? []
+    for (const { name, generation, status, statusSinceMs, entries } of members) {
+      const hasGoneMeanwhile = status !== 'alive' && statusSinceMs >= this.#staleSinceMs
+      if (hasGoneMeanwhile && entries.live(registrationKey, 0) !== undefined)
+        this.tracker.recordGone({ peer: name, generation, sender: name }, { hasFailed: status === 'failed' })
+    }
+  }
+}
