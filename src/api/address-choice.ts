@@ -55,7 +55,7 @@ export const chooseAddress$ = (gossip: Gossip, driver: Driver, bound: Address): 
   const mayGrow = config.seedSource === undefined ? config.seeds.length > 0 : !isSeedRegistry(config.seedSource)
   const timeoutAdvice = `, or check "seeds", which gave no address within ${seedsTimeoutMs / 1000} s`
   return seedLists$(gossip, driver).pipe(
-    switchMap(({ seeds, answer }) => resolve$(seeds, driver).pipe(map((ips) => ({ ips, answer })))),
+    switchMap(({ seeds, answer }) => seedIps$(seeds, driver).pipe(map((ips) => ({ ips, answer })))),
     repeat({ delay: () => timer(joiningIntervalMs, scheduler) }),
     filter(({ ips }) => ips.length > 0 || !mayGrow),
     take(1),
@@ -96,7 +96,7 @@ const validSeeds = (list: unknown): readonly Address[] => {
 }
 
 /** Emits the IP addresses of all seeds once. A name that DNS does not know has none. */
-const resolve$ = (seeds: readonly Address[], { environment: { transport } }: Driver): Observable<string[]> =>
+const seedIps$ = (seeds: readonly Address[], { environment: { transport } }: Driver): Observable<string[]> =>
   from(new Set(seeds.map(({ host }) => host))).pipe(
     mergeMap((host) =>
       isIP(host) === 0 ? defer(() => transport.resolve?.(host) ?? EMPTY).pipe(catchError(() => EMPTY)) : of([host]),

@@ -140,7 +140,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   }
 
   protected get gossip(): Gossip {
-    return this as unknown as Gossip
+    return this
   }
 
   protected createChannels(node: GossipNode, bound: Address): NodeChannels {

@@ -249,9 +249,9 @@ export abstract class Lifecycle implements GossipLifecycle {
   }
 
   /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates without a limit. */
-  #unlessStopped<T>(step: () => ObservableInput<T>): Promise<T> {
+  #unlessStopped<T>(step$: () => ObservableInput<T>): Promise<T> {
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(defer(step).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
+    return firstValueFrom(defer(step$).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
   }
 
   #followAddresses(node: GossipNode, place: Place, firstList: unknown): void {

@@ -45,6 +45,7 @@ const retryBackoff = { firstMs: 100, maxMs: 3000 }
 const maxRetriesWhileClosing = 2
 const concurrentImports = 4
 
+/** Claims, renews and ends the runs of jobs in the rows of a store. */
 export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
 
@@ -199,12 +200,12 @@ export class DatabaseJobBackend implements JobBackend {
   /** Retries with backoff until the store answers or the jobs close. */
   #retrying<T>(): MonoTypeOperatorFunction<T> {
     const { space, replica } = this.context
-    const delay = (error: unknown, failures: number): Observable<unknown> => {
-      if (!(error instanceof RetryableError)) return throwError(() => error)
+    const backoff$ = (error: unknown, failures: number): Observable<unknown> => {
+      if (!(error instanceof RetryableError)) return throwError(() => error as Error)
       if (this.isClosing() && failures > maxRetriesWhileClosing) return EMPTY
       return timer(backoffMs(failures, retryBackoff, space.random), space.scheduler)
     }
-    return (call$) => call$.pipe(retry({ delay }), takeUntil(replica.closed$))
+    return (call$) => call$.pipe(retry({ delay: backoff$ }), takeUntil(replica.closed$))
   }
 
   #msSince(monotonicMs: number): number {
@@ -224,4 +225,4 @@ const countRepeats = (last: PolledRow | undefined, row: JobRow): PolledRow => ({
 })
 
 const ignoreRetryable$ = (error: unknown): Observable<never> =>
-  error instanceof RetryableError ? EMPTY : throwError(() => error)
+  error instanceof RetryableError ? EMPTY : throwError(() => error as Error)

@@ -53,12 +53,12 @@ export class GuardedStore {
     return source$.pipe(timeout({ first: timeoutMs, with: tooLate$, scheduler }))
   }
 
-  #call$<T>(call: () => Awaitable<T>): Observable<T | undefined> {
-    return this.inTime$(awaited$(call, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)))
+  #call$<T>(call$: () => Awaitable<T>): Observable<T | undefined> {
+    return this.inTime$(awaited$(call$, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)))
   }
 
-  #items$<T>(call: () => Awaitable<readonly T[]>): Observable<readonly T[]> {
-    return this.#call$(call).pipe(
+  #items$<T>(call$: () => Awaitable<readonly T[]>): Observable<readonly T[]> {
+    return this.#call$(call$).pipe(
       map((items) => {
         check('its result', items, anArray)
         return items as readonly T[]

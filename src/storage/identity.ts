@@ -7,7 +7,6 @@ import {
   endWith,
   exhaustMap,
   filter,
-  first,
   ignoreElements,
   interval,
   map,
@@ -17,6 +16,7 @@ import {
   share,
   Subject,
   switchMap,
+  take,
   takeUntil,
   tap,
   throwError,
@@ -102,7 +102,7 @@ export class IdentityCheck {
       }),
       repeat(maxConflicts),
       throwIfEmpty(() => new Error('its identity row is locked, or other processes keep changing it')),
-      first(),
+      take(1),
     )
   }
 
@@ -158,7 +158,7 @@ export class IdentityCheck {
 }
 
 const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> =>
-  error instanceof ConfigError ? of({ kind: 'refused', error }) : throwError(() => error)
+  error instanceof ConfigError ? of({ kind: 'refused', error }) : throwError(() => error as Error)
 
 const decodeIdentity = (state: string): Identity => {
   const json: unknown = JSON.parse(state)

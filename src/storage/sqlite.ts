@@ -56,7 +56,8 @@ const whenUnlocked = <T>(work: () => T): Promise<T> => {
   const pause$ = (error: unknown, failures: number): Observable<unknown> =>
     reasonOf(error).includes('database is locked')
       ? timer(backoffMs(failures, lockBackoff, systemRandom))
-      : throwError(() => error)
+      : throwError(() => error as Error)
+  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- the work either returns or throws
   return firstValueFrom(defer(() => of(work())).pipe(retry({ count: maxLockRetries, delay: pause$ })))
 }
 

@@ -1,3 +1,4 @@
+/* eslint-disable rxjs-x/no-ignored-default-value -- each call of a `GuardedStore` emits once or fails */
 import assert from 'node:assert/strict'
 import { asyncScheduler, firstValueFrom } from 'rxjs'
 import { randomId } from '../lib/random.js'

@@ -165,7 +165,11 @@ describe('the RPC batcher', () => {
       batcher.ask(to, rpc, request, ({ kind }) => answers.push(kind), options)
     const receive = (to: string, requests: unknown[]): unknown => {
       let result: unknown = messages.answer.mock.calls[0]![1]({ to, kind: 'echo', requests }, { peer: 'b' })
-      if (isObservable(result)) result.subscribe((value) => (result = value))
+      if (isObservable(result)) {
+        result.subscribe((value) => {
+          result = value
+        })
+      }
       return result
     }
     return { ask, receive, scheduler, sent, answers, firstResponse$, messages }

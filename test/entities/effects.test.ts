@@ -138,7 +138,7 @@ describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => 
     await games.deploy('n')
     await games.cluster.advanceByAsync(12_000)
     await games.deploy('m')
-    expect(calls.map(({ text, attempt }) => text + attempt).join()).toBe('bad1,bad2,bad3,bad4,good1')
+    expect(calls.map(({ text, attempt }) => `${text}${attempt}`).join()).toBe('bad1,bad2,bad3,bad4,good1')
     expect(await deadLettersOf(games)).toMatchObject([{ reason: 'failed', attempts: 4 }])
   })
 

@@ -280,7 +280,7 @@ describe('two nodes', () => {
 
   test('claim a run in the order of the owners of "schedule:NAME", half a second apart', () => {
     const { fleet, a } = startTwo()
-    const names = [...'abcdefgh']
+    const names = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']
     for (const name of names) a.jobs.schedule(name, atSecond2, a.work())
     fleet.cluster.advanceBy(1500)
     const starts = fleet.calls.map(({ job, startMs }) => [job, 100 * Math.floor(startMs / 100)]).sort()

@@ -111,7 +111,8 @@ describe('a shared map with a store', () => {
   })
 
   it('merges concurrent writes to one row, and spreads writes that have reached only the store', async () => {
-    const [a, b] = [join('a'), join('b')]
+    const a = join('a')
+    const b = join('b')
     const neighbour = Array.from({ length: 5000 }, (_, i) => `k${i}`).find((key) => bucketOf(key) === bucketOf('x'))!
     cluster.network.cut('a', 'b')
     a.set('x', 1)
@@ -161,7 +162,8 @@ describe('a shared map with a store', () => {
   })
 
   it('reports unsaved writes when the last replica closes during an outage', async () => {
-    const [a, b] = [join('a'), join('b')]
+    const a = join('a')
+    const b = join('b')
     setFate('refused')
     a.set('x', 1)
     await cluster.settle(a.close())

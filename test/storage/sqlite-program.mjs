@@ -5,6 +5,7 @@ import { checkStore } from 'grapevine-rx/testing'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { DatabaseSync } from 'node:sqlite'
+import { setImmediate } from 'node:timers'
 
 const [task, file] = process.argv.slice(2)
 

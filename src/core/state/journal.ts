@@ -4,7 +4,6 @@ import { RateLimiter } from '../lib/pacing.js'
 import type { CoreDiagnostic, Heartbeat, MembershipEvent, Pressure, Round, JsonUpdate } from './events.js'
 import { isMemberKey } from './maps/peer-state.js'
 import type { Outgoing } from './routing.js'
-import type { PeerName } from './messages/message.js'
 
 /** What a node wants to send or to tell. The layers around the core carry it out. */
 export type Effect =

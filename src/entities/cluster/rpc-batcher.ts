@@ -96,7 +96,7 @@ export class RpcBatcher {
     const key = rpc.name + to + group
     const batch = this.#open.get(key) ?? this.#openBatch(key, to, rpc, collectMs)
     batch.requests.push(request)
-    batch.callbacks.push(respond as Respond<Rpc>)
+    batch.callbacks.push(respond)
     batch.length += length
     if (batch.length >= fullBatchLength) this.#send(batch)
   }
@@ -107,7 +107,7 @@ export class RpcBatcher {
   }
 
   answer<R extends Rpc>(rpc: R, handler: RpcHandler<R>): void {
-    this.#handlers.set(rpc.name, { rpc, handler: handler as RpcHandler<Rpc> })
+    this.#handlers.set(rpc.name, { rpc, handler })
   }
 
   #receive({ to, kind, requests }: RequestOf<typeof batchTopic>, peer: PeerName) {

@@ -46,6 +46,7 @@ export const refused: Answer<never> = { kind: 'refused' }
 export const inDoubt: Answer<never> = { kind: 'inDoubt' }
 
 /** The codec of a read-only object with required and optional properties. */
+// eslint-disable-next-line @typescript-eslint/no-generated-empty-object-type -- by default, no property is optional
 export const struct = <Required extends t.Props, Optional extends t.Props = Record<never, never>>(
   required: Required,
   optional?: Optional,

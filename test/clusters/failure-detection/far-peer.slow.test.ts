@@ -6,7 +6,7 @@ const near = ['a', 'b', 'c', 'd']
 const runWithFarPeer = (seed: number) => {
   const cluster = new SimulatedCluster({ seed })
   const failures: string[] = []
-  cluster.startMany([...near, 'far'])[0]?.failures$.subscribe(({ peer }) => failures.push(peer))
+  cluster.startMany([...near, 'far'])[0].failures$.subscribe(({ peer }) => failures.push(peer))
   const setLatency = (latencyMs: number): void => {
     for (const name of near) {
       cluster.network.setLink(name, 'far', { latencyMs })

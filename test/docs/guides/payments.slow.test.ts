@@ -115,7 +115,7 @@ test('the shop charges each order once through a retry, a declined card, a refun
 /** A provider that ignores idempotency keys. It needs 2 s for a charge, and the path of each call names its shop. */
 const startCountingProvider = async () => {
   const chargedOrders: string[] = []
-  const calls = new ReplaySubject<{ readonly url: string | undefined; readonly response: ServerResponse }>()
+  const calls = new ReplaySubject<{ readonly url: string | undefined; readonly response: ServerResponse }>(Infinity)
   const server = createServer((request, response) => {
     void json(request).then((body) => {
       chargedOrders.push((body as { order: string }).order)

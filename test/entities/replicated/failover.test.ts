@@ -386,7 +386,7 @@ describe('a leaving process', () => {
   test('that is the only voter keeps a spare up to date, and names its shard as shared', () => {
     const network = ShardNetwork.serving()
     network.failOver([a])
-    network.replicaSet.next([d])
+    network.place([d])
     network.shard(d).quorumTimeout.noteBlocked(0)
     network.view.isSelfEnding = true
     network.host(a).evacuate$().subscribe()

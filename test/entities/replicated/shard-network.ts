@@ -12,7 +12,11 @@ import { encodeCall } from '../../../src/entities/runtime/commands.js'
 import { type AnyOptions, type EntitySettings, settingsOf } from '../../../src/entities/settings.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
-export const [a, b, c, d, e] = ['1 a', '1 b', '1 c', '1 d', '1 e']
+export const a = '1 a'
+export const b = '1 b'
+export const c = '1 c'
+export const d = '1 d'
+export const e = '1 e'
 
 /** Each entity is a string, and the command appends to it. */
 const options = {
@@ -33,7 +37,7 @@ export const valuesOf = <T>(stream$: Observable<T>): T[] => {
 /** Processes that replicate shard 0, without gossip. The test decides what they see of the cluster, and when each RPC arrives. */
 export class ShardNetwork {
   readonly cluster = new SimulatedCluster()
-  readonly replicaSet = new BehaviorSubject<ReplicaSet>([])
+  readonly #replicaSet = new BehaviorSubject<ReplicaSet>([])
   /** The placement of all processes. Only the live ones answer RPCs. */
   readonly view = {
     live: [a, b, c, d, e],
@@ -45,9 +49,9 @@ export class ShardNetwork {
     isSelfEnding: false,
     changed$: new Subject<void>(),
     returned$: new Subject<void>(),
-    replicaSetOf: () => this.replicaSet.value,
-    replicaSetOf$: () => this.replicaSet,
-    ownerOf$: () => this.replicaSet.pipe(map(ownerIn)),
+    replicaSetOf: () => this.#replicaSet.value,
+    replicaSetOf$: () => this.#replicaSet,
+    ownerOf$: () => this.#replicaSet.pipe(map(ownerIn)),
     mayKnow: (_: number, promisedVoters: ReadonlySet<string>) => [...promisedVoters],
     isGone: (name: string): boolean => this.view.missing.includes(name),
     mayBeCutOff: (name: string): boolean => this.view.missing.includes(name),
@@ -115,12 +119,17 @@ export class ShardNetwork {
     return JSON.parse(this.shard(process).replica?.entities.get(id)?.state ?? 'null')
   }
 
+  /** Changes the replica set that all processes compute. */
+  place(replicaSet: ReplicaSet): void {
+    this.#replicaSet.next(replicaSet)
+  }
+
   /** Begins a failover to a replica set, and returns whether its owner serves after this time. */
   failOver(replicaSet: ReplicaSet, withinMs = 0): boolean {
     const owner = replicaSet[0]!
     this.cluster.advanceBy(10)
     this.sent = []
-    this.replicaSet.next(replicaSet)
+    this.place(replicaSet)
     const served = valuesOf(new Failover(this.shard(owner), this.contextOf(owner)).run$())
     this.cluster.advanceBy(withinMs)
     return served.length > 0

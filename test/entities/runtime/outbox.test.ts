@@ -22,7 +22,7 @@ const setUp = (options: Partial<AnyOptions> = {}, pay?: (context: EventContext) 
   /** Gives an entity the events and the delivery state that a previous owner has left, and then a turn. */
   const inherit = (id: string, delivery: DeliveryState, kinds = ['pay']): void => {
     const events = kinds.map((kind, i) => ({
-      key: id + i,
+      key: `${id}${i}`,
       kind,
       json: JSON.stringify({ kind }),
       sequence: i + 1,

@@ -112,15 +112,14 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
   })
 
 const withSpan$ = (
-  handler$: Observable<unknown>,
+  run$: Observable<unknown>,
   { id, event: { kind, key, traceparent }, failures }: Attempt,
   { tracing, type }: RuntimeContext,
-): Observable<unknown> =>
-  tracing?.handler$({ type, id, kind, key, attempt: failures + 1, traceparent }, handler$) ?? handler$
+): Observable<unknown> => tracing?.handler$({ type, id, kind, key, attempt: failures + 1, traceparent }, run$) ?? run$
 
-const inHandlerContext$ = <T>(handler$: Observable<T>, { isOutboxHalfFull }: Attempt): Observable<T> =>
+const inHandlerContext$ = <T>(run$: Observable<T>, { isOutboxHalfFull }: Attempt): Observable<T> =>
   new Observable((subscriber) => {
-    const start = () => handler$.subscribe(subscriber)
+    const start = () => run$.subscribe(subscriber)
     return inEmptyContext(() => (isOutboxHalfFull ? crowded.run(true, start) : start()))
   })
 
@@ -154,8 +153,9 @@ const withTimeout$ = (
     )
     const end$ = (value: unknown): Observable<unknown> =>
       isObservable(value) ? withSafeTeardown$(value, teardownFailed).pipe(takeUntil(timedOut)) : of(value)
-    return (isThenable(result) ? from(result).pipe(switchMap(end$)) : end$(result)).pipe(
-      takeUntil(givenUp$),
+    const result$ = isThenable(result) ? from(result).pipe(switchMap(end$)) : end$(result)
+    const bounded$ = result$.pipe(takeUntil(givenUp$))
+    return bounded$.pipe(
       ignoreElements(),
       tap({ unsubscribe: () => controller.abort(new Error('the entities of this node were closed')) }),
       endWith(undefined),
