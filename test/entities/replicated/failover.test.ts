@@ -209,7 +209,7 @@ test('the quorum timeout restarts only for a newer configuration, or after 20 s 
 
 describe('the placement', () => {
   test.each<[string, (network: ShardNetwork) => void, string]>([
-    ['the replica set changes', ({ replicaSet }) => replicaSet.next([a, d]), 'prepare b,prepare d'],
+    ['the replica set changes', (network) => network.place([a, d]), 'prepare b,prepare d'],
     ['the owner resigns', (network) => network.shard(a).resign(), 'prepare b'],
     ['a process returns', ({ view }) => view.returned$.next(), 'prepare b,prepare c,prepare d,prepare e'],
   ])('causes one failover when %s', (_, cause, prepares) => {
