@@ -102,10 +102,11 @@ export class OwnValues {
  * Makes a write for which no caller could catch a refusal, and emits when it has succeeded. A full node reports the first refusal, and
  * tries again each second.
  */
-export const written$ = (keys: Namespace, write: () => unknown): Observable<unknown> => {
+export const written$ = (namespace: Namespace, write: () => unknown): Observable<unknown> => {
   const pause$ = (cause: unknown, count: number): Observable<unknown> => {
-    if (count === 1) keys.report({ kind: 'limit-exceeded', message: `${messageOf(cause)}; this node keeps trying` })
-    return timer(1000, keys.scheduler)
+    if (count === 1)
+      namespace.report({ kind: 'limit-exceeded', message: `${messageOf(cause)}; this node keeps trying` })
+    return timer(1000, namespace.scheduler)
   }
   return defer(() => of(write())).pipe(retry({ delay: pause$ }))
 }

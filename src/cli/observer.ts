@@ -25,7 +25,7 @@ import {
 import { versionOf } from '../lib/format.js'
 import type { Channels } from '../network/channels/channel.js'
 import { wireLimits } from '../network/wire/bytes.js'
-import { spaceOf } from '../shared-map/context.js'
+import { mapNamespaceOf } from '../shared-map/context.js'
 import { entriesOf, valueAt } from '../shared-map/entries.js'
 import { replicaKey, isMapRegistration, mapFormat } from '../shared-map/format.js'
 import { readerService } from '../shared-map/readers.js'
@@ -138,11 +138,11 @@ export class Observer {
 
   /** The live members that may hold entities, by type. */
   get entityHosts(): ReadonlyMap<string, readonly Peer[]> {
-    const keys = this.gossip.namespace('entities')
+    const namespace = this.gossip.namespace('entities')
     const hosts = new Map<string, Peer[]>()
     for (const peer of this.gossip.peers.values()) {
       if (peer.status !== 'alive') continue
-      for (const [key, value] of keys.scan(peer.name)) {
+      for (const [key, value] of namespace.scan(peer.name)) {
         const type = key.slice(registrationPrefix.length)
         const isRegistered = key.startsWith(registrationPrefix) && mayHoldShards(decodeRegistration(value))
         if (isRegistered) hosts.set(type, [...(hosts.get(type) ?? []), peer])
@@ -195,9 +195,9 @@ export class Observer {
   }
 
   #registrationsOf(mapName: string): { readonly replica: Peer; readonly registration: Json }[] {
-    const space = spaceOf(this.gossip, mapName)
+    const namespace = mapNamespaceOf(this.gossip, mapName)
     return [...this.gossip.peers.values()].flatMap((replica) => {
-      const registration = replica.status === 'alive' ? space.value(replica.name, replicaKey) : undefined
+      const registration = replica.status === 'alive' ? namespace.value(replica.name, replicaKey) : undefined
       return registration === undefined ? [] : { replica, registration }
     })
   }

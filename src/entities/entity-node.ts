@@ -50,7 +50,7 @@ export class EntityNode {
   readonly deadLetters: DeadLetterQueue
   readonly #handlers: HandlerLifecycle
   readonly #backend: Backend
-  readonly #keys: Namespace
+  readonly #namespace: Namespace
   /** Unsubscribed when the entities close. */
   readonly #subscriptions = new Subscription()
   readonly #closed = new AsyncSubject<void>()
@@ -65,20 +65,20 @@ export class EntityNode {
     private readonly type: string,
     settings: EntitySettings,
   ) {
-    this.#keys = gossip.namespace('entities')
-    this.context = contextOf(gossip, this.#keys, type, settings, {
+    this.#namespace = gossip.namespace('entities')
+    this.context = contextOf(gossip, this.#namespace, type, settings, {
       dispatch: (id, name, input, options) => this.dispatcher.dispatch(id, name, input, options, 'handler'),
       send$: (id, command) => this.#send$(id, command),
       addDeadLetter$: (id, event, abandonment) => this.deadLetters.add$(id, event, abandonment),
     })
     this.#backend =
       settings.store === undefined
-        ? new ReplicatedBackend(gossip, this.#keys, type, this.context)
+        ? new ReplicatedBackend(gossip, this.#namespace, type, this.context)
         : new DatabaseBackend(new Database(gossip, settings.store, type, settings.timeoutMs), this.context)
     this.dispatcher = new Dispatcher(this.#backend, counterOf(gossip, type, settings), this.context)
     this.reader = new Reader(this.#backend, this.context, this.closed$)
     this.deadLetters = new DeadLetterQueue(this.#backend.deadLetters, this.context, this.closed$)
-    this.#handlers = new HandlerLifecycle(gossip, this.#keys, this.context)
+    this.#handlers = new HandlerLifecycle(gossip, this.#namespace, this.context)
     this.#start()
   }
 
@@ -129,7 +129,7 @@ export class EntityNode {
     const inspection$ = context.prefersAvailability
       ? EMPTY
       : merge(lookUp.serve$(), serveDeadLetters$(gossip, this.type, this.deadLetters))
-    const serve$ = this.#keys.membersKnown$.pipe(
+    const serve$ = this.#namespace.membersKnown$.pipe(
       switchMap(() => this.#storeId$()),
       switchMap((storeId) => merge(placement.follow$(storeId), this.#backend.work$(), inspection$)),
     )
@@ -227,15 +227,15 @@ export class EntityNode {
 
 const contextOf = (
   gossip: Gossip,
-  keys: Namespace,
+  namespace: Namespace,
   type: string,
   settings: EntitySettings,
   calls: Pick<RuntimeContext, 'dispatch' | 'send$' | 'addDeadLetter$'>,
 ): EntitiesContext => {
-  const { scheduler, clock, random } = keys
-  const placement = new Placement(gossip, keys, type, settings)
+  const { scheduler, clock, random } = namespace
+  const placement = new Placement(gossip, namespace, type, settings)
   const report: Namespace['report'] = (problem) => {
-    if (!settings.prefersAvailability || problem.kind === 'unknown-format') keys.report(problem)
+    if (!settings.prefersAvailability || problem.kind === 'unknown-format') namespace.report(problem)
   }
   const reports = new Reports(type, { scheduler, report })
   const messages = new TypeMessages(gossip, type, (peer, name) => reports.noteUnreadableRpc(peer, name))

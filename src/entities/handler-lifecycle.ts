@@ -15,12 +15,12 @@ export class HandlerLifecycle {
 
   constructor(
     private readonly gossip: Gossip,
-    private readonly keys: Namespace,
+    private readonly namespace: Namespace,
     private readonly context: EntitiesContext,
   ) {}
 
   work$(): Observable<never> {
-    const { gossip, keys } = this
+    const { gossip, namespace } = this
     const { relay, placement, scheduler, type } = this.context
     const idle$ = relay.changed$.pipe(
       startWith(undefined),
@@ -39,7 +39,7 @@ export class HandlerLifecycle {
     )
     return merge(
       merge(gossip.status$, placement.changed$).pipe(perform(() => this.#update())),
-      keys.drainTimeout$.pipe(perform((timeoutMs) => this.#setDeadline(timeoutMs))),
+      namespace.drainTimeout$.pipe(perform((timeoutMs) => this.#setDeadline(timeoutMs))),
       delays$.pipe(ignoreElements()),
     )
   }

@@ -46,7 +46,7 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
 }
 
 const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortController): Observable<never> => {
-  const { gossip, space, records, emit } = job.context
+  const { gossip, namespace, records, emit } = job.context
   const { timeoutMs } = job.options
   const { signal } = controller
   const { atMs, attempt } = started
@@ -64,12 +64,12 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     kind: 'failed',
     error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
   }
-  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, space.scheduler).pipe(map(() => timeout))
+  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, namespace.scheduler).pipe(map(() => timeout))
   const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<AttemptOutcome>({ kind: 'aborted' }))
   const work$ = defer(() => {
     reportStart(job, started)
     emit({ ...run, kind: 'started' })
-    return outcome$({ ...run, signal }, job.work, space.scheduler)
+    return outcome$({ ...run, signal }, job.work, namespace.scheduler)
   })
 
   const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
@@ -103,8 +103,8 @@ const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => 
 }
 
 const reportOverrun$ = (job: Job, { atMs, nextMs = Infinity }: RunRecord): Observable<never> => {
-  const { space, clock } = job.context
+  const { namespace, clock } = job.context
   const firstMs = Math.min(Math.max(0, nextMs - clock.nowMs()) + overrunMs, dayMs)
   const message = `"${job.idOf(atMs)}" still runs, and later runs wait for it: give the job a "timeoutMs"`
-  return timer(firstMs, dayMs, space.scheduler).pipe(perform(() => job.report('job-late', message)))
+  return timer(firstMs, dayMs, namespace.scheduler).pipe(perform(() => job.report('job-late', message)))
 }

@@ -36,19 +36,19 @@ export const claims$ = (job: Job): Observable<RunRecord> =>
 
 /** Does what the present record calls for, and completes when it is time to read the record again. */
 const step$ = (job: Job): Observable<RunRecord> => {
-  const { space, replica, records, backend, clock } = job.context
+  const { namespace, replica, records, backend, clock } = job.context
   if (!replica.isCurrent()) return replica.isCurrent$.pipe(filter(Boolean), take(1), ignoreElements())
   const unreadable = records.unreadable(job.key)
   if (unreadable !== undefined) {
-    space.report(jobsFormat.diagnose(unreadable))
-    return timer(maxSleepMs(job), space.scheduler).pipe(ignoreElements())
+    namespace.report(jobsFormat.diagnose(unreadable))
+    return timer(maxSleepMs(job), namespace.scheduler).pipe(ignoreElements())
   }
   const record = records.get(job.key)
   if (record === undefined && job.schedule !== undefined) return initialize$(job)
   if (record !== undefined && clock.isInFuture(record.atMs)) return resetToNow$(job, record)
   const dueMs = dueMsOf(job, record)
   const waitMs = (record?.retryAtMs ?? dueMs) - clock.nowMs()
-  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), space.scheduler).pipe(ignoreElements())
+  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), namespace.scheduler).pipe(ignoreElements())
   if (record !== undefined && isRunning(record)) return backend.failover$(job, record)
   return untilEligible$(job, record, dueMs).pipe(
     filter(() => replica.isCurrent()), // this process may have been paused while it waited
@@ -86,20 +86,20 @@ const resetToNow$ = (job: Job, future: RunRecord): Observable<never> => {
 
 /** Emits once, when this node may run the job, the nodes of a better rank have had their chance, and the backend has answered. */
 const untilEligible$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observable<unknown> => {
-  const { gossip, space, backend } = job.context
+  const { gossip, namespace, backend } = job.context
   const { role } = job.options
   const reportWait$ = (reason: string): Observable<never> =>
-    timer(10_000, space.scheduler).pipe(
+    timer(10_000, namespace.scheduler).pipe(
       perform(() => job.report('job-late', `"${job.idOf(dueMs)}" waits for ${reason}`)),
     )
   const asCandidate$ = (): Observable<unknown> =>
-    timer(claimDelayMs(job, record, dueMs), space.scheduler).pipe(
+    timer(claimDelayMs(job, record, dueMs), namespace.scheduler).pipe(
       switchMap(() => merge(backend.refresh$(job), reportWait$('the store'))),
     )
   const asObserver$ = (): Observable<never> => {
     const needs = `is ready${role === undefined ? '' : `, has the role "${role}"`} and has registered it`
     const advice = job.schedule === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
-    const refreshes$ = timer(record === undefined ? 0 : refreshIntervalMs, refreshIntervalMs, space.scheduler).pipe(
+    const refreshes$ = timer(record === undefined ? 0 : refreshIntervalMs, refreshIntervalMs, namespace.scheduler).pipe(
       exhaustMap(() => backend.refresh$(job)),
       ignoreElements(),
     )

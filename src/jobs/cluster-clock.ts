@@ -18,7 +18,7 @@ export class ClusterClock {
 
   /** In Unix ms. Each reading also updates `isOwnWrong`, and reports when the clock of this node has become wrong. */
   nowMs(): number {
-    const { monotonicMs, wallMs } = this.replica.space.clock()
+    const { monotonicMs, wallMs } = this.replica.namespace.clock()
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
     // After a pause, the times of the peers are as old as the answers that have waited.
     if (!this.replica.isCurrent()) return expectedMs ?? Math.floor(wallMs)
@@ -32,14 +32,14 @@ export class ClusterClock {
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
       const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
-      this.replica.space.report({ kind: 'clock-skew', message })
+      this.replica.namespace.report({ kind: 'clock-skew', message })
     }
     return nowMs
   }
 
   /** Whether this time is more than a minute ahead of most clocks. */
   isInFuture(unixMs: number): boolean {
-    const { monotonicMs, wallMs } = this.replica.space.clock()
+    const { monotonicMs, wallMs } = this.replica.namespace.clock()
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
   }
 

@@ -53,13 +53,21 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     )
   const storeClient = store && new StoreClient(gossip, store, { subject: 'the jobs' })
   const replica = new MapReplica(gossip, recordsName, { file, storeClient, order: byProgress })
-  const { space } = replica
+  const { namespace } = replica
   const clock = new ClusterClock(replica)
   const records = new Records(replica, clock)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
   let closed: Promise<void> | undefined
-  const parts = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
+  const parts = {
+    gossip,
+    namespace,
+    replica,
+    records,
+    clock,
+    emit,
+    nextTurn$: nextTurn$(jobsPerTurn, namespace.scheduler),
+  }
   const backend = storeClient
     ? new DatabaseJobBackend(storeClient, parts, () => closed !== undefined)
     : replicatedBackend
@@ -125,13 +133,14 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
 }
 
 /** A stopped node cannot release its claims, and its peers would wait for the leases to expire. So a shutdown aborts the work earlier. */
-const releaseClaimsBeforeTimeout = ({ space, closed$ }: MapReplica, registry: JobRegistry): void => {
-  const deadline$ = (timeoutMs: number) => timer(timeoutMs - Math.min(timeoutMs / 10, maxAbortLeadMs), space.scheduler)
-  space.drainTimeout$.pipe(mergeMap(deadline$), takeUntil(closed$)).subscribe(() => {
+const releaseClaimsBeforeTimeout = ({ namespace, closed$ }: MapReplica, registry: JobRegistry): void => {
+  const deadline$ = (timeoutMs: number) =>
+    timer(timeoutMs - Math.min(timeoutMs / 10, maxAbortLeadMs), namespace.scheduler)
+  namespace.drainTimeout$.pipe(mergeMap(deadline$), takeUntil(closed$)).subscribe(() => {
     const names = registry.abortAttempts()
     if (names.length === 0) return
     const message = `this node aborts the jobs ${show(names)}, because its shutdown is about to time out; raise "timeoutMs" to let them finish`
-    space.report({ kind: 'leave-timeout', message })
+    namespace.report({ kind: 'leave-timeout', message })
   })
 }
 
@@ -144,7 +153,7 @@ const endOf = (job: Job): Promise<void> =>
       const unreadable = records.unreadable(job.key)
       if (unreadable !== undefined) {
         reject(new JobError(jobsFormat.explain(unreadable)))
-        replica.space.report(jobsFormat.diagnose(unreadable))
+        replica.namespace.report(jobsFormat.diagnose(unreadable))
         return job.unsubscribe()
       }
       const record = records.get(job.key)

@@ -51,10 +51,10 @@ export class DatabaseJobBackend implements JobBackend {
 
   constructor(
     client: StoreClient,
-    private readonly context: Pick<JobContext, 'space' | 'replica' | 'records' | 'nextTurn$'>,
+    private readonly context: Pick<JobContext, 'namespace' | 'replica' | 'records' | 'nextTurn$'>,
     private readonly isClosing: () => boolean,
   ) {
-    this.#rows = new JobRows(client, context.space)
+    this.#rows = new JobRows(client, context.namespace)
     this.#importAll$().subscribe()
   }
 
@@ -85,7 +85,7 @@ export class DatabaseJobBackend implements JobBackend {
       const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
       return this.#save$(row, running, this.#withExpiry(job, interrupted(running, { isGraceful })))
     }
-    return timer(firstPollMs, pollIntervalMs, this.context.space.scheduler).pipe(
+    return timer(firstPollMs, pollIntervalMs, this.context.namespace.scheduler).pipe(
       exhaustMap(() => this.#loadUnlessSuperseded$(job.key, running).pipe(catchError(ignoreRetryable$))),
       scan<JobRow, PolledRow, undefined>(countRepeats, undefined),
       filter(({ repeats }) => repeats >= unchangedPolls),
@@ -96,7 +96,7 @@ export class DatabaseJobBackend implements JobBackend {
 
   /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */
   #leaseExpired$(claimedMs: number, renewal$: Observable<number>): Observable<unknown> {
-    const { scheduler } = this.context.space
+    const { scheduler } = this.context.namespace
     return timer(renewalIntervalMs, scheduler).pipe(
       switchMap(() => renewal$),
       throwIfEmpty(),
@@ -175,7 +175,7 @@ export class DatabaseJobBackend implements JobBackend {
     return this.#commit$(key, cached.record, cached).pipe(
       catchError((cause: unknown) => {
         const message = `this node cannot copy the record of the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
-        this.context.space.report({ kind: 'job-failed', key: nameOf(key), message })
+        this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message })
         return EMPTY
       }),
     )
@@ -199,17 +199,17 @@ export class DatabaseJobBackend implements JobBackend {
 
   /** Retries with backoff until the store answers or the jobs close. */
   #retrying<T>(): MonoTypeOperatorFunction<T> {
-    const { space, replica } = this.context
+    const { namespace, replica } = this.context
     const backoff$ = (error: unknown, failures: number): Observable<unknown> => {
       if (!(error instanceof RetryableError)) return throwError(() => error as Error)
       if (this.isClosing() && failures > maxRetriesWhileClosing) return EMPTY
-      return timer(backoffMs(failures, retryBackoff, space.random), space.scheduler)
+      return timer(backoffMs(failures, retryBackoff, namespace.random), namespace.scheduler)
     }
     return (call$) => call$.pipe(retry({ delay: backoff$ }), takeUntil(replica.closed$))
   }
 
   #msSince(monotonicMs: number): number {
-    return this.context.space.clock().monotonicMs - monotonicMs
+    return this.context.namespace.clock().monotonicMs - monotonicMs
   }
 }
 

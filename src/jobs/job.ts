@@ -42,7 +42,7 @@ export interface JobBackend {
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers' | 'peers$' | 'members' | 'owners'>
   /** Provides the local clock, the scheduler, random numbers and diagnostics. */
-  readonly space: Namespace
+  readonly namespace: Namespace
   readonly replica: MapReplica
   readonly records: Records
   readonly backend: JobBackend
@@ -77,12 +77,12 @@ export class Job extends Subscription {
     super()
     this.#retry = options.retry === undefined ? noRetry : retryPolicyOf(options.retry)
     this.key = `${schedule === undefined ? 'once' : 'schedule'}:${name}`
-    this.#registeredMs = context.space.clock().monotonicMs
+    this.#registeredMs = context.namespace.clock().monotonicMs
   }
 
   /** When this node registered the job, in Unix ms on the clock of the cluster. */
   get registeredAt(): number {
-    return this.context.clock.nowMs() - Math.round(this.context.space.clock().monotonicMs - this.#registeredMs)
+    return this.context.clock.nowMs() - Math.round(this.context.namespace.clock().monotonicMs - this.#registeredMs)
   }
 
   get hasRole(): boolean {
@@ -114,11 +114,11 @@ export class Job extends Subscription {
 
   /** Reports a failed attempt, and schedules a retry if the options allow one. Only `reason` is sent to the other nodes. */
   failAttempt$(running: RunRecord, reason: string, details = reason): Observable<never> {
-    const { space, clock } = this.context
+    const { namespace, clock } = this.context
     const failures = running.failures + 1
     if (failures > this.#retry.maxRetries || !this.hasAttemptAfter(running))
       return this.failRun$(running, reason, details)
-    const delayMs = this.#retry.delayMs(failures, space.random)
+    const delayMs = this.#retry.delayMs(failures, namespace.random)
     const subject = `attempt ${running.attempt} of "${this.idOf(running.atMs)}"`
     this.report('job-failed', `${subject} failed, and a retry follows in ${formatDuration(delayMs)}: ${details}`)
     const retryAtMs = clock.nowMs() + delayMs
@@ -138,11 +138,11 @@ export class Job extends Subscription {
       'job-failed',
       `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`,
     )
-    return timer(pauseAfterErrorMs, this.context.space.scheduler)
+    return timer(pauseAfterErrorMs, this.context.namespace.scheduler)
   }
 
   report(kind: Diagnostic['kind'], message: string): void {
-    this.context.space.report({ kind, message, key: this.name })
+    this.context.namespace.report({ kind, message, key: this.name })
   }
 }
 

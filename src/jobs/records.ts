@@ -35,7 +35,7 @@ export class Records {
       map(({ now }) => now),
     )
     // A change may overtake the slice with its job. That slice then repeats the new status.
-    const current$ = defer(() => slices$(replica.table.entries(), replica.space.scheduler)).pipe(
+    const current$ = defer(() => slices$(replica.table.entries(), replica.namespace.scheduler)).pipe(
       concatMap((entries) => entries.map(this.#statusOf)),
     )
     this.statuses$ = merge(current$, changed$).pipe(filter(Boolean))
@@ -106,7 +106,7 @@ export class Records {
     }
     if (followsFrom(next, last)) return
     const message = `${next.node} and ${last.node} have run the job "${nameOf(key)}" without knowing of each other, so runs were probably repeated while the cluster was split; a "store" prevents that`
-    this.replica.space.report({ kind: 'job-repeated', key: nameOf(key), message })
+    this.replica.namespace.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 
   /** A record expires at a date, like the runs of a schedule, because all nodes with jobs follow the clock of the cluster. */

@@ -35,9 +35,9 @@ export const replicatedBackend: JobBackend = {
   write$: (job, _previous, record) => write$(job, record),
 
   claim$: (job, claim) => {
-    const { space, replica, records } = job.context
+    const { namespace, replica, records } = job.context
     // This lease lasts as long as the process. The daily write only keeps the record from expiring.
-    const expired$ = interval(dayMs, space.scheduler).pipe(
+    const expired$ = interval(dayMs, namespace.scheduler).pipe(
       startWith('now'),
       switchMap(() => write$(job, { ...claim, state: 'started' })),
     )
@@ -80,8 +80,8 @@ const write$ = (
 type RunnerStatus = 'running' | 'left' | 'crashed' | 'unresponsive'
 
 const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<RunnerStatus> => {
-  const { gossip, space, replica } = job.context
-  const byMembership$ = combineLatest([gossip.peers$, space.isCurrent$(node)]).pipe(
+  const { gossip, namespace, replica } = job.context
+  const byMembership$ = combineLatest([gossip.peers$, namespace.isCurrent$(node)]).pipe(
     map(([peers, isCurrent]): RunnerStatus => {
       const { status, lastFailure } = peers.get(node) ?? {}
       if (status === 'left') return 'left'
@@ -94,7 +94,7 @@ const runnerStatus$ = (job: Job, { node, processId }: RunRecord): Observable<Run
   const isRegistered = (): boolean => replica.replicaSet.live.get(node)?.id === processId
   return replica.replicaSet.changed$.pipe(
     switchMap(() => (job.hasRole && !isRegistered() ? byMembership$ : of('running' as const))),
-    debounceTime(0, space.scheduler), // the streams may disagree within a step of the node
+    debounceTime(0, namespace.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
   )
 }
@@ -108,7 +108,7 @@ const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => 
     switchMap((status) => {
       if (status === 'running') return EMPTY
       return status === 'unresponsive'
-        ? awakeFor$(graceMs, job.context.space.scheduler).pipe(map(() => status))
+        ? awakeFor$(graceMs, job.context.namespace.scheduler).pipe(map(() => status))
         : of(status)
     }),
   )

@@ -30,7 +30,7 @@ const metaCodec = t.partial({ expiresAt: t.number })
 export class JobRows {
   constructor(
     private readonly client: StoreClient,
-    private readonly space: Namespace,
+    private readonly namespace: Namespace,
   ) {}
 
   load$(key: string): Observable<JobRow> {
@@ -45,7 +45,7 @@ export class JobRows {
   /** Replaces the row by compare-and-set. Emits the monotonic time at which the save was sent, from which a lease counts. */
   save$({ key, version: expectedVersion }: JobRow, { record, expiresAt }: StoredRecord): Observable<number> {
     return defer(() => {
-      const sentMs = this.space.clock().monotonicMs
+      const sentMs = this.namespace.clock().monotonicMs
       const version = this.client.nextVersion(expectedVersion)
       const meta = JSON.stringify(expiresAt < Infinity ? { expiresAt } : {})
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
@@ -64,7 +64,7 @@ export class JobRows {
     if (runRecord.is(record) && metaCodec.is(meta)) return { record, expiresAt: meta.expiresAt ?? Infinity }
     const subject = `the row of the job "${nameOf(key)}"`
     const consequence = 'this node keeps the row, and the job waits'
-    this.space.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
+    this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
     throw new RetryableError('the row is unreadable')
   }
 }

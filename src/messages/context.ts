@@ -21,7 +21,7 @@ export type Phase = 'waiting' | 'open' | 'closed'
 /** The state that all parts of one node's messages share. It has no references back to those parts. */
 export interface MessagesContext extends MessagesSettings {
   readonly gossip: NodeInternals
-  readonly keys: Namespace
+  readonly namespace: Namespace
   readonly scheduler: SchedulerLike
   readonly directory: Directory
   readonly losses: Losses

@@ -26,7 +26,7 @@ export const startTimeoutMs = 5000
  */
 export const introduce$ = (
   gossip: Gossip,
-  keys: Namespace,
+  namespace: Namespace,
   isKnown: (peer: PeerName) => boolean = () => false,
 ): Observable<never> =>
   defer(() => {
@@ -35,7 +35,7 @@ export const introduce$ = (
       const live = [...gossip.peers.values()].filter(({ status }) => status === 'alive').map(({ name }) => name)
       const others = live.filter((peer) => !asked.has(peer) && !isKnown(peer))
       for (const peer of others) asked.add(peer)
-      return from(others).pipe(mergeMap((peer) => keys.exchange$(peer).pipe(endWith(peer))))
+      return from(others).pipe(mergeMap((peer) => namespace.exchange$(peer).pipe(endWith(peer))))
     }
     const joined$ = gossip.status$.pipe(
       filter((status) => status !== 'idle' && status !== 'joining'),
@@ -44,6 +44,6 @@ export const introduce$ = (
     return joined$.pipe(
       expand<unknown, Observable<unknown>>(() => (gossip.status === 'stopped' ? EMPTY : askOthers$())),
       ignoreElements(),
-      takeUntil(timer(startTimeoutMs, keys.scheduler)),
+      takeUntil(timer(startTimeoutMs, namespace.scheduler)),
     )
   })

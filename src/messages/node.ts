@@ -136,14 +136,14 @@ export class MessageNode {
 
   #fail(cause: unknown): void {
     const message = `this node cannot exchange messages: ${messageOf(cause)}`
-    this.context.keys.report({ kind: 'messages-unavailable', message })
+    this.context.namespace.report({ kind: 'messages-unavailable', message })
     this.close(cause as Error)
   }
 
   #open(): void {
     if (this.#subscriptions.closed) return
-    const { gossip, keys, scheduler, asksSilentPeers } = this.context
-    const asked$ = asksSilentPeers ? introduce$(gossip, keys, (peer) => this.inbox.expectsOffset(peer)) : EMPTY
+    const { gossip, namespace, scheduler, asksSilentPeers } = this.context
+    const asked$ = asksSilentPeers ? introduce$(gossip, namespace, (peer) => this.inbox.expectsOffset(peer)) : EMPTY
     const offsetsKnown$ = race(concat(asked$, this.inbox.offsetsKnown$()), timer(silentPeerMs, scheduler))
     this.#subscriptions.add(offsetsKnown$.pipe(take(1)).subscribe(() => this.#becomeReady()))
     this.context.phase.next('open')
@@ -171,16 +171,16 @@ export class MessageNode {
 }
 
 const contextOf = (gossip: NodeInternals, settings: MessagesSettings): MessagesContext => {
-  const keys = gossip.namespace(settings.service)
+  const namespace = gossip.namespace(settings.service)
   // The timeouts of an application are exact. In a simulation, they follow the node.
-  const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
+  const scheduler = namespace.scheduler === processScheduler ? exactScheduler : namespace.scheduler
   return {
     ...settings,
     gossip,
-    keys,
+    namespace,
     scheduler,
-    directory: new Directory(gossip, settings.service, keys, scheduler),
-    losses: new Losses(keys, scheduler),
+    directory: new Directory(gossip, settings.service, namespace, scheduler),
+    losses: new Losses(namespace, scheduler),
     phase: new BehaviorSubject<Phase>('waiting'),
   }
 }

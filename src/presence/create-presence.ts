@@ -38,11 +38,11 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   inUse.add(gossip)
 
   // Each entry is one key of the node that tracks it. So it has one writer, and it ends with that node's generation.
-  const keys = gossip.namespace('presence')
+  const namespace = gossip.namespace('presence')
   const { schema, graceMs = 0 } = options
   const codec = schema === undefined ? anyValue : valueCodecOf(schema)
-  const topics = new TopicIndex(keys.scheduler)
-  const context = { keys, topics, codec }
+  const topics = new TopicIndex(namespace.scheduler)
+  const context = { namespace, topics, codec }
   /** The keys of this node, including those in their grace period. */
   const ownKeys = new Set<string>()
   const graceBegins = new Subject<string>()
@@ -55,12 +55,12 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
   const hasGrace = (): boolean => graceMs > 0 && session !== undefined
   /** Reads the value back, so that this node lists exactly the JSON that its peers get. */
   const listOwn = (key: string): void => {
-    session?.write(key, keys.get(key))
+    session?.write(key, namespace.get(key))
     topics.emit()
   }
   const remove = (key: string): void => {
     ownKeys.delete(key)
-    keys.delete(key)
+    namespace.delete(key)
     listOwn(key)
   }
 
@@ -70,7 +70,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     const update = (next: unknown): void => {
       if (isClosed || !isTracked) return
       try {
-        keys.set(key, codec.encode(next) as Json)
+        namespace.set(key, codec.encode(next) as Json)
       } catch (cause) {
         throw refusal(topic, id, cause)
       }
@@ -89,8 +89,8 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
 
   /** No timer runs after `close`, so a TTL on the key ends its grace period. */
   const expire = (key: string): void => {
-    const json = keys.get(key)
-    if (hasGrace() && json !== undefined) keys.set(key, json, { ttlMs: graceMs })
+    const json = namespace.get(key)
+    if (hasGrace() && json !== undefined) namespace.set(key, json, { ttlMs: graceMs })
     else remove(key)
   }
   const close = (): Promise<void> => {
@@ -118,7 +118,7 @@ export function createPresence(gossip: Gossip, options: PresenceOptions = {}): P
     tap(() => topics.resumeLists()),
   )
   // A timer ends the grace period, because a TTL would end early if the wall clock of this node jumped forward.
-  const gone$ = graceBegins.pipe(delay(graceMs, keys.scheduler), tap(remove))
+  const gone$ = graceBegins.pipe(delay(graceMs, namespace.scheduler), tap(remove))
   const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
   const end = (): void => {
     ownKeys.clear()

@@ -61,9 +61,9 @@ export class PeerSessions {
 
   /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
   followAll$(): Observable<unknown> {
-    const { keys } = this.context
-    const updates$ = keys.updates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
-    const newcomers$ = keys.membership$.pipe(
+    const { namespace } = this.context
+    const updates$ = namespace.updates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
+    const newcomers$ = namespace.membership$.pipe(
       filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
       mergeMap(({ peer }) => this.#follow$(peer, atOnce$)),
     )
@@ -72,10 +72,10 @@ export class PeerSessions {
   }
 
   #followPresent$(): Observable<unknown> {
-    const { keys } = this.context
+    const { namespace } = this.context
     const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
     // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
-    const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
+    const allCurrent$ = combineLatest(alive.map(({ name }) => namespace.isCurrent$(name).pipe(filter(Boolean))))
     const start$ = merge(allCurrent$, this.#grace$, this.#pauseTolerantTimer$(maxLagMs)).pipe(
       take(1),
       shareReplay({ bufferSize: 1, refCount: true }),
@@ -93,21 +93,21 @@ export class PeerSessions {
    * no longer need to wait for this peer.
    */
   #follow$(peer: PeerName, start$: Observable<unknown>): Observable<unknown> {
-    const { keys } = this.context
+    const { namespace } = this.context
     const session = new MemberSession(this.context, peer, { isCurrent: false, previous: this.#sessions.get(peer) })
     this.#sessions.set(peer, session)
     const setIsCurrent = (isCurrent: boolean): void => {
       session.isCurrent = isCurrent
     }
-    const read$ = () => inSlices$(this.context, keys.scan(peer), ([key, json]) => session.write(key, json))
+    const read$ = () => inSlices$(this.context, namespace.scan(peer), ([key, json]) => session.write(key, json))
     const addPending = (count: number) => () => this.#pendingPeers.next(this.#pendingPeers.value + count)
     const countAsPending = tap({ subscribe: addPending(1), finalize: addPending(-1) })
     const indexed$ = start$.pipe(
-      switchMap(() => keys.isCurrent$(peer)),
+      switchMap(() => namespace.isCurrent$(peer)),
       tap(setIsCurrent),
       switchMap((isCurrent) => (isCurrent ? read$() : NEVER).pipe(countAsPending)),
     )
-    const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
+    const nextEvent$ = namespace.membership$.pipe(filter((event) => event.peer === peer))
     const live$ = merge(indexed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))
     return concat(
       live$,
@@ -117,11 +117,11 @@ export class PeerSessions {
 
   /** Reports a peer whose replicated state does not catch up, and then emits. */
   #lag$(peer: PeerName): Observable<unknown> {
-    const { keys } = this.context
+    const { namespace } = this.context
     const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
-    return keys.isCurrent$(peer).pipe(
+    return namespace.isCurrent$(peer).pipe(
       switchMap((isCurrent) => (isCurrent ? EMPTY : this.#pauseTolerantTimer$(maxLagMs))),
-      tap(() => keys.report({ kind: 'replication-lag', message, peer })),
+      tap(() => namespace.report({ kind: 'replication-lag', message, peer })),
     )
   }
 
@@ -143,7 +143,7 @@ export class PeerSessions {
    * has not yet read what its peers wrote in time, such as the new entry of a user who has moved.
    */
   #pauseTolerantTimer$(durationMs: number): Observable<unknown> {
-    const { scheduler } = this.context.keys
+    const { scheduler } = this.context.namespace
     return timer(durationMs, scheduler).pipe(
       timeInterval(scheduler),
       mergeMap(({ interval }) => (interval > durationMs + maxLatenessMs ? this.#caughtUp$ : atOnce$)),
@@ -152,17 +152,19 @@ export class PeerSessions {
 
   /** Gossips with all live peers, and emits when the lists have their entries, or after `maxLagMs`. */
   #catchUp$(): Observable<unknown> {
-    const { keys } = this.context
+    const { namespace } = this.context
     const listed$ = this.#pendingPeers.pipe(
-      auditTime(0, keys.scheduler), // the count drops for an instant when a peer becomes current
+      auditTime(0, namespace.scheduler), // the count drops for an instant when a peer becomes current
       filter((count) => count === 0),
     )
-    return merge(concat(introduce$(this.gossip, keys), listed$), timer(maxLagMs, keys.scheduler)).pipe(take(1))
+    return merge(concat(introduce$(this.gossip, namespace), listed$), timer(maxLagMs, namespace.scheduler)).pipe(
+      take(1),
+    )
   }
 
   /** This reads the current value, because a scan may have seen the result of later changes already. */
   #applyUpdate(peer: PeerName, key: string): void {
-    this.#sessions.get(peer)?.write(key, this.context.keys.value(peer, key))
+    this.#sessions.get(peer)?.write(key, this.context.namespace.value(peer, key))
     this.context.topics.emit()
   }
 
@@ -171,7 +173,7 @@ export class PeerSessions {
       this.#flags.set('', true, { ttlMs: this.graceMs })
     } catch (cause) {
       const message = `new nodes will not wait for the grace of presence: ${messageOf(cause)}`
-      this.context.keys.report({ kind: 'limit-exceeded', message })
+      this.context.namespace.report({ kind: 'limit-exceeded', message })
     }
   }
 }

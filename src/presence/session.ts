@@ -9,7 +9,7 @@ import type { IndexedEntry, TopicIndex } from './topics.js'
 
 /** The state that all parts of a presence share. */
 export interface PresenceContext {
-  readonly keys: Namespace
+  readonly namespace: Namespace
   readonly topics: TopicIndex
   readonly codec: ValueCodec
 }
@@ -90,14 +90,14 @@ export class MemberSession {
 
   /** Reports in a later turn, because a subscriber of the diagnostic would otherwise see the topics in the middle of a change. */
   #report(diagnostic: Parameters<Namespace['report']>[0]): void {
-    const { keys } = this.context
-    keys.scheduler.schedule(() => keys.report(diagnostic))
+    const { namespace } = this.context
+    namespace.scheduler.schedule(() => namespace.report(diagnostic))
   }
 }
 
 /** Makes one change for each item, in slices. `list$` waits for the last one. Emits at the end. */
 export const inSlices$ = <T>(
-  { topics, keys }: PresenceContext,
+  { topics, namespace }: PresenceContext,
   items: Iterable<T>,
   change: (item: T) => unknown,
 ): Observable<unknown> => {
@@ -105,7 +105,7 @@ export const inSlices$ = <T>(
     for (const item of slice) change(item)
     topics.emit()
   }
-  return slices$(items, keys.scheduler).pipe(
+  return slices$(items, namespace.scheduler).pipe(
     tap({ subscribe: () => topics.pauseLists(), next }),
     takeLast(1),
     finalize(() => topics.resumeLists()),

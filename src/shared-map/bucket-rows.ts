@@ -55,7 +55,7 @@ export class BucketRows {
   load$(batch: readonly number[]): Observable<unknown> {
     const merge$ = ({ rows, unchanged }: LoadedRows): Observable<unknown> => {
       const changed = batch.filter((bucket) => !unchanged.has(String(bucket)))
-      return slices$(changed, this.context.space.scheduler, rowsPerTurn).pipe(
+      return slices$(changed, this.context.namespace.scheduler, rowsPerTurn).pipe(
         tap((slice) => {
           for (const bucket of slice) this.#merge(bucket, rows.get(String(bucket)))
         }),
@@ -124,7 +124,7 @@ export class BucketRows {
     if (isRight(decoded)) return decoded.right.entries
     const subject = `the row ${id} of the type "${this.#type}" in the store`
     const consequence = 'this node neither uses nor overwrites it'
-    this.context.space.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))
+    this.context.namespace.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))
     return undefined
   }
 }

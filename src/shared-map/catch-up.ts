@@ -50,19 +50,19 @@ export class CatchUp {
     private readonly rpc: MapRpc,
     loaded$: Observable<unknown>,
   ) {
-    const { space, storeSync, closed$ } = context
-    this.#pauseDetector = new PauseDetector(space.clock)
+    const { namespace, storeSync, closed$ } = context
+    this.#pauseDetector = new PauseDetector(namespace.clock)
     this.isCurrent$ = merge(this.#hasCaughtUp, storeSync?.loaded$ ?? EMPTY).pipe(
       map(() => this.isCurrent()),
       distinctUntilChanged(),
       takeUntil(closed$),
     )
-    const answering$ = written$(space, () => rpc.answerComparisons(() => this.isCurrent()))
+    const answering$ = written$(namespace, () => rpc.answerComparisons(() => this.isCurrent()))
     const running$ = defer(() => {
       this.#pauseDetector.check() // the time of the load is not a pause
       return merge(this.#catchUps$(), this.#antiEntropy$())
     })
-    const steps$ = concat(loaded$, space.membersKnown$, answering$, running$)
+    const steps$ = concat(loaded$, namespace.membersKnown$, answering$, running$)
     merge(this.#registerWhileAlone$(), steps$).pipe(takeUntil(closed$)).subscribe()
   }
 
@@ -86,7 +86,7 @@ export class CatchUp {
 
   /** Catches up now, and whenever a replica recovers. After a pause all earlier answers are stale, so it starts over. */
   #catchUps$(): Observable<unknown> {
-    const recoveries$ = this.context.space.membership$.pipe(
+    const recoveries$ = this.context.namespace.membership$.pipe(
       filter(({ kind, peer }) => kind === 'recovered' && this.replicaSet.live.has(peer)),
     )
     const whileAwake$ = (answered: Set<RemoteReplica>): Observable<unknown> =>
@@ -126,8 +126,8 @@ export class CatchUp {
    * report joiners. But if two new replicas both gossip with all of them, the later replica learns of the earlier one.
    */
   #discoverReplicas$(met: Set<PeerName>): Observable<unknown> {
-    const { gossip, space } = this.context
-    const meet$ = (name: PeerName) => (this.replicaSet.live.has(name) ? EMPTY : space.exchange$(name))
+    const { gossip, namespace } = this.context
+    const meet$ = (name: PeerName) => (this.replicaSet.live.has(name) ? EMPTY : namespace.exchange$(name))
     return defer(() => {
       const alive = [...gossip.peers.values()].filter(({ status }) => status === 'alive')
       const unmet = alive.map(({ name }) => name).filter((name) => !met.has(name))
@@ -139,7 +139,7 @@ export class CatchUp {
 
   /** Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again. */
   #antiEntropy$(): Observable<unknown> {
-    return interval(pauseCheckIntervalMs, this.context.space.scheduler).pipe(
+    return interval(pauseCheckIntervalMs, this.context.namespace.scheduler).pipe(
       tap(() => this.#pauseDetector.check()),
       filter(() => this.#hasCaughtUp.value),
       filterMap((tick) => this.replicaSet.partner(tick)),

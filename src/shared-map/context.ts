@@ -8,7 +8,7 @@ export interface MapContext {
   /** The name of the map, not that of the node. */
   readonly name: string
   /** The gossip keys of the map, and the clock and the scheduler of the node. Entries do not travel in these keys. */
-  readonly space: Namespace
+  readonly namespace: Namespace
   /** The random id of this replica. It is also the `writerId` of its entries. */
   readonly id: number
   readonly table: EntryTable
@@ -16,4 +16,4 @@ export interface MapContext {
   readonly closed$: Observable<unknown>
 }
 
-export const spaceOf = (gossip: Gossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
+export const mapNamespaceOf = (gossip: Gossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)

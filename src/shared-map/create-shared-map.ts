@@ -71,7 +71,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
       return values.isReady
     },
     set: (key, value, expiry) => {
-      const { wallMs } = replica.space.clock()
+      const { wallMs } = replica.namespace.clock()
       replica.write(key, codecs.encode(key, value), wallMs + expiresInMs(key, expiry, wallMs))
     },
     delete: (key) => {

@@ -17,7 +17,7 @@ export class Expiries {
   #entries = SortedMap.empty<MapEntry>()
   readonly #restarts = new Subject<void>()
 
-  constructor(private readonly space: Pick<Namespace, 'clock' | 'scheduler'>) {
+  constructor(private readonly namespace: Pick<Namespace, 'clock' | 'scheduler'>) {
     this.due$ = this.#restarts.pipe(switchMap(() => this.#timer$()))
   }
 
@@ -37,7 +37,7 @@ export class Expiries {
 
   /** Whether the wall clock has passed the expiry of an entry, even if its event has not been emitted yet. */
   hasExpired({ visibleUntil }: MapEntry): boolean {
-    return visibleUntil !== undefined && visibleUntil <= this.space.clock().wallMs
+    return visibleUntil !== undefined && visibleUntil <= this.namespace.clock().wallMs
   }
 
   /** Removes the expired entries one by one, as many as fit into one turn. `expired` may add and delete entries. */
@@ -59,6 +59,6 @@ export class Expiries {
   #timer$(): Observable<unknown> {
     const visibleUntil = this.#first?.visibleUntil
     if (visibleUntil === undefined) return EMPTY
-    return timer(Math.min(visibleUntil - this.space.clock().wallMs, maxDelayMs), this.space.scheduler)
+    return timer(Math.min(visibleUntil - this.namespace.clock().wallMs, maxDelayMs), this.namespace.scheduler)
   }
 }

@@ -49,7 +49,7 @@ export class MapFile implements DurableStorage {
     private readonly path: string,
     private readonly context: MapContext,
   ) {
-    const { name, space, table, closed$ } = context
+    const { name, namespace, table, closed$ } = context
     this.#isLoaded = inspect(path, name) === 'missing'
     table.changes$.subscribe(({ entry, isFromFile }) => {
       if (isFromFile) return
@@ -57,7 +57,7 @@ export class MapFile implements DurableStorage {
       this.#changes.next()
     })
     const save = (): void => void this.#trySave()
-    const saves$ = this.#changes.pipe(auditTime(saveDelayMs, space.scheduler), takeUntil(closed$))
+    const saves$ = this.#changes.pipe(auditTime(saveDelayMs, namespace.scheduler), takeUntil(closed$))
     saves$.subscribe({ next: save, complete: save })
   }
 
@@ -67,7 +67,7 @@ export class MapFile implements DurableStorage {
 
   /** Restores one slice in each turn, and completes at the end of the file. */
   load$(): Observable<unknown> {
-    return interval(0, this.context.space.scheduler).pipe(
+    return interval(0, this.context.namespace.scheduler).pipe(
       tap(() => this.#loadSlice()),
       map(() => this.#isLoaded),
       takeWhile((isLoaded) => !isLoaded),
@@ -123,10 +123,10 @@ export class MapFile implements DurableStorage {
   }
 
   #noteDamage(cause: unknown): void {
-    const { name, space } = this.context
-    this.#damagedPath = `${this.path}.damaged-${Math.floor(space.clock().wallMs)}`
+    const { name, namespace } = this.context
+    this.#damagedPath = `${this.path}.damaged-${Math.floor(namespace.clock().wallMs)}`
     const message = `the file of the shared map "${name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${this.#damagedPath} when it saves`
-    space.report({ kind: 'map-file', message })
+    namespace.report({ kind: 'map-file', message })
   }
 
   async #write(): Promise<void> {
@@ -144,9 +144,9 @@ export class MapFile implements DurableStorage {
       this.#bytes = (await stat(this.path)).size
       this.#state = 'saved'
     } catch (cause) {
-      const { name, space } = this.context
+      const { name, namespace } = this.context
       const message = `this node cannot save the shared map "${name}" to ${this.path}, and keeps trying: ${messageOf(cause)}`
-      if (!followsFailure) space.report({ kind: 'map-file', message })
+      if (!followsFailure) namespace.report({ kind: 'map-file', message })
       this.#state = 'failed'
       this.#changes.next()
       throw cause
@@ -180,9 +180,9 @@ export class MapFile implements DurableStorage {
       await truncate(this.path, this.#bytes) // removes a partial line
       await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
       this.#uncompactedBytes = file.size
-      const { name, space } = this.context
+      const { name, namespace } = this.context
       const message = `this node saves the shared map "${name}", but cannot compact ${this.path}, so the file keeps growing: ${messageOf(cause)}`
-      space.report({ kind: 'map-file', message })
+      namespace.report({ kind: 'map-file', message })
     }
   }
 

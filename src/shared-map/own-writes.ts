@@ -46,7 +46,7 @@ export class OwnWrites {
     private readonly rpc: MapRpc,
   ) {
     // The writes of one turn travel together.
-    const due$ = this.#added.pipe(auditTime(0, context.space.scheduler), share(), startWith('now'))
+    const due$ = this.#added.pipe(auditTime(0, context.namespace.scheduler), share(), startWith('now'))
     const sendAll$ = (replica: RemoteReplica) => this.#sendNext$(replica).pipe(expand(() => this.#sendNext$(replica)))
     const sends$ = replicaSet.each$((replica) => due$.pipe(exhaustMap(() => sendAll$(replica))))
     const acks$ = concat(context.storeGuard.checked$, sends$).pipe(takeUntil(context.closed$), share())

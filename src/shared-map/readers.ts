@@ -13,7 +13,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  *
  * Throws a `ConfigError` if this node is an observer itself.
  */
-export const serveReaders$ = ({ gossip, name, space, table }: MapContext): Observable<never> => {
+export const serveReaders$ = ({ gossip, name, namespace, table }: MapContext): Observable<never> => {
   const node = internalsOf(gossip)
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
@@ -24,7 +24,7 @@ export const serveReaders$ = ({ gossip, name, space, table }: MapContext): Obser
       accept: (channel) => {
         const unsent = table.entries()
         const sendSlice = (): void => {
-          channel.write(Buffer.from(stringifyEntries(takeSlice(unsent), space.clock().wallMs)))
+          channel.write(Buffer.from(stringifyEntries(takeSlice(unsent), namespace.clock().wallMs)))
         }
         return { received: sendSlice, drained: () => undefined, closed: () => undefined }
       },

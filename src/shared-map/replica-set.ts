@@ -63,17 +63,17 @@ export class MapReplicaSet {
   readonly #joiners = new Map<PeerName, Joiner>()
 
   constructor(private readonly context: MapStoreContext) {
-    const { gossip, space, storeGuard, closed$ } = context
+    const { gossip, namespace, storeGuard, closed$ } = context
     this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
-    const events$ = merge(space.membership$, space.updates$).pipe(takeUntil(closed$))
+    const events$ = merge(namespace.membership$, namespace.updates$).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
       if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#joiners.delete(peer)
       this.#update(peer)
     })
     // The node may have registered before it knew the id of its store.
     const reregistrations$ = storeGuard.storeId$.pipe(
-      filter(() => space.get(replicaKey) !== undefined),
+      filter(() => namespace.get(replicaKey) !== undefined),
       switchMap(() => this.register$()),
     )
     reregistrations$.pipe(takeUntil(closed$)).subscribe()
@@ -98,13 +98,13 @@ export class MapReplicaSet {
    * a process in a crash loop that never connects would make all others wait.
    */
   register$(): Observable<unknown> {
-    const { space, id, storeGuard } = this.context
-    return written$(space, () => space.set(replicaKey, mapRegistrationOf(id, storeGuard.storeId)))
+    const { namespace, id, storeGuard } = this.context
+    return written$(namespace, () => namespace.set(replicaKey, mapRegistrationOf(id, storeGuard.storeId)))
   }
 
   /** Tells the peers that this node no longer has the map. */
   deregister(): void {
-    this.context.space.delete(replicaKey)
+    this.context.namespace.delete(replicaKey)
   }
 
   /**
@@ -128,7 +128,7 @@ export class MapReplicaSet {
     this.#joiners.set(name, joiner)
     this.#update(name)
     const isLatest = (): boolean => this.#joiners.get(name) === joiner
-    const probes$ = interval(probeIntervalMs, this.context.space.scheduler).pipe(
+    const probes$ = interval(probeIntervalMs, this.context.namespace.scheduler).pipe(
       map(() => isLatest() && this.#registeredId(name) !== id),
       takeWhile((isUnregistered) => isUnregistered),
       switchMap(() => probe$),
@@ -177,7 +177,7 @@ export class MapReplicaSet {
 
   /** Retries work with backoff until it succeeds or the replica has gone. A failed request never removes a replica: only gossip does. */
   #retryWhileLive$<T>(replica: RemoteReplica, work$: (replica: RemoteReplica) => Observable<T>): Observable<T> {
-    const { random, scheduler } = this.context.space
+    const { random, scheduler } = this.context.namespace
     return defer(() => (isCompatible(replica) ? work$(replica) : NEVER)).pipe(
       retry({ delay: (_, count) => timer(backoffMs(count, retryBackoff, random), scheduler), resetOnSuccess: true }),
       takeUntil(this.#changed.pipe(filter(() => this.live.get(replica.name) !== replica))),
@@ -186,8 +186,8 @@ export class MapReplicaSet {
 
   /** `undefined` unless the peer is alive and has a replica. */
   #registrationOf(name: PeerName): unknown {
-    const { gossip, space } = this.context
-    return gossip.peers.get(name)?.status === 'alive' ? space.value(name, replicaKey) : undefined
+    const { gossip, namespace } = this.context
+    return gossip.peers.get(name)?.status === 'alive' ? namespace.value(name, replicaKey) : undefined
   }
 
   /** The id in the registration of a live peer. `undefined` if the peer has no replica, or uses another store. */
@@ -199,11 +199,11 @@ export class MapReplicaSet {
   }
 
   #reportIncompatible(peer: PeerName): void {
-    const { name, space } = this.context
+    const { name, namespace } = this.context
     const subject = `the shared map "${name}" of ${peer}`
     const consequence = 'ready(), replicated() and jobs that use this map wait until that peer has gone'
-    const version = versionOf(space.value(peer, replicaKey))
-    space.report(mapFormat.diagnose({ subject, version, consequence, peer }))
+    const version = versionOf(namespace.value(peer, replicaKey))
+    namespace.report(mapFormat.diagnose({ subject, version, consequence, peer }))
   }
 
   /** Updates `live` for one peer. A joiner takes precedence, because gossip may still show an earlier process of that name. */

@@ -23,7 +23,7 @@ import { type ConfigError, type Gossip, type Json, LifecycleError, type Namespac
 import { show } from '../lib/show.js'
 import type { StoreClient } from '../storage/store-client.js'
 import { CatchUp } from './catch-up.js'
-import { type MapContext, spaceOf } from './context.js'
+import { type MapContext, mapNamespaceOf } from './context.js'
 import { type DurableStorage, handoverSaveMs } from './durable-storage.js'
 import { bytesOf, type MapEntry, entryOf } from './entries.js'
 import { MapRpc } from './rpc.js'
@@ -59,7 +59,7 @@ interface MapReplicaOptions extends Pick<SharedMapOptions, 'file' | 'maxMapBytes
  * build on this class.
  */
 export class MapReplica implements MapContext {
-  readonly space: Namespace
+  readonly namespace: Namespace
   readonly id: number
   readonly table: EntryTable
   readonly storeGuard: StoreGuard
@@ -90,11 +90,11 @@ export class MapReplica implements MapContext {
     readonly name: string,
     private readonly options: MapReplicaOptions,
   ) {
-    this.space = spaceOf(gossip, name)
-    this.table = new EntryTable(this.space.clock().wallMs, options.order)
+    this.namespace = mapNamespaceOf(gossip, name)
+    this.table = new EntryTable(this.namespace.clock().wallMs, options.order)
     this.changes$ = this.table.changes$.pipe(takeUntil(this.closed$))
     const readers$ = serveReaders$(this)
-    this.id = Math.floor(this.space.random() * 2 ** 30)
+    this.id = Math.floor(this.namespace.random() * 2 ** 30)
     const { file, storeClient, syncsWithStore = false } = options
     this.storeGuard = new StoreGuard(this, storeClient)
     this.storeSync = storeClient !== undefined && syncsWithStore ? new StoreSync(this, storeClient) : undefined
@@ -108,7 +108,7 @@ export class MapReplica implements MapContext {
     this.ready$ = concat(this.isCurrent$.pipe(filter(Boolean)), refusal$).pipe(take(1))
 
     const untilCurrent$ = this.isCurrent$.pipe(takeWhile((isCurrent) => !isCurrent))
-    const maintenance$ = merge(this.table.garbageCollection$(this.space), readers$)
+    const maintenance$ = merge(this.table.garbageCollection$(this.namespace), readers$)
     concat(untilCurrent$, maintenance$).pipe(takeUntil(this.closed$)).subscribe()
     this.#endWithNode()
     this.#endAtRefusal()
@@ -137,7 +137,7 @@ export class MapReplica implements MapContext {
    * @param nowMs The time on the clock by which `expiresAt` counts, if that is not the wall clock of this node.
    */
   write(key: string, value: Json, expiresAt: number, nowMs?: number): void {
-    const aheadMs = nowMs === undefined ? 0 : this.space.clock().wallMs - nowMs
+    const aheadMs = nowMs === undefined ? 0 : this.namespace.clock().wallMs - nowMs
     const expiry = { expiresAt: Math.ceil(expiresAt), visibleUntil: Math.ceil(expiresAt + aheadMs) }
     this.#applyOwnWrite(entryOf({ key, stamp: this.#nextStamp(key), writerId: this.id, value, ...expiry }))
   }
@@ -173,7 +173,7 @@ export class MapReplica implements MapContext {
 
   /** Hands the entries over as `leave` does, and closes. */
   close(): Promise<void> {
-    const limit$ = merge(this.closed$, timer(closeTimeoutMs, this.space.scheduler))
+    const limit$ = merge(this.closed$, timer(closeTimeoutMs, this.namespace.scheduler))
     this.#closing ??= new Promise((resolve) => {
       const complete = (): void => {
         if (!this.#isClosed) this.replicaSet.deregister()
@@ -186,7 +186,7 @@ export class MapReplica implements MapContext {
   }
 
   #nextStamp(key: string): number {
-    return Math.max(Math.floor(this.space.clock().wallMs) * 1000, (this.table.get(key)?.stamp ?? 0) + 1)
+    return Math.max(Math.floor(this.namespace.clock().wallMs) * 1000, (this.table.get(key)?.stamp ?? 0) + 1)
   }
 
   #applyOwnWrite(entry: MapEntry): void {
@@ -218,7 +218,7 @@ export class MapReplica implements MapContext {
     if (this.#hasReportedLateWrite) return
     this.#hasReportedLateWrite = true
     const message = `the shared map "${this.name}" has closed: this write of ${show(key)} and all later ones are ignored`
-    this.space.report({ kind: 'stopped', message, key })
+    this.namespace.report({ kind: 'stopped', message, key })
   }
 
   /** Makes `leave` wait for the handover, and closes when the node stops. */
@@ -249,13 +249,13 @@ export class MapReplica implements MapContext {
   /** Completes when the other replicas and durable storage have all entries of this node. */
   #handOver$(): Observable<unknown> {
     return defer(() => {
-      const { ownWrites, storage, space } = this
+      const { ownWrites, storage, namespace } = this
       const lastWrite = ownWrites.addWholeTable()
       const acked$ = ownWrites.progress$.pipe(
         map(() => ownWrites.lacking(lastWrite)),
         takeWhile((lacking) => lacking.length > 0),
       )
-      const giveUp$ = interval(handoverSaveMs, space.scheduler).pipe(filter(() => this.#hasSuccessor))
+      const giveUp$ = interval(handoverSaveMs, namespace.scheduler).pipe(filter(() => this.#hasSuccessor))
       const saved$ = storage?.isSaved === false ? storage.saveAll$().pipe(takeUntil(giveUp$)) : EMPTY
       return merge(acked$, saved$)
     })
@@ -276,7 +276,7 @@ export class MapReplica implements MapContext {
     const isSaved = this.storage?.isSaved ?? this.options.storeClient !== undefined
     if (isGraceful && hasLastCopy && !isSaved) {
       const message = `this node ends with writes to the shared map "${this.name}" that no peer, file or store is known to hold, so they may be lost`
-      this.space.report({ kind: 'not-handed-over', message })
+      this.namespace.report({ kind: 'not-handed-over', message })
     }
     this.#closed.next()
   }

@@ -28,7 +28,7 @@ export const replicated$ = (
       `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
     )
   }
-  const { name, space, ownWrites, storage } = replica
+  const { name, namespace, ownWrites, storage } = replica
   const lastWrite = ownWrites.count
   const fail = (reason: string, cause?: unknown): never => {
     throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
@@ -46,7 +46,7 @@ export const replicated$ = (
   const timedOut = (): never => fail(explainTimeout(replica, acksOf(replica, lastWrite), { peers, timeoutMs }))
   return combineLatest({ acks: acks$, saved: saved$ }).pipe(
     map(({ acks }) => acks.acked),
-    timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
+    timeout({ first: timeoutMs, scheduler: namespace.scheduler, with: timedOut }),
   )
 }
 

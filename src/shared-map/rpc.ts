@@ -76,10 +76,10 @@ export class MapRpc {
     private readonly context: MapStoreContext,
     private readonly replicaSet: MapReplicaSet,
   ) {
-    const { gossip, name, space, id: ownId, table } = context
-    const schema = requestSchemaOf(() => space.clock().wallMs)
+    const { gossip, name, namespace, id: ownId, table } = context
+    const schema = requestSchemaOf(() => namespace.clock().wallMs)
     this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema })
-    this.#nextTurn$ = nextTurn$(1, space.scheduler)
+    this.#nextTurn$ = nextTurn$(1, namespace.scheduler)
     this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(table, request)))))
     this.#messages.answer('confirm', ({ entries, storeId }, { peer }) => {
       this.#checkStore(peer, storeId)
@@ -171,8 +171,8 @@ export class MapRpc {
 
   /** A replica without a store cannot save what it hands over, as in the deploy that adds the store. So this node does it. */
   #fetchFrom$(replica: RemoteReplica): Observable<unknown> {
-    const { storeSync, space } = this.context
-    const saved$ = storeSync?.saveAll$().pipe(takeUntil(timer(handoverSaveMs, space.scheduler))) ?? EMPTY
+    const { storeSync, namespace } = this.context
+    const saved$ = storeSync?.saveAll$().pipe(takeUntil(timer(handoverSaveMs, namespace.scheduler))) ?? EMPTY
     return this.compare$(replica).pipe(mergeMap(({ hasStore }) => (hasStore ? EMPTY : saved$)))
   }
 
@@ -235,15 +235,15 @@ export class MapRpc {
   }
 
   #response<R>(content: R): R & Responder {
-    const { id, space } = this.context
-    return this.#withStoreId({ id, wallMs: Math.floor(space.clock().wallMs), ...content })
+    const { id, namespace } = this.context
+    return this.#withStoreId({ id, wallMs: Math.floor(namespace.clock().wallMs), ...content })
   }
 
   /** Records the clock of the responder, and merges its entries. */
   #take(replica: RemoteReplica, { id, storeId, wallMs, entries = [] }: MapRequests['confirm']['response']): void {
     checkId(replica, id)
     this.#checkStore(replica.name, storeId)
-    replica.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
+    replica.clockOffsetMs = wallMs - this.context.namespace.clock().monotonicMs
     this.#merge(entries, replica.name)
   }
 
@@ -261,19 +261,19 @@ export class MapRpc {
 
   /** Warns of resurrected values: if a full copy lacks an old value, it has probably deleted it and purged the tombstone. */
   #reportOutdated(entries: readonly MapEntry[], peer: PeerName): void {
-    const { table, space, name } = this.context
-    const { wallMs } = space.clock()
+    const { table, namespace, name } = this.context
+    const { wallMs } = namespace.clock()
     const isOld = (entry: MapEntry) => entry.stamp / 1000 <= table.purgedUntilMs && valueAt(entry, wallMs) !== undefined
     const returning = entries.filter((entry) => isOld(entry) && table.get(entry.key) === undefined)
     const key = returning[0]?.key
     if (key === undefined) return
     const message = `${peer} brings ${returning.length} old entries into the shared map "${name}", such as ${show(key)}; they may be deleted ones, because this node has forgotten deletions from that time`
-    space.report({ kind: 'map-outdated', message, peer, key, count: returning.length })
+    namespace.report({ kind: 'map-outdated', message, peer, key, count: returning.length })
   }
 
   #reportClockAhead(entries: readonly MapEntry[], peer: PeerName): void {
-    const { space, name } = this.context
-    const { wallMs } = space.clock()
+    const { namespace, name } = this.context
+    const { wallMs } = namespace.clock()
     const aheadMs = ({ stamp }: MapEntry): number => stamp / 1000 - wallMs
     const ahead = entries.find((entry) => aheadMs(entry) > maxAheadMs && !this.#writersAhead.has(entry.writerId))
     if (ahead === undefined) return
@@ -281,7 +281,7 @@ export class MapRpc {
     const message =
       `${peer} brings ${show(ahead.key)} into the shared map "${name}" with a time ${Math.round(aheadMs(ahead) / 1000)} s in the future: ` +
       'such a write wins over later ones whose writers have not seen it; synchronize the clocks of all machines'
-    space.report({ kind: 'clock-skew', message, peer, key: ahead.key })
+    namespace.report({ kind: 'clock-skew', message, peer, key: ahead.key })
   }
 }
 

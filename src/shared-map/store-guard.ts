@@ -54,7 +54,7 @@ export class StoreGuard {
       take(1),
     )
     if (client === undefined) return
-    this.startTimeout$ = this.#nodeStarted$.pipe(switchMap(() => timer(client.timeoutMs, context.space.scheduler)))
+    this.startTimeout$ = this.#nodeStarted$.pipe(switchMap(() => timer(client.timeoutMs, context.namespace.scheduler)))
     this.checked$ = merge(this.accepted$, this.startTimeout$).pipe(take(1), ignoreElements())
   }
 
@@ -97,7 +97,7 @@ export class StoreGuard {
   #reportMismatch(peer: PeerName, { refuses }: { readonly refuses: boolean }): void {
     if (this.client === undefined) return
     const report = otherStoreReport(this.client.user, peer)
-    this.context.space.report(report)
+    this.context.namespace.report(report)
     if (refuses) this.#refused.next(new ConfigError(report.message))
   }
 }

@@ -76,14 +76,14 @@ export class StoreSync implements DurableStorage {
     private readonly context: Omit<MapStoreContext, 'storeSync'>,
     client: StoreClient,
   ) {
-    const { id, space, table, storeGuard, closed$ } = context
+    const { id, namespace, table, storeGuard, closed$ } = context
     this.#rows = new BucketRows(context, client)
     const ownWrites$ = table.changes$.pipe(filter(({ entry }) => entry.writerId === id))
     ownWrites$.subscribe(({ entry }) => this.#requireCommit(bucketOf(entry.key)))
 
     const written$ = merge(
-      ownWrites$.pipe(auditTime(saveDelayMs, space.scheduler)),
-      this.#saveRequests.pipe(auditTime(0, space.scheduler)),
+      ownWrites$.pipe(auditTime(saveDelayMs, namespace.scheduler)),
+      this.#saveRequests.pipe(auditTime(0, namespace.scheduler)),
     ).pipe(map(() => this.#uncommitted.keys()))
     const syncs$ = merge(written$, this.#polls$()).pipe(
       tap((buckets) => this.#enqueue(buckets)),
@@ -149,14 +149,14 @@ export class StoreSync implements DurableStorage {
         this.#recordLoad([])
       }),
       map((stored) => [...this.#uncommitted.keys(), ...this.#rows.dirty, ...stored, ...this.#rows.unreadable]),
-      repeat({ delay: () => timer(pollIntervalMs, this.context.space.scheduler) }),
+      repeat({ delay: () => timer(pollIntervalMs, this.context.namespace.scheduler) }),
     )
   }
 
   /** Works off the queue, one batch at a time, and completes when it is empty. */
   #drainQueue$(): Observable<unknown> {
     if (this.#queue.size === 0) return EMPTY
-    const { random, scheduler } = this.context.space
+    const { random, scheduler } = this.context.namespace
     let consecutiveConflicts = 0
     const pause$ = () =>
       timer(consecutiveConflicts === 0 ? 0 : backoffMs(consecutiveConflicts, conflictBackoff, random), scheduler)
@@ -214,7 +214,7 @@ export class StoreSync implements DurableStorage {
 
   /** Retries for as long as the store fails. `StoreClient` reports the outage. */
   #retried$<T>(call$: Observable<T>): Observable<T> {
-    const { random, scheduler } = this.context.space
+    const { random, scheduler } = this.context.namespace
     return call$.pipe(
       tap({
         error: (cause: unknown) => {

@@ -54,7 +54,7 @@ export class Values {
     private readonly replica: MapReplica,
     private readonly codecs: Codecs,
   ) {
-    this.#expiries = new Expiries(replica.space)
+    this.#expiries = new Expiries(replica.namespace)
     this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
     this.changes$ = this.#changes.pipe(inOrder(), share())
     this.entries$ = this.#ready$.pipe(
@@ -133,9 +133,9 @@ export class Values {
     try {
       return this.codecs.decode(key, json)
     } catch (cause) {
-      const { name, space } = this.replica
+      const { name, namespace } = this.replica
       const message = `this node hides ${show(key)} of the shared map "${name}", and keeps it for other nodes: ${messageOf(cause)}`
-      space.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
+      namespace.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
       return undefined
     }
   }
@@ -158,7 +158,7 @@ export class Values {
   /** Builds the first snapshot in slices, and also applies the changes that happen meanwhile. */
   #snapshots$(): Observable<SortedMap<Json>> {
     const changed$ = this.changes$.pipe(map((change): SnapshotUpdate => ({ values: [change] })))
-    const current$ = slices$(this.visible(), this.replica.space.scheduler).pipe(
+    const current$ = slices$(this.visible(), this.replica.namespace.scheduler).pipe(
       map((values): SnapshotUpdate => ({ values })),
       endWith<SnapshotUpdate>({ values: [], endsFirstMap: true }),
     )

@@ -46,12 +46,12 @@ describe('start', () => {
   })
 
   test('on a port in use rejects with a BindError that says what to change', async () => {
-    const holder = createGossip({ cluster: 'test' })
-    await holder.start()
-    const { port } = holder.address
+    const portOwner = createGossip({ cluster: 'test' })
+    await portOwner.start()
+    const { port } = portOwner.address
     const second = createGossip({ cluster: 'test', port })
     const refusal = await second.start().catch((cause: unknown) => cause)
-    await holder.stop()
+    await portOwner.stop()
     expect(refusal).toBeInstanceOf(BindError)
     expect(String(refusal)).toMatch(new RegExp(`127.0.0.1:${port}: the port is in use; .*port 0`))
     expect(second.statusDetails).toEqual({ status: 'stopped', reason: refusal })

@@ -37,7 +37,7 @@ describe('the NestJS transport', () => {
     const route = { pattern: 'user.*', takesCalls: true, queue: 'mail' }
     const broker = brokerOf(a, {})
     broker.publish(route)
-    expect(broker.keys.get('user.*')).toEqual(golden['route'])
+    expect(broker.namespace.get('user.*')).toEqual(golden['route'])
     b.namespace('nestjs-routes').set('order', golden['route']!)
     cluster.advanceBy(1000)
     expect(broker.matching('order')).toEqual([{ ...route, pattern: 'order' }])

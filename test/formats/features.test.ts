@@ -122,7 +122,7 @@ describe('the format of jobs', () => {
   const completed = golden['once:import'] as Record<string, Json>
   const withRecord = (key: string, record: Json, ttlMs = Infinity): MapReplica => {
     const replica = new MapReplica(start('other'), recordsName, { order: byProgress })
-    replica.write(key, record, replica.space.clock().wallMs + ttlMs)
+    replica.write(key, record, replica.namespace.clock().wallMs + ttlMs)
     return replica
   }
 

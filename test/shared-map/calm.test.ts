@@ -1,7 +1,7 @@
 import { EMPTY } from 'rxjs'
 import { createJobs } from '../../src/jobs/index.js'
 import { createMessages } from '../../src/messages/index.js'
-import { spaceOf } from '../../src/shared-map/context.js'
+import { mapNamespaceOf } from '../../src/shared-map/context.js'
 import { MapRpc } from '../../src/shared-map/rpc.js'
 import { replicaKey, mapRegistrationOf } from '../../src/shared-map/format.js'
 import { EntryTable } from '../../src/shared-map/entry-table.js'
@@ -15,7 +15,7 @@ test('a new replica does not name a replica of which it has only heard', async (
   const { cluster } = deployment
   const seed = cluster.start('seed')
   const messages = createMessages(seed, { namespace: 'map:flags' })
-  spaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  mapNamespaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
   messages.answer('compare', () => ({ id: 1, wallMs: simulationEpochMs, replicas: [{ name: 'gone:7000', id: 2 }] }))
   const map = deployment.start('new')
   await cluster.advanceByAsync(2000)

@@ -52,7 +52,7 @@ describe('starting', () => {
     const nodes = cluster.startMany(['a', 'b', 'c'])
     cluster.runUntilSettled()
     expect(nodes.map(({ peers }) => peers.size)).toEqual([2, 2, 2])
-    cluster.start('stranger', { seeds: [] })
+    cluster.start('outsider', { seeds: [] })
     expect(() => cluster.runUntilSettled()).toThrow('do not know each other after 120 s')
   })
 

@@ -7,7 +7,7 @@ import { overloaded } from './failures.js'
 
 /** A call of `dispatch` that has no result yet. */
 export interface PendingCommand {
-  /** Its encoded `Call`. */
+  /** Its encoded `CommandCall`. */
   readonly json: string
   /** The time of the call, by the scheduler. */
   readonly startMs: number

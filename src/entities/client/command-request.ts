@@ -5,7 +5,7 @@ import { show } from '../../lib/show.js'
 import type { EntityError } from '../errors.js'
 import { checkId, encodeCall, errorOf, type FailureDetails, invalidInput } from '../runtime/commands.js'
 import { toJsonString } from '../runtime/json-string.js'
-import { isInCrowdedHandler } from '../runtime/outbox/attempt.js'
+import { isInBackloggedHandler } from '../runtime/outbox/attempt.js'
 import { aTimeout, type EntitySettings } from '../settings.js'
 import type { DispatchOptions } from '../types.js'
 
@@ -33,7 +33,7 @@ const optionRules = {
   timeoutMs: aTimeout,
 }
 
-/** Returns the encoded `Call` for the owner. Throws an `EntityError` if an argument is invalid. */
+/** Returns the encoded `CommandCall` for the owner. Throws an `EntityError` if an argument is invalid. */
 export const encodeRequest = (request: CommandRequest, { commands }: Pick<EntitySettings, 'commands'>): string => {
   const { id, name, input, options, traceparent } = request
   checkId(id, 'a command')
@@ -47,7 +47,7 @@ export const encodeRequest = (request: CommandRequest, { commands }: Pick<Entity
     const encoded = command.codec.encode(input)
     const key = options?.idempotencyKey
     const idempotency = key === undefined ? undefined : { key, fingerprint: fingerprintOf(request, encoded) }
-    const mayExceedEventLimit = request.origin === 'handler' || isInCrowdedHandler()
+    const mayExceedEventLimit = request.origin === 'handler' || isInBackloggedHandler()
     return encodeCall({ id, name, mayExceedEventLimit, idempotency, traceparent, input: encoded })
   } catch (thrown) {
     throw commandError(invalidInput(thrown), request)

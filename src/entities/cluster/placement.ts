@@ -101,12 +101,12 @@ export class Placement {
 
   constructor(
     private readonly gossip: Gossip,
-    private readonly keys: Namespace,
+    private readonly namespace: Namespace,
     private readonly type: string,
     private readonly settings: Pick<EntitySettings, 'role' | 'quorumTimeoutMs' | 'prefersAvailability'>,
   ) {
     this.#key = registrationPrefix + type
-    this.#history = new MemberHistory(gossip, keys)
+    this.#history = new MemberHistory(gossip, namespace)
     this.#incompatiblePeers = new IncompatiblePeers(gossip, type)
   }
 
@@ -181,33 +181,33 @@ export class Placement {
   deregister(deregistration: Deregistration): void {
     if (this.#isDeregistered) return
     this.#isDeregistered = true
-    if (this.keys.get(this.#key) === undefined) return
+    if (this.namespace.get(this.#key) === undefined) return
     try {
-      this.keys.set(this.#key, encodeRegistration(deregistration), { ttlMs: deregistrationTtlMs })
+      this.namespace.set(this.#key, encodeRegistration(deregistration), { ttlMs: deregistrationTtlMs })
     } catch {
       // The node's state is full. Peers need a deregistration only for a shard that has had no failover yet.
-      this.keys.delete(this.#key)
+      this.namespace.delete(this.#key)
     }
   }
 
   #publish$(): Observable<unknown> {
-    return written$(this.keys, () => {
+    return written$(this.namespace, () => {
       const own = this.gossip.members.get(this.gossip.name)
       if (this.#isDeregistered || this.self === '' || own === undefined || !this.#hasRole(own)) return
       const registration = { process: this.self, isClosing: this.#isClosing, storeId: this.#storeId }
-      this.keys.set(this.#key, encodeRegistration(registration))
+      this.namespace.set(this.#key, encodeRegistration(registration))
     })
   }
 
   #followMembers$(): Observable<never> {
-    const { gossip, keys } = this
+    const { gossip, namespace } = this
     const peers = [...gossip.peers.keys()]
     const heard$ = merge(...peers.map((peer) => this.#hearFrom$(peer)))
     const unheard$ = heard$.pipe(ignoreElements(), startWith(peers), endWith([]))
     const changes$ = combineLatest({
       unheard: unheard$,
       members: gossip.members$,
-      registrations: keys.values$(this.#key),
+      registrations: namespace.values$(this.#key),
       incompatiblePeers: this.#incompatiblePeers.changed$,
     })
     return changes$.pipe(perform(({ unheard }) => this.#update(unheard)))
@@ -218,10 +218,10 @@ export class Placement {
    * least one then knows the other. `exchange$` alone is not enough, because it gives up in a partition.
    */
   #hearFrom$(peer: PeerName): Observable<unknown> {
-    const { gossip, keys } = this
+    const { gossip, namespace } = this
     const gone$ = gossip.members$.pipe(filter(() => gossip.members.get(peer)?.status !== 'alive'))
-    const current$ = keys.isCurrent$(peer).pipe(filter(Boolean))
-    return merge(keys.exchange$(peer), merge(current$, gone$).pipe(take(1)))
+    const current$ = namespace.isCurrent$(peer).pipe(filter(Boolean))
+    return merge(namespace.exchange$(peer), merge(current$, gone$).pipe(take(1)))
   }
 
   #update(unheard: readonly PeerName[]): void {
@@ -263,7 +263,7 @@ export class Placement {
   }
 
   #registrationOf({ name }: Peer): RegistrationStatus {
-    return decodeRegistration(this.keys.value(name, this.#key))
+    return decodeRegistration(this.namespace.value(name, this.#key))
   }
 
   #findIncompatiblePeers(): Report[] {
@@ -292,12 +292,12 @@ export class Placement {
     const ready = candidates.filter(({ isReady }) => isReady).map(({ process }) => process)
     if (isSameReplicaSet(processes, this.candidates) && isSameReplicaSet(ready, this.#ready)) return
     this.#ready = ready
-    this.changedMs = this.keys.clock().wallMs
+    this.changedMs = this.namespace.clock().wallMs
     this.candidates = processes
     this.pollers = replicasIn(
       replicaSetAmong([...candidates].sort((a, b) => (nameOf(a.process) < nameOf(b.process) ? -1 : 1))),
     )
-    this.lacksZones = this.keys.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
+    this.lacksZones = this.namespace.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
     const byName = new Map(candidates.map((candidate) => [nameOf(candidate.process), candidate]))
     const names = [...byName.keys()]
     const rankedFor = (shard: number): LiveProcess[] =>

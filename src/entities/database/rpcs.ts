@@ -13,7 +13,7 @@ const Submission = struct({
   caller: Process,
   /** Rises with each batch of the caller, and is at least its wall clock in microseconds. */
   number: t.number,
-  /** Each is an encoded `Call`. */
+  /** Each is an encoded `CommandCall`. */
   calls: t.readonlyArray(t.string),
   /** Whether an earlier attempt may have been applied, or still may be. */
   isRetry: t.boolean,

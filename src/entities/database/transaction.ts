@@ -2,7 +2,7 @@ import { versionAfter } from '../../storage/row-version.js'
 import type { EntitiesContext } from '../context.js'
 import { Activation, deferred } from '../runtime/activation.js'
 import { diffRecords, hasEffect, isEmptyDiff } from '../runtime/record.js'
-import { type Call, decodeCall } from '../runtime/commands.js'
+import { type CommandCall, decodeCall } from '../runtime/commands.js'
 import type { Submission, SubmitResponse } from './rpcs.js'
 import { type Row, type RowDeduplicationRecord, watermarkFor } from './row.js'
 import { type SystemCommand, systemCommandName } from '../runtime/system-commands.js'
@@ -108,7 +108,7 @@ export class Transaction {
     this.#hasDeleted ||= stateBefore !== null && this.activation.record.state === null
   }
 
-  #resultsOf(calls: readonly Call[]): string | typeof deferred {
+  #resultsOf(calls: readonly CommandCall[]): string | typeof deferred {
     const results: string[] = []
     let resultsLength = 0
     let outputLength = 0

@@ -30,7 +30,7 @@ export class ReplicatedBackend implements Backend {
 
   constructor(
     private readonly gossip: Gossip,
-    private readonly keys: Namespace,
+    private readonly namespace: Namespace,
     private readonly type: string,
     shared: EntitiesContext,
   ) {
@@ -89,7 +89,7 @@ export class ReplicatedBackend implements Backend {
   work$(): Observable<unknown> {
     const counts$ = this.#host.changed$.pipe(
       debounceTime(countsDelayMs, this.#context.scheduler),
-      switchMap(() => written$(this.keys, () => this.#publishCounts(this.#host.counts))),
+      switchMap(() => written$(this.namespace, () => this.#publishCounts(this.#host.counts))),
     )
     // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
     return merge(
@@ -111,11 +111,11 @@ export class ReplicatedBackend implements Backend {
         'this process ends, and no other process has taken all of them; their states, waiting events and dead letters may be lost'
       this.#context.reports.warn('not-handed-over', detail)
     }
-    if (this.gossip.status !== 'stopped' && this.keys.get('shards') !== undefined) this.#publishCounts(undefined)
+    if (this.gossip.status !== 'stopped' && this.namespace.get('shards') !== undefined) this.#publishCounts(undefined)
   }
 
   /** One key holds the counts of all types. `undefined` removes those of this type. */
   #publishCounts(counts: ShardCounts | undefined): void {
-    this.keys.set('shards', { ...(this.keys.get('shards') as object), [this.type]: counts })
+    this.namespace.set('shards', { ...(this.namespace.get('shards') as object), [this.type]: counts })
   }
 }

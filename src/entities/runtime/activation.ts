@@ -4,7 +4,7 @@ import { isBucketId } from './outbox/dead-letter-bucket.js'
 import { Refusal } from '../errors.js'
 import type { CommandContext } from '../types.js'
 import { applyEffect, hasRoomFor, withCurrentTimers } from './apply-effect.js'
-import type { Call, Idempotency } from './commands.js'
+import type { CommandCall, Idempotency } from './commands.js'
 import { addKey, lastExpiryMs, lengthOfKeys, maxKeys, maxResultsBytes, resultOfDuplicate } from './idempotency.js'
 import { toJsonString } from './json-string.js'
 import { lengthOfEvents, maxEventsLength, maxEventsLengthForHandlers } from './outbox/events.js'
@@ -75,7 +75,7 @@ export class Activation {
   }
 
   /** Runs the due timers and then a command. Returns the JSON of its `Result`. */
-  run(call: Call): string | typeof deferred {
+  run(call: CommandCall): string | typeof deferred {
     const replayed = call.idempotency && resultOfDuplicate(this.record.usedKeys, call.idempotency)
     if (replayed !== undefined) return replayed
     try {
@@ -118,7 +118,7 @@ export class Activation {
     return this.#timers
   }
 
-  #runCommand(call: Call): string | typeof deferred {
+  #runCommand(call: CommandCall): string | typeof deferred {
     this.fireTimers()
     const delay = this.#timers?.delay
     if (delay === 'announced') return deferred
@@ -135,7 +135,7 @@ export class Activation {
   }
 
   /** While a timer is overdue, each command is refused unless it deletes the entity. */
-  #deletionOf(call: Call): CommandEffect {
+  #deletionOf(call: CommandCall): CommandEffect {
     try {
       const effect = effectOf(call, this.record.state, this.about, this.context)
       if (effect.state === null) return effect
@@ -145,7 +145,7 @@ export class Activation {
     throw new CommandFailure('OVERLOADED', this.#timers?.delay === 'outbox-full' ? outboxIsFull : timersAreBehind)
   }
 
-  #fitsOutbox(effect: CommandEffect, { mayExceedEventLimit }: Call): boolean {
+  #fitsOutbox(effect: CommandEffect, { mayExceedEventLimit }: CommandCall): boolean {
     const { state, events } = this.record
     if (state !== null && effect.state === null) return true
     // A deletion may always emit events. So a creation needs room, or a cycle of both would grow the outbox without bound.

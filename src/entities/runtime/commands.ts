@@ -7,10 +7,10 @@ import { EntityError, type Refusal } from '../errors.js'
 import { toJsonString } from './json-string.js'
 
 /** One command for one entity. */
-export interface Call {
+export interface CommandCall {
   readonly id: string
   readonly name: string
-  /** Whether the handler of a crowded outbox has dispatched the command: see `isInCrowdedHandler`. */
+  /** Whether an event handler has dispatched the command: see `isInBackloggedHandler`. */
   readonly mayExceedEventLimit: boolean
   readonly idempotency?: Idempotency | undefined
   /** The span of the command: see `EntityTracing`. */
@@ -25,13 +25,13 @@ export interface Idempotency {
 }
 
 /** The fields that most calls lack. */
-type CallHeaders = Partial<Omit<Call, 'id' | 'name' | 'input'>>
+type CallHeaders = Partial<Omit<CommandCall, 'id' | 'name' | 'input'>>
 
-/** The compact encoding of a `Call`. A command without an input omits the last item. */
+/** The compact encoding of a `CommandCall`. A command without an input omits the last item. */
 type CallOnWire = [id: string, name: string, headers: CallHeaders | 0, input?: Json]
 
 /** Throws if the input is not JSON, or is too large. */
-export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, traceparent, input }: Call): string => {
+export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, traceparent, input }: CommandCall): string => {
   const hasHeaders = mayExceedEventLimit || idempotency !== undefined || traceparent !== undefined
   const headers = hasHeaders
     ? JSON.stringify({ mayExceedEventLimit, idempotency, traceparent } satisfies CallHeaders)
@@ -40,7 +40,7 @@ export const encodeCall = ({ id, name, mayExceedEventLimit, idempotency, tracepa
   return input === undefined ? `[${head}]` : `[${head},${toJsonString(input)}]`
 }
 
-export const decodeCall = (json: string): Call => {
+export const decodeCall = (json: string): CommandCall => {
   const [id, name, headers, input] = JSON.parse(json) as CallOnWire
   const call = { id, name, mayExceedEventLimit: false, input }
   return headers === 0 ? call : { ...call, ...headers }

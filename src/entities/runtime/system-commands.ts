@@ -11,7 +11,7 @@ import { applyProgress, Progress } from './outbox/progress.js'
 import type { EntityRecord } from './record.js'
 import { NewEvent } from './record-parts.js'
 
-/** The name of the `Call` whose input is a `SystemCommand`. */
+/** The name of the `CommandCall` whose input is a `SystemCommand`. */
 export const systemCommandName = 'grapevine-rx:system'
 
 export const SystemCommand = t.union([

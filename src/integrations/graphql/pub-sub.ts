@@ -56,7 +56,7 @@ type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterable
 /** The events of one publisher reach the subscribers of all processes once and in order. `E` has the payload of each trigger. */
 export class GossipPubSub<E extends object = Record<string, unknown>> extends PubSubEngine implements AsyncDisposable {
   readonly #options: PubSubOptions
-  readonly #keys: Namespace
+  readonly #namespace: Namespace
   readonly #messages: TypedMessages<{ event: unknown }>
   readonly #payloads = new KeyedSubject<unknown>()
   /** Emits when the iterators must end because of missed events, and completes at the close. */
@@ -73,7 +73,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
       reviver: aFunction,
     })
     this.#options = options
-    this.#keys = gossip.namespace('graphql')
+    this.#namespace = gossip.namespace('graphql')
     this.#messages = createAdapterMessages<{ event: unknown }>(gossip, { namespace: 'graphql' })
     this.#messages.of$('event').subscribe(({ peer, value }) => this.#receive(peer, value))
     this.#messages.gaps$.subscribe({
@@ -136,14 +136,18 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     if (!eventCodec.is(event)) {
       const version = versionOf(event)
       const unreadable = { subject: `a GraphQL event of ${peer}`, version, consequence: 'it counts as missed', peer }
-      this.#keys.report(graphqlFormat.diagnose(unreadable))
+      this.#namespace.report(graphqlFormat.diagnose(unreadable))
       return this.#miss('loss')
     }
     if (!this.#payloads.isObserved(event.trigger)) return
     try {
       this.#payloads.next(event.trigger, decodePayload(event.json, this.#options.reviver))
     } catch (cause) {
-      this.#keys.report({ kind: 'handler-failed', peer, message: `cannot read a GraphQL event: ${messageOf(cause)}` })
+      this.#namespace.report({
+        kind: 'handler-failed',
+        peer,
+        message: `cannot read a GraphQL event: ${messageOf(cause)}`,
+      })
       this.#miss('loss')
     }
   }

@@ -66,7 +66,7 @@ const noChecksum = -1
  */
 export class SharedTags {
   readonly #map: SharedMap<Record<string, unknown>>
-  readonly #space: Namespace
+  readonly #namespace: Namespace
   readonly #writerId = randomId()
   readonly #received = new Subject<TagUpdate>()
   /** The time of each key that this instance has applied, since the watermark. Deletions in the map do not change it. */
@@ -82,7 +82,7 @@ export class SharedTags {
     private readonly warn: (problem: string, cause: unknown) => void,
     private readonly maxTags = 10_000,
   ) {
-    this.#space = gossip.namespace('next')
+    this.#namespace = gossip.namespace('next')
     this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.unknown, delaysReady: false })
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
@@ -96,7 +96,7 @@ export class SharedTags {
     })
     const ready = this.#map.ready().then(() => this.#readMap())
     // The timeout counts ticks, so it excludes the time in which Next.js blocks the event loop to load the application.
-    const timeout$ = interval(startTimeoutMs / 50, this.#space.scheduler).pipe(skip(49))
+    const timeout$ = interval(startTimeoutMs / 50, this.#namespace.scheduler).pipe(skip(49))
     const settled = ready.catch(() => undefined)
     this.#started = firstValueFrom(race(settled, timeout$), { defaultValue: undefined })
   }
@@ -161,14 +161,14 @@ export class SharedTags {
     const { tag, at, durations } = value
     if (this.#applied.get(key) === at) return
     this.#applied.set(key, at)
-    const ageMs = Math.max(0, this.#space.clock().wallMs - at)
+    const ageMs = Math.max(0, this.#namespace.clock().wallMs - at)
     this.#received.next({ tags: [tag], ...(durations && { durations: remainingAfter(durations, ageMs) }) })
   }
 
   /** The entry may revalidate any tag. */
   #receiveUnreadable(value: unknown): void {
     const consequence = 'this instance expires its whole cache'
-    this.#space.report(nextFormat.diagnose({ subject: 'a revalidation', version: versionOf(value), consequence }))
+    this.#namespace.report(nextFormat.diagnose({ subject: 'a revalidation', version: versionOf(value), consequence }))
     this.#received.next({ tags: [everything] })
   }
 
@@ -204,7 +204,7 @@ export class SharedTags {
   /** The time for a write: later than the watermark and than the last write, also if the clock is behind. */
   #takeTime(): number {
     const after = Math.max(this.#lastWriteAt, this.#watermark?.at ?? 0)
-    this.#lastWriteAt = Math.max(Math.floor(this.#space.clock().wallMs), after + 1)
+    this.#lastWriteAt = Math.max(Math.floor(this.#namespace.clock().wallMs), after + 1)
     return this.#lastWriteAt
   }
 

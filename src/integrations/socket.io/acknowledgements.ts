@@ -36,7 +36,7 @@ export class Acknowledgements {
     servers.live.forEach(() => count(0))
     const sum = new ClientCounter((clients) => servers.guard(() => count(clients)))
     // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
-    const end$ = timer(Math.max(event.flags.timeout ?? 0, defaultTimeoutMs), servers.keys.scheduler)
+    const end$ = timer(Math.max(event.flags.timeout ?? 0, defaultTimeoutMs), servers.gossipNamespace.scheduler)
     const follow = (reports$: Observable<AckProgress>): void => this.#follow(reports$.pipe(takeUntil(end$)), sum, ack)
     if (event.flags.local !== true) {
       sum.expect(1) // stands for the other servers until they are known

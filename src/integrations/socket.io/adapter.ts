@@ -14,7 +14,7 @@ import { Operations } from './operations.js'
 import { Recovery } from './recovery.js'
 import { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
-import { type Session, Sessions } from './sessions.js'
+import { type RecoverySession, RecoverySessions } from './sessions.js'
 import { type EventData, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
 import { Transfers } from './transfers.js'
 
@@ -22,7 +22,7 @@ import { Transfers } from './transfers.js'
 export interface AdapterParts {
   readonly servers: Servers
   readonly routes: RoomRoutes
-  readonly sessions: Sessions
+  readonly sessions: RecoverySessions
   readonly namespaces: Namespaces
   readonly recovery: Recovery
   readonly operations: Operations
@@ -31,7 +31,7 @@ export interface AdapterParts {
 
 export const createParts = (servers: Servers, routeByRoom: boolean): AdapterParts => {
   const routes = new RoomRoutes(servers, routeByRoom)
-  const sessions = new Sessions(servers, routes)
+  const sessions = new RecoverySessions(servers, routes)
   const namespaces = new Namespaces()
   const recovery = new Recovery(servers, namespaces, sessions, new Transfers(servers, routes, sessions))
   const operations = new Operations(servers, routes, namespaces, sessions)
@@ -53,7 +53,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
   /** The sessions of the connected clients, by the ids of their sockets. */
-  readonly #sessions = new Map<string, Session>()
+  readonly #sessions = new Map<string, RecoverySession>()
 
   constructor(
     namespace: IoNamespace,
@@ -185,7 +185,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   // Connections and their recovery
 
-  override persistSession({ sid, data }: Pick<Session, 'sid' | 'data'>): void {
+  override persistSession({ sid, data }: Pick<RecoverySession, 'sid' | 'data'>): void {
     const session = this.#detach(sid)
     if (session === undefined) return
     session.data = data
@@ -234,7 +234,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   /** Until its first event, the client presents the offset of its former session. */
-  #createSession({ pid, id, handshake }: IoSocket): Session {
+  #createSession({ pid, id, handshake }: IoSocket): RecoverySession {
     const { offset } = handshake.auth
     const session = this.parts.sessions.add({ pid, sid: id, namespace: this.#name, rooms: [] })
     if (typeof offset === 'string' && offset.length <= maxIdLength) session.offset = offset
@@ -253,10 +253,10 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   #checkCustomParser({ data }: Packet, { flags }: BroadcastOptions): void {
     if (this.nsp.server._opts.parser !== undefined && flags?.local !== true)
-      reportJsonConversion(this.parts.servers.keys, data)
+      reportJsonConversion(this.parts.servers.gossipNamespace, data)
   }
 
-  #detach(id: string): Session | undefined {
+  #detach(id: string): RecoverySession | undefined {
     const session = this.#sessions.get(id)
     this.#sessions.delete(id)
     if (session !== undefined) session.socket = undefined

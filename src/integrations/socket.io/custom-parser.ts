@@ -6,11 +6,11 @@ import type { EventData } from './socket-io.js'
  * Servers exchange events as JSON, like the default parser of Socket.IO. A custom parser may preserve more types, so the clients of
  * other servers may get a different value than the local ones. This reports such an event.
  */
-export const reportJsonConversion = (keys: Namespace, data: EventData): void => {
+export const reportJsonConversion = (gossipNamespace: Namespace, data: EventData): void => {
   const type = convertedTypeIn(data, new Set())
   if (type === undefined) return
   const message = `a Socket.IO event contains ${type}, which reaches the clients of other servers as JSON.stringify writes it, in spite of the custom parser; convert the value before you emit it`
-  keys.report({ kind: 'value-converted', message })
+  gossipNamespace.report({ kind: 'value-converted', message })
 }
 
 /** Describes the first part of a value that JSON does not preserve. */

@@ -4,7 +4,7 @@ import type { PeerName } from '../../index.js'
 import type { SocketCommand, Namespaces, Selection } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'
-import type { Sessions } from './sessions.js'
+import type { RecoverySessions } from './sessions.js'
 import { asJson, type EventData, defaultTimeoutMs, type IoSocket, isSmallEnough } from './socket-io.js'
 
 /** An event for clients. */
@@ -62,7 +62,7 @@ export class Operations {
     private readonly servers: Servers,
     private readonly routes: RoomRoutes,
     private readonly namespaces: Namespaces,
-    private readonly sessions: Sessions,
+    private readonly sessions: RecoverySessions,
   ) {
     const { messages } = servers
     messages
@@ -145,7 +145,7 @@ export class Operations {
         return
       default: {
         const unreadable = { subject: `a Socket.IO packet of ${peer}`, version: socketIoFormat.version, peer }
-        this.servers.keys.report(
+        this.servers.gossipNamespace.report(
           socketIoFormat.diagnose({ ...unreadable, consequence: 'this server ends its sessions' }),
         )
         this.sessions.removeAll()

@@ -20,11 +20,11 @@ export class PauseCatchUp {
   /** @param messagesNamespace The namespace of the messages between the servers. */
   constructor(
     private readonly gossip: Gossip,
-    private readonly keys: Namespace,
+    private readonly gossipNamespace: Namespace,
     private readonly messagesNamespace: string,
     private readonly tracker: ServerTracker,
   ) {
-    this.#detector = new PauseDetector(keys.clock)
+    this.#detector = new PauseDetector(gossipNamespace.clock)
   }
 
   /** Whether this server has caught up since its last pause. */
@@ -34,12 +34,14 @@ export class PauseCatchUp {
   }
 
   work$(): Observable<never> {
-    const checks$ = interval(pauseCheckIntervalMs, this.keys.scheduler).pipe(perform(() => this.#detector.check()))
+    const checks$ = interval(pauseCheckIntervalMs, this.gossipNamespace.scheduler).pipe(
+      perform(() => this.#detector.check()),
+    )
     const catchUps$ = this.#detector.pauses$.pipe(
       tap((sinceMs) => {
         this.#staleSinceMs = Math.min(this.#staleSinceMs, sinceMs)
       }),
-      switchMap(() => introduce$(this.gossip, this.keys).pipe(endWith('done'))),
+      switchMap(() => introduce$(this.gossip, this.gossipNamespace).pipe(endWith('done'))),
       perform(() => {
         this.#recordGoneServers()
         this.#staleSinceMs = Infinity

@@ -2,11 +2,11 @@ import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, of } from
 import type { PeerName } from '../../index.js'
 import type { Namespaces } from './namespaces.js'
 import type { ServerRpc, Servers } from './servers.js'
-import type { Session, Sessions } from './sessions.js'
+import type { RecoverySession, RecoverySessions } from './sessions.js'
 import { canMove, type SessionOffer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
 
 /** A reconnecting client names its session, and the id of the last event that it has received. */
-type RecoveryRequest = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }
+type RecoveryRequest = Pick<RecoverySession, 'namespace' | 'pid'> & { readonly offset: string }
 
 /** A third server may take a session first, for example from a server that leaves. The search then begins again. */
 const maxSearches = 5
@@ -23,7 +23,7 @@ export class Recovery {
   constructor(
     private readonly servers: Servers,
     private readonly namespaces: Namespaces,
-    private readonly sessions: Sessions,
+    private readonly sessions: RecoverySessions,
     private readonly transfers: Transfers,
   ) {
     // This handler must not disconnect the socket: the client may have given up that attempt, and have recovered here since.
@@ -38,7 +38,7 @@ export class Recovery {
   }
 
   /** Brings the session of a returning client to this server. It then holds exactly the events that the client has missed. */
-  async restore(request: RecoveryRequest): Promise<Session | undefined> {
+  async restore(request: RecoveryRequest): Promise<RecoverySession | undefined> {
     const { servers, sessions, namespaces } = this
     this.#requests.set(request.pid, request)
     await servers.started
@@ -85,7 +85,7 @@ export class Recovery {
    * The session, if it is on this server and has all events after the offset. The earlier events are dropped.
    * It still has its socket if this server has not noticed that the client was gone.
    */
-  async #lookUp({ namespace, pid, offset }: RecoveryRequest): Promise<Session | undefined> {
+  async #lookUp({ namespace, pid, offset }: RecoveryRequest): Promise<RecoverySession | undefined> {
     const { sessions, servers } = this
     while (sessions.get(pid)?.transfer !== undefined) await sessions.get(pid)?.transfer
     const session = sessions.get(pid)

@@ -48,7 +48,7 @@ export class RoomRoutes {
         ? this.#changes.pipe(startWith<RoomsDelta>({ added: [...this.#refCounts.keys()], removed: [] }))
         : EMPTY,
     )
-    const { scheduler } = servers.keys
+    const { scheduler } = servers.gossipNamespace
     const { peers$ } = servers.messages
     const follow$ = (peer: PeerName) =>
       roomsOf$(peer, undefined).pipe(
@@ -134,7 +134,9 @@ export class RoomRoutes {
       const { nowMs } = servers
       if (await servers.sync()) this.#leaseEndMs = nowMs + leaseMs
     }
-    timer(0, renewalMs, servers.keys.scheduler).pipe(exhaustMap(renewLease), takeUntil(servers.closed$)).subscribe()
+    timer(0, renewalMs, servers.gossipNamespace.scheduler)
+      .pipe(exhaustMap(renewLease), takeUntil(servers.closed$))
+      .subscribe()
   }
 }
 

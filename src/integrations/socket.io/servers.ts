@@ -57,7 +57,7 @@ export class Servers {
   live: readonly PeerName[] = []
   /** Set when the handover of the sessions begins. */
   isLeaving = false
-  readonly keys: Namespace
+  readonly gossipNamespace: Namespace
   readonly positions = new Positions(() => this.nowMs)
   readonly tracker = new ServerTracker(this.positions, () => this.nowMs)
   readonly ready: Promise<void>
@@ -77,27 +77,27 @@ export class Servers {
     readonly messages: Messages,
     messagesNamespace: string,
   ) {
-    this.keys = gossip.namespace('socket.io')
+    this.gossipNamespace = gossip.namespace('socket.io')
     this.closed$ = messages.peers$.pipe(ignoreElements(), endWith(undefined))
     this.closed$.subscribe(() => {
       this.#isConnected = false
     })
     messages.peers$.subscribe((live) => this.#updateLive(live))
-    this.keys.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
+    this.gossipNamespace.membership$.pipe(takeUntil(this.closed$)).subscribe((event) => {
       if (event.kind === 'left' && this.tracker.hasMissing) void this.sync() // the responses name its last event
     })
-    this.#catchUp = new PauseCatchUp(gossip, this.keys, messagesNamespace, this.tracker)
+    this.#catchUp = new PauseCatchUp(gossip, this.gossipNamespace, messagesNamespace, this.tracker)
     this.start.whenOpen(() => this.#catchUp.work$().pipe(takeUntil(this.closed$)).subscribe())
     this.start.whenOpen(() => this.tracker.startServing())
-    this.#retry$ = timer(syncRetryMs, this.keys.scheduler).pipe(share())
+    this.#retry$ = timer(syncRetryMs, this.gossipNamespace.scheduler).pipe(share())
     messages.answer('sync', (theirs: SyncState, { peer }) => this.#answerSync(peer, theirs))
     this.ready = messages.ready().then(() => this.#introduce())
     const settled = this.ready.catch(() => undefined)
-    race(settled, timer(startTimeoutMs, this.keys.scheduler)).subscribe(() => this.start.open())
+    race(settled, timer(startTimeoutMs, this.gossipNamespace.scheduler)).subscribe(() => this.start.open())
   }
 
   get nowMs(): number {
-    return this.keys.scheduler.now()
+    return this.gossipNamespace.scheduler.now()
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
@@ -119,7 +119,7 @@ export class Servers {
   sync(): Promise<boolean> {
     // Clients connect and recover in bursts, so concurrent calls share a round trip.
     this.#nextSync ??= new Promise((resolve) => {
-      this.keys.scheduler.schedule(() => {
+      this.gossipNamespace.scheduler.schedule(() => {
         this.#nextSync = undefined
         resolve(Promise.resolve().then(() => this.#syncNow())) // earlier microtasks send their messages first
       })
@@ -142,7 +142,7 @@ export class Servers {
   /** Whether this server can read the messages of another one. If not, it reports that. */
   canRead(peer: PeerName): boolean {
     if (!this.#otherVersions.has(peer)) return true
-    this.keys.report(socketIoFormat.diagnose(this.#unreadable(peer)))
+    this.gossipNamespace.report(socketIoFormat.diagnose(this.#unreadable(peer)))
     return false
   }
 
@@ -159,13 +159,17 @@ export class Servers {
       work()
     } catch (cause) {
       const message = `Socket.IO or one of its listeners threw: ${messageOf(cause)}`
-      this.keys.report({ kind: 'handler-failed', message })
+      this.gossipNamespace.report({ kind: 'handler-failed', message })
     }
   }
 
   /** Reports a packet that is too long or is not JSON. Socket.IO has no way to tell the caller. */
   reportLoss(cause: unknown): void {
-    this.keys.report({ kind: 'messages-lost', count: 1, message: `a Socket.IO packet was lost: ${messageOf(cause)}` })
+    this.gossipNamespace.report({
+      kind: 'messages-lost',
+      count: 1,
+      message: `a Socket.IO packet was lost: ${messageOf(cause)}`,
+    })
   }
 
   get #syncState(): SyncState {

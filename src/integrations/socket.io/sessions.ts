@@ -19,7 +19,7 @@ export interface BufferedEvent {
 }
 
 /** The recovery state of one client in one namespace. It outlives connections, and it is on one server at a time. */
-export interface Session {
+export interface RecoverySession {
   /** The private id, which only the client knows. */
   readonly pid: string
   /** The public id, which its sockets get. */
@@ -51,10 +51,10 @@ const everyRoom = Symbol('every room')
  *
  * A session that lacks an event must end, because its client would otherwise recover with something missing.
  */
-export class Sessions {
-  readonly #byPid = new Map<string, Session>()
+export class RecoverySessions {
+  readonly #byPid = new Map<string, RecoverySession>()
   /** By the shortened names of the namespace and the room. */
-  readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<Session>>>()
+  readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<RecoverySession>>>()
   /** Whether the application has turned on connection state recovery. */
   isEnabled = false
   readonly #added = new Subject<void>()
@@ -68,15 +68,15 @@ export class Sessions {
       for (const session of this.all) if (loss === 'certain' || session.socket === undefined) this.remove(session)
     })
     const pace = { delayMs: sweepIntervalMs, pauseMs: () => sweepIntervalMs, hasWork: () => this.#byPid.size > 0 }
-    const sweeps$ = this.#added.pipe(paced(pace, servers.keys.scheduler), takeUntil(servers.closed$))
+    const sweeps$ = this.#added.pipe(paced(pace, servers.gossipNamespace.scheduler), takeUntil(servers.closed$))
     sweeps$.subscribe(() => this.#removeExpired())
   }
 
-  get all(): Session[] {
+  get all(): RecoverySession[] {
     return [...this.#byPid.values()]
   }
 
-  get(pid: string): Session | undefined {
+  get(pid: string): RecoverySession | undefined {
     return this.#byPid.get(pid)
   }
 
@@ -86,8 +86,8 @@ export class Sessions {
     sid,
     namespace,
     rooms,
-  }: Pick<Session, 'pid' | 'sid' | 'namespace'> & { rooms: readonly Room[] }): Session {
-    const session: Session = {
+  }: Pick<RecoverySession, 'pid' | 'sid' | 'namespace'> & { rooms: readonly Room[] }): RecoverySession {
+    const session: RecoverySession = {
       pid,
       sid,
       namespace,
@@ -104,7 +104,7 @@ export class Sessions {
     return session
   }
 
-  has(session: Session): boolean {
+  has(session: RecoverySession): boolean {
     return this.#byPid.get(session.pid) === session
   }
 
@@ -114,7 +114,7 @@ export class Sessions {
   }
 
   /** Ends a session on this server. A connected client connects again, and so learns of it. */
-  remove(session: Session): void {
+  remove(session: RecoverySession): void {
     if (!this.has(session)) return
     this.#byPid.delete(session.pid)
     for (const room of session.rooms) this.#removeFromIndex(session, shorten(room))
@@ -122,18 +122,18 @@ export class Sessions {
     this.disconnect(session)
   }
 
-  disconnect({ socket }: Session): void {
+  disconnect({ socket }: RecoverySession): void {
     if (socket !== undefined) this.servers.guard(() => interrupt(socket))
   }
 
-  join(session: Session, room: Room): void {
+  join(session: RecoverySession, room: Room): void {
     if (session.rooms.has(room) || !this.has(session)) return
     session.rooms.add(room)
     session.version += 1
     this.#addToIndex(session, shorten(room))
   }
 
-  leave(session: Session, room: Room): void {
+  leave(session: RecoverySession, room: Room): void {
     if (!this.has(session) || !session.rooms.has(room)) return
     session.rooms.delete(room)
     session.version += 1
@@ -141,7 +141,7 @@ export class Sessions {
   }
 
   /** The sessions that get an event for this selection, whether their clients are connected or not. */
-  select({ namespace, rooms, except }: Selection): Session[] {
+  select({ namespace, rooms, except }: Selection): RecoverySession[] {
     const index = this.#index.get(namespace)
     if (index === undefined) return []
     const inRooms =
@@ -160,7 +160,7 @@ export class Sessions {
   }
 
   /** Drops the events up to the offset of a returning client. Returns `false` if the session does not know that offset. */
-  trimToOffset(session: Session, offset: string): boolean {
+  trimToOffset(session: RecoverySession, offset: string): boolean {
     dropEvents(session, session.events.findLastIndex(({ id }) => id === offset) + 1)
     return session.offset === offset
   }
@@ -175,16 +175,16 @@ export class Sessions {
     }
   }
 
-  #addToIndex(session: Session, room: Room | typeof everyRoom): void {
-    const index = this.#index.get(session.namespace) ?? new Map<typeof room, Set<Session>>()
-    const inRoom = index.get(room) ?? new Set<Session>()
+  #addToIndex(session: RecoverySession, room: Room | typeof everyRoom): void {
+    const index = this.#index.get(session.namespace) ?? new Map<typeof room, Set<RecoverySession>>()
+    const inRoom = index.get(room) ?? new Set<RecoverySession>()
     inRoom.add(session)
     index.set(room, inRoom)
     this.#index.set(session.namespace, index)
     if (room !== everyRoom) this.routes.retain(session.namespace, room)
   }
 
-  #removeFromIndex(session: Session, room: Room | typeof everyRoom): void {
+  #removeFromIndex(session: RecoverySession, room: Room | typeof everyRoom): void {
     const index = this.#index.get(session.namespace)
     index?.get(room)?.delete(session)
     if (index?.get(room)?.size === 0) index.delete(room)
@@ -194,7 +194,7 @@ export class Sessions {
 }
 
 /** The session remembers the id of the last dropped event, so a client in a quiet room can still recover. */
-const dropEvents = (session: Session, count: number): void => {
+const dropEvents = (session: RecoverySession, count: number): void => {
   session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
 }
 

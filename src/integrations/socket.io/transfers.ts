@@ -5,16 +5,18 @@ import { messageOf } from '../../lib/show.js'
 import { isAfter, isBehind, type VersionVector } from './positions.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, maxSyncWaitMs, type Servers } from './servers.js'
-import type { Session, Sessions, BufferedEvent } from './sessions.js'
+import type { RecoverySession, RecoverySessions, BufferedEvent } from './sessions.js'
 import { asJson, isSmallEnough } from './socket-io.js'
 
 /** Describes a session that another server may take. The transfer is conditional on this version. */
-export type SessionOffer = Pick<Session, 'pid' | 'sid' | 'namespace' | 'version'> & { readonly rooms: readonly Room[] }
+export type SessionOffer = Pick<RecoverySession, 'pid' | 'sid' | 'namespace' | 'version'> & {
+  readonly rooms: readonly Room[]
+}
 
 /** Clients may choose the names and the number of their rooms. */
-export const canMove = ({ rooms }: Session): boolean => isSmallEnough([...rooms])
+export const canMove = ({ rooms }: RecoverySession): boolean => isSmallEnough([...rooms])
 
-export const offerOf = ({ pid, sid, namespace, version, rooms }: Session): SessionOffer => {
+export const offerOf = ({ pid, sid, namespace, version, rooms }: RecoverySession): SessionOffer => {
   return { pid, sid, namespace, version, rooms: [...rooms] }
 }
 
@@ -23,7 +25,7 @@ type TransferChunk =
   | { readonly kind: 'positions'; readonly vector: VersionVector }
   | ({ readonly kind: 'event' } & Pick<BufferedEvent, 'id' | 'data'>)
   | ({ readonly kind: 'session'; readonly remainingMs: number; readonly events: readonly number[] } & Pick<
-      Session,
+      RecoverySession,
       'pid' | 'data' | 'offset' | 'lifetimeMs'
     >)
 
@@ -48,7 +50,7 @@ export class Transfers {
   constructor(
     private readonly servers: Servers,
     private readonly routes: RoomRoutes,
-    private readonly sessions: Sessions,
+    private readonly sessions: RecoverySessions,
   ) {
     this.#take$ = servers.defineStream('take', (offers) => this.#send(offers))
   }
@@ -79,7 +81,7 @@ export class Transfers {
   }
 
   /** Joins the two lists of events, or removes a session that has not arrived. */
-  #finishTransfer(session: Session, received: TransferReader | 'incomplete'): void {
+  #finishTransfer(session: RecoverySession, received: TransferReader | 'incomplete'): void {
     session.transfer = undefined
     const contents = received === 'incomplete' ? undefined : received.sessions.get(session.pid)
     if (received === 'incomplete' || contents === undefined) return this.sessions.remove(session)
@@ -94,11 +96,11 @@ export class Transfers {
     const start = servers.positions.vector
     const received = new TransferReader()
     await this.#take$(peer, offers)
-      .pipe(timeout({ each: transferTimeoutMs, scheduler: servers.keys.scheduler }))
+      .pipe(timeout({ each: transferTimeoutMs, scheduler: servers.gossipNamespace.scheduler }))
       .forEach((chunk) => received.read(chunk, servers.nowMs))
       .catch((cause: unknown) => {
         const message = `a Socket.IO session could not move from ${peer} to this server: ${messageOf(cause)}`
-        if (!isGone(cause)) return servers.keys.report({ kind: 'messages-missed', peer, message })
+        if (!isGone(cause)) return servers.gossipNamespace.report({ kind: 'messages-missed', peer, message })
         received.end ??= {} // it may have handed the sessions to a third server
       })
     const { end } = received
@@ -138,7 +140,7 @@ export class Transfers {
   }
 
   /** The sessions that are here as they were offered. */
-  #offered(offers: readonly SessionOffer[]): Session[] {
+  #offered(offers: readonly SessionOffer[]): RecoverySession[] {
     return offers.flatMap(({ pid, version }) => {
       const session = this.sessions.get(pid)
       return session?.version === version && session.transfer === undefined ? [session] : []
@@ -151,7 +153,10 @@ class TransferReader {
   /** The positions of the old server. `undefined` until they have arrived. */
   end: VersionVector | undefined
   /** By their private ids. */
-  readonly sessions = new Map<string, Pick<Session, 'data' | 'offset' | 'lifetimeMs' | 'expiresMs' | 'events'>>()
+  readonly sessions = new Map<
+    string,
+    Pick<RecoverySession, 'data' | 'offset' | 'lifetimeMs' | 'expiresMs' | 'events'>
+  >()
   readonly #events: BufferedEvent[] = []
 
   read(chunk: TransferChunk, nowMs: number): void {

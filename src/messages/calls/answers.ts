@@ -249,7 +249,7 @@ export class Answers {
       await inEmptyContext(dispose)
     } catch (cause) {
       const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
-      this.context.keys.report({ kind: 'handler-failed', peer, message })
+      this.context.namespace.report({ kind: 'handler-failed', peer, message })
     }
   }
 }

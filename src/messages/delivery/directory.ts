@@ -72,10 +72,10 @@ export class Directory {
   constructor(
     private readonly gossip: NodeInternals,
     private readonly service: string,
-    private readonly keys: Namespace,
+    private readonly namespace: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {
-    if (readEndpointRegistration(keys.get(endpointKey))?.isClosed === false) {
+    if (readEndpointRegistration(namespace.get(endpointKey))?.isClosed === false) {
       const what = service === 'messages' ? service : show(service.replace('messages:', ''))
       throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
     }
@@ -83,9 +83,9 @@ export class Directory {
   }
 
   start(): void {
-    const { gossip, keys } = this
+    const { gossip, namespace } = this
     this.#subscriptions.add(
-      keys.updates$.subscribe(({ peer, key }) => {
+      namespace.updates$.subscribe(({ peer, key }) => {
         if (key === endpointKey) this.#update([peer])
         this.#answerersByTopic.clear()
       }),
@@ -111,7 +111,7 @@ export class Directory {
   /** How long ago a peer has left, or 0. The time that the news has travelled is not included. */
   leftAgoMs(peer: PeerName): number {
     const replica = this.gossip.node?.peers.get(peer)
-    return replica?.status === 'left' ? this.keys.clock().monotonicMs - replica.statusSinceMs : 0
+    return replica?.status === 'left' ? this.namespace.clock().monotonicMs - replica.statusSinceMs : 0
   }
 
   /** Publishes the broadcast count. A draining node does so after each broadcast, so that peers have the final count when it leaves. */
@@ -155,23 +155,24 @@ export class Directory {
   answerers(topic: string): readonly PeerName[] {
     const cached = this.#answerersByTopic.get(topic)
     if (cached !== undefined) return cached
-    const { gossip, keys } = this
+    const { gossip, namespace } = this
     const { peers } = gossip
     const key = topicKey(topic)
     const names = [...this.livePeers].filter(
-      (peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady && this.incompatibility(peer) === undefined,
+      (peer) =>
+        namespace.value(peer, key) === true && peers.get(peer)?.isReady && this.incompatibility(peer) === undefined,
     )
-    if ((gossip.status === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
+    if ((gossip.status === 'ready' || names.length === 0) && namespace.get(key) === true) names.push(gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
   }
 
   /** Publishes that this node answers a topic. Returns a function that withdraws it. */
   registerTopic(topic: string): () => void {
-    this.keys.set(topicKey(topic), true)
+    this.namespace.set(topicKey(topic), true)
     this.#answerersByTopic.delete(topic)
     return () => {
-      if (this.gossip.status !== 'stopped') this.keys.delete(topicKey(topic))
+      if (this.gossip.status !== 'stopped') this.namespace.delete(topicKey(topic))
       this.#answerersByTopic.delete(topic)
     }
   }
@@ -200,13 +201,16 @@ export class Directory {
     try {
       this.#writeRegistration(broadcasts, isClosed)
     } catch (cause) {
-      this.keys.report({ kind: 'limit-exceeded', message: `peers may not notice lost broadcasts: ${messageOf(cause)}` })
+      this.namespace.report({
+        kind: 'limit-exceeded',
+        message: `peers may not notice lost broadcasts: ${messageOf(cause)}`,
+      })
     }
   }
 
   #writeRegistration(broadcasts: number | null, isClosed: boolean): void {
     const registration = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
-    if (this.gossip.status !== 'stopped') this.keys.set(endpointKey, registration)
+    if (this.gossip.status !== 'stopped') this.namespace.set(endpointKey, registration)
   }
 
   #updateAll(): void {
@@ -252,7 +256,7 @@ export class Directory {
         isAlive: view.status === 'alive',
         unreadable,
       })
-      if (unreadable !== undefined) this.keys.report(messagesFormat.diagnose(unreadable))
+      if (unreadable !== undefined) this.namespace.report(messagesFormat.diagnose(unreadable))
     } else if (before !== undefined) {
       // A new generation begins without values. Only its endpoint id will show whether the process is a new one.
       this.#registered.set(peer, { ...before, isAlive: false })

@@ -206,7 +206,7 @@ export class Inbox {
     const explanation =
       `more than ${maxBufferedMessages} messages have arrived while the application starts: ` +
       'a subscriber that comes later misses the further ones; subscribe earlier'
-    this.context.keys.report({ kind: 'messages-missed', peer, message: explanation })
+    this.context.namespace.report({ kind: 'messages-missed', peer, message: explanation })
   }
 
   /** Returns `undefined` for a value that fails validation, and reports it. */

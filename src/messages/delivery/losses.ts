@@ -48,7 +48,7 @@ export class Losses {
   readonly gaps$ = this.#gaps.asObservable()
 
   constructor(
-    private readonly keys: Namespace,
+    private readonly namespace: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {
     const pace = { delayMs: 0, pauseMs: () => reportIntervalMs, hasWork: () => this.#lossCounts.size > 0 }
@@ -81,7 +81,7 @@ export class Losses {
 
   delayed(peer: PeerName, detail: string): void {
     const message = `messages for ${peer} wait: ${detail}; ${advice.unreachable}`
-    this.keys.report({ kind: 'messages-delayed', peer, message })
+    this.namespace.report({ kind: 'messages-delayed', peer, message })
   }
 
   close(): void {
@@ -110,7 +110,7 @@ export class Losses {
     for (const { kind, peer, count, explanation } of lossCounts) {
       const messages = count === 1 ? '1 message' : `${count} messages`
       const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`
-      this.keys.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+      this.namespace.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
     }
   }
 }

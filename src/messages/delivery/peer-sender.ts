@@ -171,10 +171,10 @@ export class PeerSender {
 
   /** Replaces the connection, and again whenever it ends. */
   #dial(): void {
-    const { scheduler, keys } = this.context
+    const { scheduler, namespace } = this.context
     const redial$ = (): Observable<unknown> => {
       this.#failedDials += 1
-      return timer(backoffMs(this.#failedDials, redialBackoff, keys.random), scheduler)
+      return timer(backoffMs(this.#failedDials, redialBackoff, namespace.random), scheduler)
     }
     this.#dials?.unsubscribe()
     const connections$ = this.endpoint && this.#connect$(this.endpoint).pipe(repeat({ delay: redial$ }))

@@ -220,7 +220,7 @@ export class SendQueues {
     if (this.#hasDiscarded) return
     this.#hasDiscarded = true
     const message = `a message about ${show(topic)} was sent after the messages had closed: it and all later ones are discarded`
-    this.context.keys.report({ kind: 'stopped', message })
+    this.context.namespace.report({ kind: 'stopped', message })
   }
 
   #peersOf(target: Target, includeSelf = false): Iterable<PeerName> {

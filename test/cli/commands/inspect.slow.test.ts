@@ -13,7 +13,7 @@ import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
 import { recordsName } from '../../../src/jobs/record.js'
-import { spaceOf } from '../../../src/shared-map/context.js'
+import { mapNamespaceOf } from '../../../src/shared-map/context.js'
 import { replicaKey, mapRegistrationOf } from '../../../src/shared-map/format.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
@@ -291,9 +291,9 @@ test('map reads through the address of its seed, although the node advertises an
 describe('with the format of a later release', () => {
   const bothVersions = /has version 2 of the format .* reads only version 1/
 
-  test('map and top name both versions of a holder', async () => {
+  test('map and top name both versions of a replica', async () => {
     const ada = await startNode('ada')
-    for (const name of ['flags', recordsName]) spaceOf(ada, name).set(replicaKey, { format: 2 })
+    for (const name of ['flags', recordsName]) mapNamespaceOf(ada, name).set(replicaKey, { format: 2 })
     const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`]
     await expectSentence(['map', 'flags', ...flags], 'has version 2 of the format "shared-map"')
     expect((await run(['top', ...flags], { columns: 200, until: bothVersions })).out).toMatch(bothVersions)
@@ -475,9 +475,9 @@ describe('set and delete with --map', () => {
   test('fail if a live peer does not confirm the write', async () => {
     const { ada, flags, seeds } = await twoHolders()
     const silent = await startNode('cem', { seeds })
-    spaceOf(silent, 'flags').set(replicaKey, mapRegistrationOf(1))
+    mapNamespaceOf(silent, 'flags').set(replicaKey, mapRegistrationOf(1))
     await firstValueFrom(
-      spaceOf(ada, 'flags')
+      mapNamespaceOf(ada, 'flags')
         .values$(replicaKey)
         .pipe(filter((ids) => ids.has('cem'))),
     )

@@ -3,7 +3,7 @@ import { generationAt } from '../../core/support/settings.js'
 import { from, RecordedCluster } from '../recorded-cluster.js'
 
 const says = (...words: readonly string[]) => expect.stringMatching(new RegExp(words.join('.*'))) as string
-const stranger = (name: string) => ({
+const outsider = (name: string) => ({
   cluster: 'other',
   sender: { name, address: addressOf(name), generation: generationAt(0) },
 })
@@ -12,9 +12,9 @@ test('a message from another cluster is refused each time, changes no state, and
   const a = new RecordedCluster().add('a')
   const refusal = { type: 'refusal', ...from(a.sender), reason: 'cluster', expected: 'simulation', received: 'other' }
   for (const name of ['x', 'y', 'x']) {
-    const digest = { type: 'digest', ...stranger(name), exchange: 7, to: 'a:7000', complete: true, rows: [] } as const
+    const digest = { type: 'digest', ...outsider(name), exchange: 7, to: 'a:7000', complete: true, rows: [] } as const
     expect(a.receive(digest)).toEqual([{ ...refusal, exchange: 7 }])
-    expect(a.receive({ type: 'rumor', ...stranger(name), deltas: [delta({ name })] })).toEqual([refusal])
+    expect(a.receive({ type: 'rumor', ...outsider(name), deltas: [delta({ name })] })).toEqual([refusal])
   }
   const message = says('x .x:40000.', 'cluster other', 'this node to simulation', 'check "cluster" and "seeds" there')
   expect(a.diagnostics).toMatchObject([
@@ -27,7 +27,7 @@ test('a message from another cluster is refused each time, changes no state, and
 test('a refusal is reported once with both cluster names, and never answered', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a')
-  const refusal = { type: 'refusal', ...stranger('x'), reason: 'cluster', expected: 'other', received: 'test' } as const
+  const refusal = { type: 'refusal', ...outsider('x'), reason: 'cluster', expected: 'other', received: 'test' } as const
   expect([a.receive(refusal), a.receive(refusal), cluster.messagesWithin(2000)]).toEqual([[], [], []])
   const message = says('x .x:40000. refuses this node', 'test here', 'other there; check "cluster" and "seeds" here')
   expect(a.diagnostics).toMatchObject([{ kind: 'refused-by-peer', message, address: 'x:40000' }])

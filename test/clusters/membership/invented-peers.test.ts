@@ -4,8 +4,8 @@ import { testSessions } from '../../network/transport/json-codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { delta } from '../../core/support/make.js'
 
-describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
-  test.each(['stranger', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
+describe.each(['rumor', 'deltas', 'reply'] as const)('peers that an outsider invents in a %s message', (type) => {
+  test.each(['outsider', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
     const cluster = new SimulatedCluster()
     const [a] = cluster.startMany(['a', 'b', 'c'])
     cluster.advanceBy(5000)
@@ -17,11 +17,11 @@ describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger inve
       delta({ name: `invented-${i}`, generation, address: { host: 'victim', port: i + 1 } }),
     )
     const message = { type, cluster: 'simulation', sender, deltas, exchange: 1, rows: [] } as Message
-    const stranger = cluster.network.transport()
-    stranger.bind(testSessions(jsonCodec()), { host: 'stranger', port: 7000 })
+    const outsider = cluster.network.transport()
+    outsider.bind(testSessions(jsonCodec()), { host: 'outsider', port: 7000 })
 
     for (let i = 0; i < 5; i++) {
-      stranger.send(a.address, message)
+      outsider.send(a.address, message)
       cluster.advanceBy(1000)
     }
 

@@ -27,7 +27,7 @@ describe('a node whose probe of p has failed', () => {
     const { ask, outcomes$ } = network({ p: own })
     doubts(outcomes$, NEVER, state).subscribe()
     const unreachable = { a: probe('a', 'unreachable'), b: probe('b', 'unreachable'), c: probe('c', 'unreachable') }
-    const acks = { k: probe('a', 'ack'), s: probe('stranger', 'ack'), g: probe('a', 'ack', generationAt(1)) }
+    const acks = { k: probe('a', 'ack'), s: probe('outsider', 'ack'), g: probe('a', 'ack', generationAt(1)) }
     const messages$ = probeMessages(receive(results, { ...unreachable, ...acks }), state)
     const evaluations$ = hot(evaluations, { l: { peer: p, phi: 2.9 }, h: { peer: p, phi: 3 } })
     return indirectProbes(evaluations$, messages$, ask, state, scheduler)
@@ -54,7 +54,7 @@ describe('a node whose probe of p has failed', () => {
     ['gives up after 1 s, even if phi falls meanwhile', '           ----------', '----', '--------n-'],
     ['is content with the ack of a helper', '                       ---k------', '----', '----------'],
     ['is content with an ack over its own new connection', '        ----------', '---r', '----------'],
-    ['ignores acks of strangers, and about other generations', '    --s-g-----', '----', '--------n-'],
+    ['ignores acks of outsiders, and about other generations', '    --s-g-----', '----', '--------n-'],
     ['waits although no helper can connect, as long as it can', '   -abc------', '----', '--------a-'],
     ['gives up as soon as neither it nor the helpers can connect', '-ab-c-----', '--u-', '----a-----'],
   ])('%s', (_, results, own, expected) =>

@@ -4,7 +4,7 @@ import type { EntitiesContext } from '../../../src/entities/context.js'
 import { replicatedMemory } from '../../../src/entities/replicated-memory.js'
 import { Reports } from '../../../src/entities/reports.js'
 import { Activation, deferred } from '../../../src/entities/runtime/activation.js'
-import type { Call } from '../../../src/entities/runtime/commands.js'
+import type { CommandCall } from '../../../src/entities/runtime/commands.js'
 import type { RuntimeContext } from '../../../src/entities/runtime/context.js'
 import type { Abandonment } from '../../../src/entities/runtime/outbox/dead-letter-storage.js'
 import { EffectCounter } from '../../../src/entities/runtime/outbox/effect-counter.js'
@@ -19,7 +19,7 @@ import type { Outcome } from '../../../src/entities/types.js'
 export const self = 'p1 self'
 
 /** The command `apply` returns its input as its outcome. */
-export const callOf = (outcome: Outcome<unknown>, fields: Partial<Call> = {}): Call => ({
+export const callOf = (outcome: Outcome<unknown>, fields: Partial<CommandCall> = {}): CommandCall => ({
   id: 'x',
   name: 'apply',
   mayExceedEventLimit: false,
@@ -82,7 +82,7 @@ export class TestRuntime {
   }
 
   /** Commits a turn with one command. Returns its reply, the code of its failure, `'deferred'` or `'ok'`. */
-  run(outcome: Outcome<unknown> = {}, fields: Partial<Call> = {}): unknown {
+  run(outcome: Outcome<unknown> = {}, fields: Partial<CommandCall> = {}): unknown {
     const call = callOf(outcome, fields)
     const activation = this.activate(call.id)
     const result = activation.run(call)

@@ -43,10 +43,10 @@ describe.each<[string, Options, Options, RegExp]>([
     const { cluster, nodes } = orders(ours)
     cluster.crash('c')
     cluster.advanceBy(3000)
-    const stranger = cluster.start('c', billing)
-    const errors = errorsOf([...nodes, stranger])
+    const outsider = cluster.start('c', billing)
+    const errors = errorsOf([...nodes, outsider])
     cluster.advanceBy(120_000)
-    expect(stranger.traffic.received.messages).toBeGreaterThan(10)
+    expect(outsider.traffic.received.messages).toBeGreaterThan(10)
     expect(errors).toEqual([])
   })
 

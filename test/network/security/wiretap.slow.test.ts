@@ -106,16 +106,16 @@ describe('a wrong key', () => {
     const seed = await startNode({ encryptionKeys: keys })
     const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')
     const seeds = [`${host}:${seed.address.port}`]
-    const stranger = createGossip({ cluster: clusterName, encryptionKeys: otherKeys, seeds })
-    cleanUp(() => stranger.stop())
-    const told = next(stranger.diagnostics$, ({ kind }) => kind === 'refused-by-peer')
-    await stranger.start()
+    const outsider = createGossip({ cluster: clusterName, encryptionKeys: otherKeys, seeds })
+    cleanUp(() => outsider.stop())
+    const told = next(outsider.diagnostics$, ({ kind }) => kind === 'refused-by-peer')
+    await outsider.start()
     for (const { message } of [await refused, await told]) {
       for (const used of [keys, otherKeys]) {
         expect(message).toContain(used === undefined ? '' : readKey(used[0] as string)!.id)
         expect(message).toContain('give all nodes the same "encryptionKeys"')
       }
     }
-    expect([seed.peers.size, stranger.peers.size]).toEqual([0, 0])
+    expect([seed.peers.size, outsider.peers.size]).toEqual([0, 0])
   })
 })

@@ -61,10 +61,10 @@ test('unproven connections share 8 MiB, and a large incomplete frame gives way t
   const small = await rawClient(node.address)
   small.socket.write(line.slice(0, 20))
   const reported = problem(node, 'too-many-connections')
-  const strangers = [await rawClient(node.address), await rawClient(node.address)]
-  for (const { socket } of strangers) socket.write(Buffer.alloc(5_000_000, 'x'))
+  const outsiders = [await rawClient(node.address), await rawClient(node.address)]
+  for (const { socket } of outsiders) socket.write(Buffer.alloc(5_000_000, 'x'))
   expect((await reported).detail).toContain('more than 8388608 bytes')
-  await Promise.race(strangers.map(({ closed }) => closed))
+  await Promise.race(outsiders.map(({ closed }) => closed))
   await expectServed(node, small, line.slice(20))
 })
 
@@ -75,11 +75,11 @@ test('a proven connection may send a frame above the budget of unproven ones', a
 
 test('a handshake does not prove a connection', async () => {
   const node = await listening({ maxUnprovenConnections: 1 })
-  const stranger = await rawClient(node.address)
-  stranger.socket.write(`${toLine(Buffer.alloc(1 + 16))}\n`)
-  await once(stranger.socket, 'data')
+  const outsider = await rawClient(node.address)
+  outsider.socket.write(`${toLine(Buffer.alloc(1 + 16))}\n`)
+  await once(outsider.socket, 'data')
   const reported = problem(node, 'too-many-connections')
-  const address = `127.0.0.1:${stranger.socket.localPort}`
+  const address = `127.0.0.1:${outsider.socket.localPort}`
   await rawClient(node.address)
   expect(await reported).toMatchObject({ address })
 })

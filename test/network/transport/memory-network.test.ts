@@ -47,10 +47,10 @@ test('two memory networks are separate, and a wildcard listener is reached at an
   const one = new SimulatedNetwork({ scheduler })
   const a = one.transport()
   const b = one.transport()
-  const stranger = new SimulatedNetwork({ scheduler }).transport()
+  const outsider = new SimulatedNetwork({ scheduler }).transport()
   await a.listen(testSessions(), bind)
   await b.listen(testSessions(), { host: '0.0.0.0', port: 9001 })
-  await stranger.listen(testSessions(), { host: '10.0.0.9', port: 9002 })
+  await outsider.listen(testSessions(), { host: '10.0.0.9', port: 9002 })
   const received: Received[] = []
   const problems: TransportProblem[] = []
   b.received$.subscribe((told) => received.push(told))

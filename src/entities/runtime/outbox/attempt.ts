@@ -46,12 +46,12 @@ const done: AttemptResult = { kind: 'done' }
 /**
  * A handler may wait for a command that emits an event. If a full outbox refused that command, it could never drain, so
  * such commands have a higher limit. This storage recognizes those that bypass the `dispatch` of the handler's context.
- * Only the handlers of a crowded outbox run in it, because before Node 24 its first use
+ * Only the handlers of a half-full outbox run in it, because before Node 24 its first use
  * slows down all promises of the process.
  */
-const crowded = new AsyncLocalStorage<true>()
+const backloggedHandler = new AsyncLocalStorage<true>()
 
-export const isInCrowdedHandler = (): boolean => crowded.getStore() === true
+export const isInBackloggedHandler = (): boolean => backloggedHandler.getStore() === true
 
 /** Whether an event becomes a dead letter without a call of its handler. */
 export const isQuarantined = (event: WaitingEvent, crashes: number): boolean =>
@@ -120,7 +120,7 @@ const withSpan$ = (
 const inHandlerContext$ = <T>(run$: Observable<T>, { isOutboxHalfFull }: Attempt): Observable<T> =>
   new Observable((subscriber) => {
     const start = () => run$.subscribe(subscriber)
-    return inEmptyContext(() => (isOutboxHalfFull ? crowded.run(true, start) : start()))
+    return inEmptyContext(() => (isOutboxHalfFull ? backloggedHandler.run(true, start) : start()))
   })
 
 /**

@@ -73,7 +73,7 @@ export const brokerOf = (gossip: Gossip, options: GossipFeatureOptions): Broker 
 /** Takes the place of a message broker: it has the messages of the transport, and the routing table. Each route is one gossip key. */
 export class Broker {
   readonly messages: Messages
-  readonly keys: Namespace
+  readonly namespace: Namespace
   readonly #changes = new Subject<void>()
   /** Emits when `matching` may give another result. */
   readonly changes$ = this.#changes.asObservable()
@@ -85,27 +85,27 @@ export class Broker {
     options: GossipFeatureOptions,
   ) {
     const { schema: _, wrap = identity, ...limits } = options.messages ?? {}
-    const keys = gossip.namespace('nestjs-routes')
-    this.keys = keys
+    const namespace = gossip.namespace('nestjs-routes')
+    this.namespace = namespace
     this.messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
-    for (const peer of gossip.peers.keys()) for (const [pattern] of keys.scan(peer)) this.#changed(pattern)
-    keys.updates$.subscribe(({ key }) => this.#changed(key))
+    for (const peer of gossip.peers.keys()) for (const [pattern] of namespace.scan(peer)) this.#changed(pattern)
+    namespace.updates$.subscribe(({ key }) => this.#changed(key))
     gossip.membership$.subscribe(() => this.#invalidate())
   }
 
   /** Tells all processes of a handler, until the returned function is called. */
   publish({ pattern, ...rest }: HandlerRoute): () => void {
-    this.keys.set(pattern, { format: nestjsFormat.version, ...rest })
+    this.namespace.set(pattern, { format: nestjsFormat.version, ...rest })
     this.#changed(pattern)
     return () => {
-      if (this.gossip.status !== 'stopped') this.keys.delete(pattern)
+      if (this.gossip.status !== 'stopped') this.namespace.delete(pattern)
       this.#changed(pattern)
     }
   }
 
   /** Completes when all live peers have the routes that this process has published. */
   routesPropagated$(): Observable<never> {
-    return introduce$(this.gossip, this.keys)
+    return introduce$(this.gossip, this.namespace)
   }
 
   /** Reports a packet of another version, and throws. A caller gets that error. */
@@ -114,7 +114,7 @@ export class Broker {
     const version = versionOf(packet)
     if (version === nestjsFormat.version) return packet
     const unreadable = { subject: `a NestJS packet of ${peer}`, version, consequence: 'no handler gets it', peer }
-    this.keys.report(nestjsFormat.diagnose(unreadable))
+    this.namespace.report(nestjsFormat.diagnose(unreadable))
     throw new Error(nestjsFormat.explain(unreadable))
   }
 
@@ -131,7 +131,7 @@ export class Broker {
   #routesOf(pattern: string): readonly HandlerRoute[] {
     const distinct = new Map<string, HandlerRoute>()
     for (const { name, status } of this.gossip.members.values()) {
-      const published = this.keys.value(name, pattern)
+      const published = this.namespace.value(name, pattern)
       if (published === undefined || status === 'left') continue
       // A failed peer takes no calls, but it gets its events if it recovers in time.
       const route = { ...this.#read(name, pattern, published), ...(status === 'failed' && { takesCalls: false }) }
@@ -148,7 +148,7 @@ export class Broker {
     }
     const version = versionOf(published)
     const consequence = 'this node sends it all calls and events of its pattern, which it may refuse'
-    this.keys.report(nestjsFormat.diagnose({ subject: `a NestJS handler of ${peer}`, version, consequence, peer }))
+    this.namespace.report(nestjsFormat.diagnose({ subject: `a NestJS handler of ${peer}`, version, consequence, peer }))
     return { pattern, takesCalls: true }
   }
 

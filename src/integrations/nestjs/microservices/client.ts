@@ -95,10 +95,10 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 
   async #connect(): Promise<void> {
-    const { messages, keys } = this.#broker
+    const { messages, namespace } = this.#broker
     try {
       await from(messages.ready())
-        .pipe(timeout({ first: connectTimeoutMs, scheduler: keys.scheduler, with: notJoined }))
+        .pipe(timeout({ first: connectTimeoutMs, scheduler: namespace.scheduler, with: notJoined }))
         .forEach(noop)
       this._status$.next('connected')
     } catch (cause) {

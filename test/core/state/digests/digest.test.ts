@@ -77,9 +77,9 @@ describe('a partial digest', () => {
 
   it('requests unknown peers first, and once', () => {
     const { state } = withPeers(100)
-    state.peers.request('stranger')
-    expect(takeLargestDigest(state, budget).rows[1]).toEqual(requestRow('stranger'))
-    expect(namesOf(takeLargestDigest(state, budget))).not.toContain('stranger')
+    state.peers.request('outsider')
+    expect(takeLargestDigest(state, budget).rows[1]).toEqual(requestRow('outsider'))
+    expect(namesOf(takeLargestDigest(state, budget))).not.toContain('outsider')
   })
 
   it('always lists the peer that changed last, and lists it once', () => {
