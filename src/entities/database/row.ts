@@ -1,6 +1,7 @@
 /** Encodes an entity as a row of the store. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
+import { struct } from '../cluster/rpcs.js'
 import { absent, decodeRecord, encodedRecord, encodeRecord, type EntityRecord } from '../runtime/record.js'
 import type { StoreRow } from '../../storage/store.js'
 import { firstEventMs } from '../runtime/outbox/events.js'
@@ -24,12 +25,11 @@ const deduplicationRecord = t.intersection([
 ])
 
 const meta = t.intersection([
-  t.type({ format: t.literal(rowFormat.version) }),
+  struct(
+    { format: t.literal(rowFormat.version) },
+    { watermark: t.number, deduplicationRecords: t.readonlyArray(deduplicationRecord) },
+  ),
   encodedRecord,
-  t.partial({
-    watermark: t.number,
-    deduplicationRecords: t.readonlyArray(deduplicationRecord),
-  }),
 ])
 
 export type RowDeduplicationRecord = t.TypeOf<typeof deduplicationRecord>
@@ -57,11 +57,12 @@ export const encodeRow = (id: string, { version, dueMs, record, watermark, dedup
   const fields: t.TypeOf<typeof meta> = {
     format: rowFormat.version,
     watermark,
-    ...(deduplicationRecords.length > 0 && { deduplicationRecords }),
+    deduplicationRecords: deduplicationRecords.length > 0 ? deduplicationRecords : undefined,
     ...encodeRecord(record),
     state: undefined, // It has a column of its own.
   }
-  return { id, version, state: record.state, dueMs, ...eventQueueOf(record), meta: JSON.stringify(fields) }
+  const { eventKind, eventDueMs } = eventQueueOf(record)
+  return { id, version, state: record.state, dueMs, eventKind, eventDueMs, meta: JSON.stringify(fields) }
 }
 
 /** From this age of a claim on, polls make the owner check that the runner still exists. */

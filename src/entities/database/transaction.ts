@@ -77,7 +77,7 @@ export class Transaction {
     const diff = diffRecords(before, this.activation.record)
     // A retry is recorded even without an effect: the original may still arrive, and could have an effect on a later
     // state.
-    if (hasEffect(diff) || batch.isRetry) this.#addDeduplicationRecord({ caller, number, results })
+    if (hasEffect(diff) || batch.isRetry) this.#addDeduplicationRecord(batch, results)
     return { kind: 'results', results }
   }
 
@@ -129,11 +129,11 @@ export class Transaction {
    * A batch number is the caller's clock in microseconds. The record expires only after that time, so a caller whose
    * clock is ahead cannot raise the watermark above the numbers of other callers.
    */
-  #addDeduplicationRecord(deduplicationRecord: Omit<RowDeduplicationRecord, 'untilMs'>): void {
-    const untilMs = Math.ceil(Math.max(this.nowMs, deduplicationRecord.number / 1000) + 2 * this.context.timeoutMs)
+  #addDeduplicationRecord({ caller, number }: Submission, results: string): void {
+    const untilMs = Math.ceil(Math.max(this.nowMs, number / 1000) + 2 * this.context.timeoutMs)
     this.#deduplicationRecords = [
-      ...this.#deduplicationRecords.filter(({ caller }) => caller !== deduplicationRecord.caller),
-      { ...deduplicationRecord, untilMs },
+      ...this.#deduplicationRecords.filter((one) => one.caller !== caller),
+      { caller, number, results, untilMs },
     ]
   }
 }

@@ -140,9 +140,10 @@ export class Turn {
   #save$(): Observable<never> {
     const works = this.#toSave
     if (works.length === 0) return EMPTY
+    // The spread comes last, because V8 is many times slower when it adds a property after a leading spread.
     const writes = works.map(({ entry, transaction, next }) => ({
-      ...encodeRow(entry.id, next),
       expectedVersion: transaction.row.version,
+      ...encodeRow(entry.id, next),
     }))
     return this.database.save$(writes).pipe(perform((reply) => this.#handleSaved(reply)))
   }

@@ -8,7 +8,7 @@ import type { Backend, HeldEntity, IdList } from '../backend.js'
 import { ShardHost, type ShardCounts } from './shards/shard-host.js'
 import type { Shard } from './shards/shard.js'
 import type { Deregistration } from '../cluster/registration.js'
-import { absent, firstDueMs } from '../runtime/record.js'
+import { firstDueMs } from '../runtime/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
 import { placeShards$ } from './failover/place-shards.js'
 import type { ReplicatedContext } from './context.js'
@@ -82,7 +82,7 @@ export class ReplicatedBackend implements Backend {
     return of({
       isServing: owner !== undefined,
       durableStorage: { kind: 'backup', name: backup === undefined ? null : nameOf(backup) },
-      record: replica.entities.get(id) ?? absent,
+      record: replica.recordOf(id),
     })
   }
 

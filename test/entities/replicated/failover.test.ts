@@ -291,7 +291,7 @@ describe('a merge', () => {
   test('lets lossy entities combine both states, under a new stamp', () => {
     const network = merged([[a, b], [c]], { mergeStates: (winner: string, loser: string) => `[${winner},${loser}]` })
     const { entities, branch } = network.shard(c).replica!
-    expect(entities.get('x')).toMatchObject({ state: '["1a","c"]', branch })
+    expect(entities.get('x')).toMatchObject({ record: { state: '["1a","c"]' }, branch })
   })
 
   test('lets lossy entities keep the changes that an isolated owner has answered without its backup', () => {

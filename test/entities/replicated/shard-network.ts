@@ -116,7 +116,7 @@ export class ShardNetwork {
   }
 
   stateOn(process: Process, id = 'x'): unknown {
-    return JSON.parse(this.shard(process).replica?.entities.get(id)?.state ?? 'null')
+    return JSON.parse(this.shard(process).replica?.recordOf(id).state ?? 'null')
   }
 
   /** Changes the replica set that all processes compute. */

@@ -252,7 +252,7 @@ describe('a merge of equal ranks', () => {
       new ReplicaBuilder({ branch: 22, epoch: 2, version: 0 }, sources, context as never).build$(),
     )[0]!
     const number = replica.deduplicationRecords.get(a)?.deduplicationRecord.number
-    return { replica, outcome: { state: replica.entities.get('x')?.state, conflicts, number } }
+    return { replica, outcome: { state: replica.entities.get('x')?.record.state, conflicts, number } }
   }
 
   /** Two sides of a partition with the same state. The second has begun a branch. */

@@ -85,8 +85,8 @@ export class Owner {
     const { idleMs, scheduler } = context
     this.#alarms = new Alarms(context)
     this.#sinceMs = context.clock().wallMs
-    for (const [id, entity] of replica.scheduled)
-      this.#alarms.set(id, Math.min(firstDueMs(entity), entity.events.length > 0 ? 0 : Infinity))
+    for (const [id, record] of replica.scheduled)
+      this.#alarms.set(id, Math.min(firstDueMs(record), record.events.length > 0 ? 0 : Infinity))
     const sweeps$ = interval(Math.min(idleMs / 2, maxSweepIntervalMs), scheduler).pipe(exhaustMap(() => this.#sweep$()))
     const timers$ = this.#alarms.next$().pipe(
       switchMap(() => this.#fireDueTimers$()),

@@ -83,12 +83,12 @@ export class ReplicaBuilder {
 
   #resolve(winner: Entity, loser: Entity): Entity {
     const { mergeStates } = this.context
-    if (mergeStates === undefined || winner.state === null || loser.state === null) return winner
+    if (mergeStates === undefined || winner.record.state === null || loser.record.state === null) return winner
     // A merged state needs a new stamp, or another replica of the winner would replace it in a later merge.
     const { branch, epoch, version } = this.#replica
     const usedMs = Math.max(winner.usedMs, loser.usedMs)
-    const state = mergeStates(winner.state, loser.state)
-    return { ...winner, state, branch, epoch, version, origin: stampOf(winner), usedMs }
+    const record = { ...winner.record, state: mergeStates(winner.record.state, loser.record.state) }
+    return { ...winner, record, branch, epoch, version, origin: stampOf(winner), usedMs }
   }
 }
 
@@ -96,5 +96,5 @@ const entityOf = (row: EntityRow, nowMs: number): Entity => {
   const { branch, epoch, version, origin } = row
   const changedMs = nowMs - row.changedAgoMs
   const usedMs = nowMs - row.usedAgoMs
-  return { branch, epoch, version, origin, changedMs, usedMs, ...decodeRecord(row) }
+  return { branch, epoch, version, origin, changedMs, usedMs, record: decodeRecord(row) }
 }

@@ -21,7 +21,8 @@ export const isAtOrAfter = (a: Position, b: Position): boolean =>
  * An entity in memory, or the tombstone of a deleted one. Its position is that of its last change, and never repeats,
  * not even after an eviction. `changedMs` and `usedMs` are times of this node's scheduler.
  */
-export interface Entity extends EntityRecord, Position {
+export interface Entity extends Position {
+  readonly record: EntityRecord
   /** The stamp that the entity had before this branch first changed it. `undefined` if this branch created the entity. */
   readonly origin: string | undefined
   readonly changedMs: number
@@ -41,7 +42,7 @@ export class ShardReplica {
   /** The least recently used entity comes first. */
   readonly entities = new Map<string, Entity>()
   /** The entities that have a timer, an undelivered event or an idempotency key. A new owner reads only these. */
-  readonly scheduled = new Map<string, Entity>()
+  readonly scheduled = new Map<string, EntityRecord>()
   /** The ids of the deleted entities that have no undelivered event, in the order of use. */
   readonly tombstones = new Set<string>()
   readonly deduplicationRecords = new Map<
@@ -59,6 +60,10 @@ export class ShardReplica {
 
   get hasEntities(): boolean {
     return this.entities.size > this.tombstones.size
+  }
+
+  recordOf(id: string): EntityRecord {
+    return this.entities.get(id)?.record ?? absent
   }
 
   isAt(position: Position | undefined): boolean {
@@ -96,7 +101,7 @@ export class ShardReplica {
   /** Prepares a change for the backup, by replacing each large state with a patch of the current state. */
   asPatches(change: ShardChange): ShardChange<StateUpdate> {
     const asPatch = (one: Written): Written<StateUpdate> => {
-      const state = one.state === undefined ? undefined : updateBetween(this.#stateOf(one.id), one.state)
+      const state = one.state === undefined ? undefined : updateBetween(this.recordOf(one.id).state, one.state)
       return state === one.state ? one : { ...one, state }
     }
     return { ...change, written: change.written?.map(asPatch) }
@@ -106,7 +111,7 @@ export class ShardReplica {
   fromPatches(change: ShardChange<StateUpdate>): ShardChange | undefined {
     const written: Written[] = []
     for (const one of change.written ?? []) {
-      const state = one.state === undefined ? undefined : applyUpdate(this.#stateOf(one.id), one.state)
+      const state = one.state === undefined ? undefined : applyUpdate(this.recordOf(one.id).state, one.state)
       if (state === undefined && one.state !== undefined) return undefined
       written.push(state === one.state ? (one as Written) : { ...one, state })
     }
@@ -117,8 +122,8 @@ export class ShardReplica {
   idsAfter(afterId: string): IdsPage {
     const ids: string[] = []
     let length = 0
-    for (const [id, { state }] of this.entities) {
-      if (state === null || id <= afterId || isBucketId(id)) continue
+    for (const [id, { record }] of this.entities) {
+      if (record.state === null || id <= afterId || isBucketId(id)) continue
       ids.push(id)
       length += id.length
     }
@@ -146,8 +151,9 @@ export class ShardReplica {
       if (isFull()) yield takePage()
     }
     for (const [id, entity] of this.entities) {
+      const { state, events, usedKeys } = entity.record
       page.entities.push(rowOf(id, entity, nowMs))
-      length += id.length + (entity.state?.length ?? 0) + lengthOfEvents(entity.events) + lengthOfKeys(entity.usedKeys)
+      length += id.length + (state?.length ?? 0) + lengthOfEvents(events) + lengthOfKeys(usedKeys)
       if (isFull()) yield takePage()
     }
     yield { ...page, isLast: true }
@@ -155,25 +161,22 @@ export class ShardReplica {
 
   /** Stores an entity as the most recently used one. */
   put(id: string, entity: Entity): void {
+    const { record } = entity
     this.#remove(id)
     this.entities.set(id, entity)
-    if (entity.events.length > 0 || hasTimers(entity) || entity.usedKeys.length > 0) this.scheduled.set(id, entity)
-    else if (entity.state === null) this.tombstones.add(id)
-  }
-
-  #stateOf(id: string): string | null {
-    return this.entities.get(id)?.state ?? null
+    if (record.events.length > 0 || hasTimers(record) || record.usedKeys.length > 0) this.scheduled.set(id, record)
+    else if (record.state === null) this.tombstones.add(id)
   }
 
   #after(written: Written, nowMs: number): Entity {
     const before = this.entities.get(written.id)
-    const record = applyDiff(before ?? absent, written)
+    const record = applyDiff(before?.record ?? absent, written)
     // A merge may drop bookkeeping without a conflict, so such a change keeps the stamp.
-    if (before !== undefined && !hasEffect(written)) return { ...before, ...record, usedMs: nowMs }
+    if (before !== undefined && !hasEffect(written)) return { ...before, record, usedMs: nowMs }
     const { branch, epoch, version } = this
     const isFirstInBranch = before !== undefined && before.branch !== branch
     const origin = isFirstInBranch ? stampOf(before) : before?.origin
-    return { branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs, ...record }
+    return { branch, epoch, version, origin, changedMs: nowMs, usedMs: nowMs, record }
   }
 
   #remove(id: string): void {
@@ -193,5 +196,5 @@ const rowOf = (id: string, entity: Entity, nowMs: number): EntityRow => {
   const { branch, epoch, version, origin } = entity
   const changedAgoMs = Math.floor(nowMs - entity.changedMs)
   const usedAgoMs = Math.floor(nowMs - entity.usedMs)
-  return { id, ...encodeRecord(entity), branch, epoch, version, origin, changedAgoMs, usedAgoMs }
+  return { id, ...encodeRecord(entity.record), branch, epoch, version, origin, changedAgoMs, usedAgoMs }
 }

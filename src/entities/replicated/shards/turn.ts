@@ -1,6 +1,6 @@
 import type { ReplicatedContext } from '../context.js'
 import { Activation, deferred } from '../../runtime/activation.js'
-import { absent, diffRecords, isEmptyDiff } from '../../runtime/record.js'
+import { diffRecords, isEmptyDiff } from '../../runtime/record.js'
 import { decodeCall } from '../../runtime/commands.js'
 import type { ShardReplica } from './shard-replica.js'
 import { fullBatchLength } from '../../cluster/rpcs.js'
@@ -62,7 +62,7 @@ export class ShardTurn {
     const written: Written[] = []
     const used: string[] = []
     for (const [id, activation] of this.activations) {
-      const before = this.replica.entities.get(id) ?? absent
+      const before = this.replica.recordOf(id)
       activation.finish()
       const diff = diffRecords(before, activation.record)
       if (!isEmptyDiff(diff)) written.push({ id, ...diff })
@@ -75,7 +75,7 @@ export class ShardTurn {
     const known = this.activations.get(id)
     if (known !== undefined) return known
     const activation = new Activation(
-      this.replica.entities.get(id) ?? absent,
+      this.replica.recordOf(id),
       { id, nowMs: this.nowMs },
       this.ownershipOf(id),
       this.context,
