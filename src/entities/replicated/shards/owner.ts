@@ -61,7 +61,7 @@ export class Owner {
   readonly #alarms: Alarms
   /** When this owner began, in Unix ms. */
   readonly #sinceMs: number
-  /** The uncommitted turns that have events or timers, and the entities for which they announce a timer. */
+  /** The uncommitted turns that need `#endTurn`, and the entities for which they announce a timer. */
   readonly #openTurns = new Set<ShardTurn>()
   readonly #announcing = new Map<string, ShardTurn>()
   /** Each sweep gives these entities a turn, in case their wake has failed or the clock has jumped back. */
@@ -183,8 +183,8 @@ export class Owner {
   #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
     const change = turn.finish()
     const { nowMs } = turn
-    let needsEnd = false
-
+    // Only events and timers need the end of a turn, but `#branchIfCutOff` needs all uncommitted turns.
+    let needsEnd = this.context.prefersAvailability
     for (const [id, { record, dueMs, isAnnouncing, timerWork }] of turn.activations) {
       needsEnd ||= record.events.length > 0 || isAnnouncing || timerWork > 0
       this.#alarms.set(id, Math.min(dueMs, nextRetryMs(record, nowMs)))
