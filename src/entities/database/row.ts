@@ -92,7 +92,7 @@ export const decodeRow = (stored: StoreRow): DecodedRow => {
     Number.isSafeInteger(version) && version > 0 && (state === null || parsed(state) !== undefined)
   if (!hasValidColumns || !meta.is(json)) return { kind: 'unreadable', format: versionOf(json) }
   const { watermark = 0, deduplicationRecords = noRow.deduplicationRecords } = json
-  const record = decodeRecord({ ...json, state })
+  const record = { ...decodeRecord(json), state }
   return { kind: 'row', row: { version, dueMs, record, watermark, deduplicationRecords } }
 }
 

@@ -57,5 +57,7 @@ const timersOf = (
   }
   const set = [...timers].filter(([, dueMs]) => dueMs < Infinity)
   const isSame = set.length === Object.keys(before).length && set.every(([name, dueMs]) => before[name] === dueMs)
-  return isSame ? before : Object.fromEntries(set)
+  if (isSame) return before
+  // Later turns recognize `absent.timers`, and skip all work for timers.
+  return set.length === 0 ? absent.timers : Object.fromEntries(set)
 }
