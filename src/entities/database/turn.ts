@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { concat, defer, EMPTY, type Observable } from 'rxjs'
 import { perform } from '../../core/lib/operators.js'
 import { show } from '../../lib/show.js'
@@ -42,6 +43,9 @@ interface Work {
  * One group commit: it runs the waiting requests of several entities, with at most one load and one save. No request is
  * answered from the cache alone. A successful compare-and-set proves that the cached row was current, and a row that
  * needs no write is loaded.
+ *
+ * A failover may drop a row that this process has only loaded, and a clock that is ahead may then give its version to
+ * another commit. So a turn compares the contents of such a row with the store before it replaces that row.
  */
 export class Turn {
   /** Whether a call of the store has failed. */
@@ -92,26 +96,32 @@ export class Turn {
         continue
       }
       const work = entry.row && this.#run(entry, entry.row)
-      if (work !== undefined && work.next !== entry.row) this.#toSave.push(work)
+      if (work !== undefined && needsSave(work) && isDurable(work.transaction.row, entry)) this.#toSave.push(work)
       else toLoad.set(entry, work)
     }
     if (toLoad.size === 0) return EMPTY
     const entries = [...toLoad.keys()]
     const ids = entries.map(({ id }) => id)
-    return this.database.load$(ids, cachedVersionsOf(entries)).pipe(
+    return this.database.load$(ids, knownVersionsOf([...toLoad.values()])).pipe(
       perform((reply) => {
-        if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
-        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value, work)
+        if (reply.kind === 'store-failed') {
+          for (const work of toLoad.values()) work?.transaction.activation.end(false)
+          return this.#fail(entries, 'load', reply)
+        }
+        for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value, work)
       }),
     )
   }
 
-  /** @param cached The work on the cached row, if there is one. It writes nothing. */
+  /** @param cached The work on the cached row, if there is one. */
   #handleLoaded(entry: CacheEntry, { rows, unchanged }: LoadedRows, cached: Work | undefined): void {
     const stored = rows.get(entry.id)
     const isCurrent = unchanged.has(entry.id) || cached?.next.version === (stored ?? noRow).version
-    if (cached !== undefined && isCurrent) return this.#complete(cached)
+    if (cached !== undefined && !needsSave(cached) && isCurrent) return this.#complete(cached)
     const decoded = stored === undefined ? ({ kind: 'row', row: noRow } as const) : decodeRow(stored)
+    if (cached !== undefined && decoded.kind === 'row' && isDeepStrictEqual(decoded.row, cached.transaction.row))
+      return this.#saveOrComplete(cached)
+    cached?.transaction.activation.end(false)
     if (decoded.kind === 'unreadable') this.#refuseUnreadable(entry, decoded.format)
     else this.#runOnLoaded(entry, decoded.row)
   }
@@ -123,9 +133,12 @@ export class Turn {
     for (const request of requests) request.isInDoubt &&= mayInclude(row, request)
     if (!requests.every(hasConflictsLeft)) return this.#failAfterConflicts(entry)
     if (this.#isFull) return this.#endTurn(entry, requests)
-    const work = this.#run(entry, row)
-    if (work.next === row) this.#complete(work)
-    else this.#toSave.push(work)
+    this.#saveOrComplete(this.#run(entry, row))
+  }
+
+  #saveOrComplete(work: Work): void {
+    if (needsSave(work)) this.#toSave.push(work)
+    else this.#complete(work)
   }
 
   #noteRollback(entry: CacheEntry, row: Row): void {
@@ -173,7 +186,7 @@ export class Turn {
     const result = transaction.finish()
     // A database can show a row that its standby lacks, and only a write waits for the standby. So the reply to a retry,
     // or to a command that changes nothing, needs a save, too, unless this process has saved that row itself.
-    const mayBeLost = result === row && row !== noRow && row.version !== entry.savedVersion
+    const mayBeLost = result === row && !isDurable(row, entry)
     const mustRewrite = mayBeLost && responses.some((response) => response !== deferred && response.kind === 'results')
     const next = mustRewrite ? { ...row, version: this.database.client.nextVersion(row.version) } : result
     return { entry, requests, transaction, responses, next }
@@ -243,8 +256,13 @@ export class Turn {
   }
 }
 
-const cachedVersionsOf = (entries: readonly CacheEntry[]): ReadonlyMap<string, number> =>
-  new Map(entries.flatMap(({ id, row }) => (row === undefined ? [] : [[id, row.version]])))
+const needsSave = ({ transaction, next }: Work): boolean => next !== transaction.row
+
+/** Whether this process knows that no failover can drop the row. */
+const isDurable = (row: Row, { savedVersion }: CacheEntry): boolean => row === noRow || row.version === savedVersion
+
+const knownVersionsOf = (works: readonly (Work | undefined)[]): ReadonlyMap<string, number> =>
+  new Map(works.flatMap((work) => (work === undefined || needsSave(work) ? [] : [[work.entry.id, work.next.version]])))
 
 const hasConflictsLeft = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
 
