@@ -232,7 +232,7 @@ const contextOf = (
   settings: EntitySettings,
   calls: Pick<RuntimeContext, 'dispatch' | 'send$' | 'addDeadLetter$'>,
 ): EntitiesContext => {
-  const { scheduler, clock, random } = namespace
+  const { scheduler, clock, random, cluster } = namespace
   const placement = new Placement(gossip, namespace, type, settings)
   const report: Namespace['report'] = (problem) => {
     if (!settings.prefersAvailability || problem.kind === 'unknown-format') namespace.report(problem)
@@ -244,7 +244,19 @@ const contextOf = (
   const effectCounter = registryOf(gossip).effectCounters.get(type) ?? new EffectCounter()
   effectCounter.expect([...settings.handlers.keys(), ...settings.timers.keys()])
   const services = { messages, placement, rpcs, reports, effectCounter, isolation: isolationOf(gossip) }
-  const runtime = { ...settings, ...services, ...calls, type, scheduler, clock, random, newKey: uniqueKeys() }
+  const storeOwner = settings.store?.shareWith ?? cluster
+  const guestCluster = storeOwner === cluster ? undefined : cluster
+  const runtime = {
+    ...settings,
+    ...services,
+    ...calls,
+    type,
+    guestCluster,
+    scheduler,
+    clock,
+    random,
+    newKey: uniqueKeys(),
+  }
   return { ...runtime, relay: new OutboxRelay(runtime), timerGuard: new TimerGuard(runtime) }
 }
 

@@ -15,6 +15,8 @@ import type { WaitingEvent } from './record-parts.js'
 /** The part of `EntitiesContext` from which the relay and the timer guard are built. */
 export interface RuntimeContext extends EntitySettings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {
   readonly type: string
+  /** The name of this cluster, if it uses the store of another cluster through `shareWith`. */
+  readonly guestCluster?: string | undefined
   readonly messages: TypeMessages
   readonly rpcs: RpcBatcher
   readonly placement: Placement

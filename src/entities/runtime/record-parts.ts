@@ -27,12 +27,18 @@ export const WaitingEvent = t.intersection([
 export type WaitingEvent = t.TypeOf<typeof WaitingEvent>
 
 /** Gives one process, the runner, the exclusive right to start the events of an entity. */
-const Claim = struct({
-  id: t.string,
-  runner: Process,
-  /** When the runner made the claim, in Unix ms. */
-  atMs: t.number,
-})
+const Claim = struct(
+  {
+    id: t.string,
+    runner: Process,
+    /** When the runner made the claim, in Unix ms. */
+    atMs: t.number,
+  },
+  {
+    /** The name of the runner's cluster, if that uses the store of another cluster through `shareWith`. */
+    guestCluster: t.string,
+  },
+)
 export type Claim = t.TypeOf<typeof Claim>
 
 export const DeliveryState = struct(

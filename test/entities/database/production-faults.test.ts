@@ -1,5 +1,6 @@
 // What happens to real databases and their clients: failovers, resent saves, restored backups, outages and wrong connection strings.
 import { memoryStore } from 'grapevine-rx/testing'
+import { timer } from 'rxjs'
 import { commands, type Game } from '../games.js'
 import { StoredGames } from './stored-games.js'
 
@@ -23,6 +24,17 @@ describe('a row that is visible, but not yet on the standby,', () => {
     for (let i = 0; i < 2; i++) expect(await games.settle(games.note('a', 'x', 'paid'))).toBe(1)
     games.database.failOver()
     expect([games.storedLogOf('x'), games.saves.length - savesBefore]).toEqual([['paid'], 1])
+  })
+
+  test('does not overwrite a commit that has reused its version after a failover', async () => {
+    const games = new StoredGames({}, ['a'])
+    const rowWith = (line: string) => ({ version: 2 ** 52, state: JSON.stringify({ log: [line], endsAtMs: null }) })
+    await games.settle(games.note('a', 'x', 'first'))
+    games.database.edit('game', 'x', rowWith('dropped'))
+    await games.settle(games.latest.read('x'))
+    games.database.edit('game', 'x', rowWith('committed'))
+    await games.settle(games.note('a', 'x', 'next'))
+    expect(games.storedLogOf('x')).toEqual(['committed', 'next'])
   })
 
   test('starts no event handler', async () => {
@@ -60,6 +72,34 @@ describe('a command whose save the client has resent is applied once', () => {
       'OUTCOME_UNKNOWN',
       ['once'],
     ])
+  })
+})
+
+describe('with two clusters that share a store, an event whose handler takes 10 s', () => {
+  const announceOn = async (host: string, handlerTimeoutMs: number) => {
+    const games = new StoredGames({ handlerTimeoutMs }, [])
+    const store = memoryStore()
+    const news = jest.fn(() => timer(10_000, games.cluster.scheduler))
+    games.start('owner', { store, onEvent: { news } }, { seeds: [], options: { cluster: 'production' } })
+    const shared = { ...store, shareWith: 'production' }
+    games.start('guest', { store: shared, onEvent: { news } }, { seeds: [], options: { cluster: 'batch' } })
+    await games.cluster.advanceByAsync(1000)
+    await games.settle(games.on(host).dispatch('x', 'announce', ['won']))
+    await games.cluster.advanceByAsync(10)
+    return { cluster: games.cluster, news }
+  }
+
+  test.each(['owner', 'guest'])('runs once if the %s has claimed it', async (host) => {
+    const { cluster, news } = await announceOn(host, 20_000)
+    cluster.advanceBy(12_000)
+    expect(news).toHaveBeenCalledTimes(1)
+  })
+
+  test('passes to the other cluster after 30 handler timeouts if its own cluster is lost', async () => {
+    const { cluster, news } = await announceOn('guest', 400)
+    cluster.crash('guest')
+    expect(cluster.runUntil(() => news.mock.calls.length > 1, 25_000, 500)).toBeGreaterThan(12_000)
+    expect(news).toHaveBeenCalledTimes(2)
   })
 })
 

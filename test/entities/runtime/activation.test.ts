@@ -238,6 +238,14 @@ describe('a timer that was due before its owner changed', () => {
     expect([runtime.run({}, { id: 'y' }), runtime.context.isolation.hasRoom]).toEqual(['ok', true])
   })
 
+  test('keeps its count of crashes on a release that does not define it', () => {
+    const record = inherited(2).runtime.recordOf()
+    const runtime = new TestRuntime()
+    runtime.advanceBy(10)
+    runtime.edit(record)
+    expect([runtime.run(), runtime.run(), runtime.recordOf().suspectTimers]).toEqual(['ok', 'ok', record.suspectTimers])
+  })
+
   test('is not quarantined for the attempts of a process that stays alive', () => {
     const { runtime } = inherited(3)
     runtime.placement.live.push(processes[2]!)

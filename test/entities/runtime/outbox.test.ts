@@ -103,6 +103,14 @@ describe('a claim', () => {
     ])
   })
 
+  test('counts no failure against the next event if a former runner has delivered the failed one', () => {
+    const { runtime, calls, inherit, logAfter } = setUp({}, () => timer(100, runtime.scheduler).pipe(map(fail)))
+    inherit('x', {}, ['pay', 'mail'])
+    logAfter(50)
+    runtime.edit(applyProgress(runtime.recordOf(), { claimId: claim.id, doneUpTo: 1 }, 50))
+    expect([logAfter(60), calls[1]?.attempt]).toEqual([['mail x'], 1])
+  })
+
   test('is released after its running handler when the entity moves', () => {
     const { runtime, relay, logAfter } = setUp()
     runtime.emit('x', 'pay', 'mail')
@@ -145,7 +153,7 @@ describe('a claim', () => {
   test('ignores a duplicate report, and an attempt that ends clears the crashes', () => {
     const { runtime, inherit } = setUp()
     inherit('x', { claim, failures: 5, crashes: 3 }, ['pay', 'pay'])
-    const failed = { claimId: claim.id, end: { kind: 'failed', retryInMs: 10 } } as const
+    const failed = { claimId: claim.id, end: { kind: 'failed', sequence: 1, retryInMs: 10 } } as const
     const once = applyProgress(runtime.recordOf(), failed, 5)
     expect(once.delivery).toEqual({ failures: 6, retryAtMs: 15 })
     expect(applyProgress(once, failed, 6)).toBe(once)

@@ -19,6 +19,15 @@ export const holdsClaimRpc = {
 const askEveryMs = 500
 /** A runner that this node does not know may have just joined, or may have ended before this node started. */
 const maxSilenceMs = 3000
+/** The length of a lease, in handler timeouts. It is long because a claimed event may wait behind 1,000 others. */
+const leaseTimeouts = 30
+
+/**
+ * A runner in another cluster cannot be asked, so its claim is a lease. If that runner crashes, its own peers release the
+ * claim. An event waits for the end of the lease only if that whole cluster is lost.
+ */
+export const isLeasedByOtherCluster = (claim: Claim, nowMs: number, context: RuntimeContext): boolean =>
+  claim.guestCluster !== context.guestCluster && nowMs < claim.atMs + leaseTimeouts * context.handlerTimeoutMs
 
 /** Asks the runner until it no longer holds the claim or is lost. Then it emits how the claim has ended. */
 export const endOfClaim$ = ({ id, runner }: Claim, context: RuntimeContext): Observable<ClaimEnd> =>

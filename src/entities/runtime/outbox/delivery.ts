@@ -144,7 +144,7 @@ export class Delivery {
 
   #handleResult(result: AttemptResult, { sequence }: WaitingEvent, durationMs: number): void {
     this.host.attemptEnded(durationMs)
-    if (result.kind === 'failed') return this.#end(result)
+    if (result.kind === 'failed') return this.#end({ ...result, sequence })
     this.#doneUpTo = sequence
     this.#skipDoneEvents()
     // After a crash, each event gets a claim of its own, so that the next crash counts against the right event.

@@ -2,7 +2,7 @@ import { catchError, EMPTY, Subject, Subscription, switchMap, timer } from 'rxjs
 import type { EntityRecord } from '../record.js'
 import { isQuarantined } from './attempt.js'
 import { Capacity } from './capacity.js'
-import { endOfClaim$, holdsClaimRpc } from './claim-check.js'
+import { endOfClaim$, holdsClaimRpc, isLeasedByOtherCluster } from './claim-check.js'
 import { Delivery, type DeliveryHost } from './delivery.js'
 import type { RuntimeContext } from '../context.js'
 import type { Claim } from '../record-parts.js'
@@ -90,7 +90,7 @@ export class OutboxRelay implements DeliveryHost {
     const { capacity, context } = this
     const { claim, retryAtMs = 0, crashes = 0 } = record.delivery
     const [event] = record.events
-    if (claim !== undefined) this.#check(id, claim)
+    if (claim !== undefined && !isLeasedByOtherCluster(claim, nowMs, context)) this.#check(id, claim)
     if (claim !== undefined || event === undefined) return undefined
     if (retryAtMs > nowMs && !isRetryMisdated(record, nowMs, context.retry)) return undefined
     const candidate = { id, kind: event.kind, crashes }
@@ -102,7 +102,8 @@ export class OutboxRelay implements DeliveryHost {
     }
     const claimId = context.newKey()
     this.#add(claimId, new Delivery(id, claimId, permit, this, context))
-    return { id: claimId, runner: context.placement.self, atMs: Math.floor(nowMs) }
+    const { placement, guestCluster } = context
+    return { id: claimId, runner: placement.self, atMs: Math.floor(nowMs), ...(guestCluster && { guestCluster }) }
   }
 
   /** Takes a record that this process has committed. A record that it has only read may not be durable. */

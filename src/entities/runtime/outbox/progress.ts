@@ -13,8 +13,8 @@ export const Progress = struct(
     /** Ends the claim. */
     end: t.union([
       struct({ kind: t.literal('released') }),
-      /** The event after `doneUpTo` has failed. */
-      struct({ kind: t.literal('failed'), retryInMs: t.number }),
+      /** The event with this sequence number has failed. */
+      struct({ kind: t.literal('failed'), sequence: t.number, retryInMs: t.number }),
       /** The owner reports this for a runner that it has lost. */
       struct({ kind: t.literal('crashed') }),
     ]),
@@ -39,12 +39,18 @@ const withoutEventsUpTo = (sequence: number | undefined, record: EntityRecord): 
   return { ...record, events, delivery: events.length === 0 ? noDelivery : { claim, suspectUpTo } }
 }
 
-const deliveryAfter = (end: ClaimEnd, { delivery, lastSequence }: EntityRecord, nowMs: number): DeliveryState => {
+const deliveryAfter = (
+  end: ClaimEnd,
+  { delivery, events, lastSequence }: EntityRecord,
+  nowMs: number,
+): DeliveryState => {
   const { failures = 0, crashes = 0, suspectUpTo } = delivery
   switch (end.kind) {
     case 'released':
       return { ...delivery, claim: undefined }
     case 'failed':
+      // A former runner may have delivered that event meanwhile.
+      if (events[0]?.sequence !== end.sequence) return { ...delivery, claim: undefined }
       return { failures: failures + 1, retryAtMs: Math.ceil(nowMs + end.retryInMs), suspectUpTo }
     case 'crashed':
       return { ...delivery, claim: undefined, crashes: crashes + 1, suspectUpTo: lastSequence }

@@ -161,7 +161,7 @@ export class TimerRun {
   }
 
   #asSuspect({ name, dueMs }: ActiveTimer, { suspectTimers }: EntityRecord): SuspectTimer | undefined {
-    if (this.initial[name] !== dueMs) return undefined
+    if (this.initial[name] !== dueMs || !this.context.timers.has(name)) return undefined
     const known = suspectTimers.find((suspect) => suspect.name === name && suspect.dueMs === dueMs)
     return known ?? (dueMs <= this.ownership.sinceMs ? { name, dueMs, attempts: [] } : undefined)
   }
@@ -171,7 +171,8 @@ export class TimerRun {
     const { about, context } = this
     const { name } = timer
     const state = record.state as string
-    this.#started.add(name)
+    // A timer that only other releases define fails without running user code, so it keeps its count of crashes.
+    if (context.timers.has(name)) this.#started.add(name)
     this.#firstDueMs = Math.min(this.#firstDueMs, timer.dueMs)
     this.work += Math.max(minRunWork, state.length)
     try {
