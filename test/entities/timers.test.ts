@@ -80,8 +80,15 @@ describe.each(backends)('the timers of entities $backend', ({ optionsOf }) => {
           },
         }
       }
-      const games = new Games({ ...optionsOf(), commands: { ...commands, finish: finish as typeof commands.finish } })
+      const timeoutMs = 5000
+      const games = new Games({
+        ...optionsOf(),
+        timeoutMs,
+        commands: { ...commands, finish: finish as typeof commands.finish },
+      })
       const { latest } = games
+      // A new owner would split the batch after "start", and the timer could catch up before the rest arrives.
+      await games.cluster.advanceByAsync(timeoutMs)
       // While the first command is in flight, the other two form one batch.
       void latest.dispatch('x', 'remove')
       void latest.dispatch('x', 'start', -10_000)
