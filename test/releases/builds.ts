@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
-export const previousRelease = '463dc3fa2ae73f89a2d68c227404d3c9a1ef3fe1'
+export const previousRelease = '2b3b4e2ecd77f4d3bb69436bd07ec7bc4bccf2d8'
 
 export const root = join(__dirname, '../..')
 
