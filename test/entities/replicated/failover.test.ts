@@ -367,6 +367,16 @@ describe('a leaving process', () => {
     expect([network.stateOn(e), network.stateOn(e, '199')]).toEqual(['12', 1])
   })
 
+  test('gives a spare to a successor whose prepare phase gets no answer', () => {
+    const network = ShardNetwork.serving()
+    const needsSpare = (): boolean => network.shard(d).needsSpare(network.shard(a).head!)
+    network.delays = 'prepare'
+    network.failOver([d, e], 9999)
+    expect(needsSpare()).toBe(false)
+    network.cluster.advanceBy(1)
+    expect(needsSpare()).toBe(true)
+  })
+
   test('gives a spare only to a blocked successor without a newer replica or another branch, which withdraws its vote', () => {
     const shard = ShardNetwork.serving().shard(b)
     const { branch, epoch } = shard.head!

@@ -16,6 +16,7 @@ import {
   ignoreElements,
   map,
   merge,
+  mergeWith,
   type Observable,
   of,
   race,
@@ -26,7 +27,7 @@ import {
   timer,
 } from 'rxjs'
 import { backoffMs } from '../../../core/lib/backoff.js'
-import { type Emit, handle } from '../../../core/lib/operators.js'
+import { type Emit, handle, perform } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
 import type { ReplicatedContext } from '../context.js'
 import type { Shard } from '../shards/shard.js'
@@ -55,6 +56,8 @@ import {
 import { type Branch, newBranch } from '../shard-data.js'
 
 export const retryBackoff = { firstMs: 20, maxMs: 1000 }
+/** A prepare phase of this length counts as blocked, so that its process accepts a spare before a leave times out. */
+const stalledPrepareMs = 10_000
 /** A wait of this length is reported. */
 const longWaitMs = 10_000
 /** The longest wait of a merge with the branch of a leaving process. It ends well within the default timeout of a leave. */
@@ -124,7 +127,7 @@ export class Failover {
   /** Runs the prepare phase. This process promises first, so that no earlier failover can install a replica on it meanwhile. */
   #collectPromises$(request: InEpoch, phase: PreparePhase): Observable<never> {
     const { shard } = this
-    const { placement, rpcs } = this.context
+    const { placement, rpcs, scheduler } = this.context
     const take = (process: Process, answer: Answer<PrepareResponse>): void => {
       phase.noteAnswer(process, answer)
       if (answer.kind === 'done' && answer.response.kind === 'promised')
@@ -139,10 +142,14 @@ export class Failover {
           map(() => phase.nextAction()),
         )
     }
+    const noteStall$ = timer(stalledPrepareMs, scheduler).pipe(
+      perform(() => shard.quorumTimeout.noteBlocked(phase.config?.epoch ?? 0)),
+    )
     phase.noteAsked(placement.self)
     take(placement.self, shard.prepare({ ...request, replicaSet: phase.replicaSet }))
     return of(phase.nextAction()).pipe(
       expand((action) => (action.kind === 'ask' ? merge(...action.processes.map(ask$)) : EMPTY)),
+      mergeWith(noteStall$),
       takeWhile(({ kind }) => kind === 'ask'),
       ignoreElements(),
     )
