@@ -237,11 +237,14 @@ const hasLostBothReplicas = (history: History): boolean =>
 /**
  * A shard that lacks two voters waits, and reports a possible loss. Two leaves can time out while two processes are cut off. On the
  * slowest links, they can also time out before a fault is detected, and a crash can precede the first failover.
+ * On an overloaded core, a failover can outlast two leaves.
  */
 const mayLackVoters = (history: History): boolean => {
   // Without a surge, one of the two remaining processes may crash.
   const hadTwoVoters = history.plan.deploy === 'no surge' && history.plan.size === 3
   const isSlow = history.fault !== undefined && history.plan.latencyMs > 80
+  const timedOutLeaves = history.processes.filter((process) => has(process, 'leave-timeout')).length
+  if (history.longestCpuWaitMs > 1000 && timedOutLeaves >= 2) return true
   return (isPairCutOff(history) || isSlow || hadTwoVoters) && history.processes.some(endedWithoutHandover)
 }
 

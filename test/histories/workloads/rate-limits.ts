@@ -18,6 +18,7 @@ const mergeWithinMs = 20_000
 /** Requests that one client sends to one process at the same time. */
 interface Burst {
   readonly process: Process
+  readonly wasIsolated: boolean
   readonly size: number
   readonly allowed: number
   readonly sentMs: number
@@ -31,6 +32,7 @@ class RateLimitRun implements Run {
   readonly #limiters = new Map<Process, Limiter>()
   readonly #burstsByClient = new Map<string, Burst[]>()
   #isQuiet = false
+  #isolated: Process | undefined
 
   constructor(private readonly history: History) {
     this.#kind = history.dice.one(kinds)
@@ -70,28 +72,33 @@ class RateLimitRun implements Run {
   async #send(process: Process, client: string, size: number): Promise<Burst> {
     const { history } = this
     const sentMs = history.nowMs
+    const wasIsolated = process === this.#isolated
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
-    const burst = { process, size, allowed, sentMs, answeredMs: history.nowMs }
+    const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
     return burst
   }
 
-  async #isolate({ id, host }: Process): Promise<void> {
+  async #isolate(process: Process): Promise<void> {
     const { history } = this
     await history.sleep(mergeWithinMs)
-    history.note(`FAULT: ${id} is isolated`)
-    history.cluster.network.partition([host])
+    history.note(`FAULT: ${process.id} is isolated`)
+    history.cluster.network.partition([process.host])
+    this.#isolated = process
     await history.sleep(history.dice.between(2000, 25_000))
     history.note('FAULT ends')
     history.cluster.network.heal()
     await history.sleep(3000)
+    this.#isolated = undefined
   }
 
   /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
-  #usesUpLimit({ size, sentMs, answeredMs }: Burst): boolean {
+  #usesUpLimit({ wasIsolated, size, allowed, sentMs, answeredMs }: Burst): boolean {
     if (size < limit || answeredMs - sentMs >= this.#timeoutMs) return false
+    // The throttler does not count refused requests, and the isolated side may continue from zero.
+    if (wasIsolated && this.#kind === 'throttler' && allowed < limit) return false
     const { fault, plan } = this.history
     if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
     // Both replicas of a counter may have been cut off, and then replaced by the deploy.
