@@ -261,3 +261,16 @@ test('a backlog in a database drains at the pace of its receiver with three writ
   expect([news.mock.calls.length, rowsIn('save')]).toEqual([count, 3 * count])
   expect(rowsIn('load')).toBeLessThan(2.2 * count)
 })
+
+test('two clusters on one database do not quarantine a slow event by revoking each other’s claims', async () => {
+  const options = { onEvent: { news: () => NEVER }, handlerTimeoutMs: 15_000, retry: { maxRetries: 1 } }
+  const games = new StoredGames(options, ['a'])
+  games.start('z', options, { seeds: [] })
+  games.cluster.advanceBy(4000)
+  await announce(games, ['x'], ['won'])
+  for (let round = 0; round < 30; round++) {
+    for (const host of ['a', 'z']) await games.settle(games.note(host, 'x', host))
+    await games.cluster.advanceByAsync(2000)
+  }
+  expect(await deadLettersOf(games)).toMatchObject([{ reason: 'failed', attempts: 2 }])
+})

@@ -29,19 +29,31 @@ const leaseTimeouts = 30
 export const isLeasedByOtherCluster = (claim: Claim, nowMs: number, context: RuntimeContext): boolean =>
   claim.guestCluster !== context.guestCluster && nowMs < claim.atMs + leaseTimeouts * context.handlerTimeoutMs
 
-/** Asks the runner until it no longer holds the claim or is lost. Then it emits how the claim has ended. */
-export const endOfClaim$ = ({ id, runner }: Claim, context: RuntimeContext): Observable<ClaimEnd> =>
+/**
+ * Asks the runner until it no longer holds the claim or is lost. Then it emits how the claim has ended.
+ *
+ * @param mayBeCutOff Whether the runner probably works although it does not answer. It then gets the time for one attempt.
+ */
+export const endOfClaim$ = (
+  { id, runner }: Claim,
+  mayBeCutOff: () => boolean,
+  context: RuntimeContext,
+): Observable<ClaimEnd> =>
   defer(() => {
-    const { rpcs, placement, scheduler } = context
+    const { rpcs, placement, scheduler, handlerTimeoutMs } = context
     const name = nameOf(runner)
     const isReplaced = (): boolean => placement.live.some((process) => process !== runner && nameOf(process) === name)
+    const isLostAfter = (silenceMs: number): boolean =>
+      mayBeCutOff()
+        ? silenceMs >= 2 * handlerTimeoutMs + maxSilenceMs
+        : placement.isGone(name) || silenceMs >= maxSilenceMs
     // The time counts from the first failure, because a pause of this process may have delayed that one.
     let failingSinceMs = Infinity
     const handleAnswer = (answer: Answer<boolean>, emit: Emit<ClaimEnd>): void => {
       failingSinceMs = answer.kind === 'done' ? Infinity : Math.min(failingSinceMs, scheduler.now())
       if (answer.kind === 'done') {
         if (!answer.response) emit({ kind: 'released' })
-      } else if (placement.isGone(name) || isReplaced() || scheduler.now() - failingSinceMs >= maxSilenceMs) {
+      } else if (isReplaced() || isLostAfter(scheduler.now() - failingSinceMs)) {
         emit({ kind: 'crashed' })
       }
     }
