@@ -101,11 +101,11 @@ export class PeerSessions {
     }
     const read$ = () => inSlices$(this.context, namespace.scan(peer), ([key, json]) => session.write(key, json))
     const addPending = (count: number) => () => this.#pendingPeers.next(this.#pendingPeers.value + count)
-    const countAsPending = tap({ subscribe: addPending(1), finalize: addPending(-1) })
+    const countAsPending = { subscribe: addPending(1), finalize: addPending(-1) }
     const indexed$ = start$.pipe(
       switchMap(() => namespace.isCurrent$(peer)),
       tap(setIsCurrent),
-      switchMap((isCurrent) => (isCurrent ? read$() : NEVER).pipe(countAsPending)),
+      switchMap((isCurrent) => (isCurrent ? read$() : NEVER).pipe(tap(countAsPending))),
     )
     const nextEvent$ = namespace.membership$.pipe(filter((event) => event.peer === peer))
     const live$ = merge(indexed$, this.#lag$(peer)).pipe(takeUntil(nextEvent$))

@@ -61,7 +61,8 @@ const untilOneCluster = (shops) =>
   })
 
 const untilMoreWrites = () => {
-  const [commands, flags] = [clients.committed.length, clients.flags.size]
+  const commands = clients.committed.length
+  const flags = clients.flags.size
   return until('writes succeed', () => clients.committed.length > commands + 30 && clients.flags.size > flags + 10)
 }
 

@@ -35,7 +35,11 @@ export class SeededCluster extends SimulatedDeployment<Gossip, Partial<GossipOpt
     const { cluster } = this
     // The store keeps the clock of this process, even after another one has started on its host.
     let time: ReturnType<SimulatedCluster['time']> | undefined
-    const seeds = storeSeeds(this.database.storeFor(host, () => (time ??= cluster.time(host))))
+    const timeOfProcess = () => {
+      time ??= cluster.time(host)
+      return time
+    }
+    const seeds = storeSeeds(this.database.storeFor(host, timeOfProcess))
     const clockOffsetMs = Math.floor(cluster.random() * 7_200_000)
     return super.start(host, options, { machine: `machine-${host}`, clockOffsetMs, options: { seeds, ...options } })
   }

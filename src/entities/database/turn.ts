@@ -103,7 +103,7 @@ export class Turn {
     const entries = [...toLoad.keys()]
     const ids = entries.map(({ id }) => id)
     return this.database.load$(ids, knownVersionsOf([...toLoad.values()])).pipe(
-      perform((reply) => {
+      perform((reply): void => {
         if (reply.kind === 'store-failed') {
           for (const work of toLoad.values()) work?.transaction.activation.end(false)
           return this.#fail(entries, 'load', reply)

@@ -21,7 +21,10 @@ export const entity: EntityHandler = async ({ gossip }, response) => {
 /** Sends only the first page, because a database may hold any number of dead letters. */
 export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
   const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
-  for await (const page of summaryPages(deadLetters)) return sendJson(response, 'error' in page ? 503 : 200, page)
+  for await (const page of summaryPages(deadLetters)) {
+    sendJson(response, 'error' in page ? 503 : 200, page)
+    return
+  }
 }
 
 export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {

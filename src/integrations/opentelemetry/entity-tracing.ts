@@ -41,8 +41,8 @@ export function entityTracing(tracer: Tracer = trace.getTracer(system)): EntityT
       }
     },
 
-    handler$: ({ type, id, kind, key, attempt, traceparent }, attempt$) =>
-      new Observable((subscriber) => {
+    handler$: ({ type, id, kind, key, attempt, traceparent }, attempt$) => {
+      const inSpan$ = new Observable((subscriber) => {
         const attributes = {
           'messaging.system': system,
           'messaging.operation.name': 'process',
@@ -57,7 +57,9 @@ export function entityTracing(tracer: Tracer = trace.getTracer(system)): EntityT
           tap({ error: (error: unknown) => markFailed(span, error), finalize: () => span.end() }),
         )
         return context.with(trace.setSpan(ROOT_CONTEXT, span), () => traced$.subscribe(subscriber))
-      }).pipe(inContextOfSubscriber()),
+      })
+      return inSpan$.pipe(inContextOfSubscriber())
+    },
   }
 }
 

@@ -25,7 +25,7 @@ const afterRefusal = async (options: InspectorOptions) => {
     initial: 0,
     commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'secret card' }] }) },
     onEvent: {
-      charge: (_, context) => {
+      charge: (_, context): void => {
         if (key !== '') return charged.next(context.key)
         key = context.key
         throw new Refusal('secret code', 'secret message', 'secret data')
