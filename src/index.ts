@@ -54,7 +54,7 @@ export {
   UnknownKeyError,
   ValueError,
 } from './lib/errors.js'
-export { CallError, type CallErrorCode } from './lib/call-error.js'
+export { CallError, type CallErrorCode, type RemoteError } from './lib/call-error.js'
 export type { Contact, Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/state/events.js'
 export type { Address } from './core/lib/address.js'
 export type { Json } from './core/lib/json.js'

@@ -94,7 +94,7 @@ type DispatchArguments<Input> = undefined extends Input
   ? [input?: Input, options?: DispatchOptions]
   : [input: Input, options?: DispatchOptions]
 
-/** The type of {@link Entities.dispatch} for the commands `C` and the schema `V`. */
+/** The type of `Entities.dispatch` for the commands `C` and the schema `V`. */
 export type Dispatch<C, V = NoSchema> = <Name extends keyof C & string>(
   id: string,
   name: Name,

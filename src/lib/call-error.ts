@@ -12,7 +12,7 @@ export interface RemoteError {
 export type RequestErrorCode =
   'INVALID_INPUT' | 'NO_HANDLER' | 'HANDLER_FAILED' | 'OVERLOADED' | 'UNAVAILABLE' | 'INCOMPATIBLE' | 'TIMEOUT'
 
-/** The values of {@link CallError.code}. */
+/** The codes of a {@link CallError}. */
 export type CallErrorCode =
   | RequestErrorCode
   | 'OUTCOME_UNKNOWN'

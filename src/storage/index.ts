@@ -4,6 +4,7 @@
  * @see docs/guides/database.md
  * @module
  */
+export type { Awaitable } from '../lib/awaited.js'
 export type { PostgresPool } from './postgres-driver.js'
 export { postgresStore, type PostgresStoreOptions } from './postgres.js'
 export { type SqliteDatabase, sqliteStore } from './sqlite.js'

@@ -2,7 +2,7 @@
 import { SchemaError } from '../../api/schema.js'
 import type { Json } from '../../index.js'
 import { reasonOf, show } from '../../lib/show.js'
-import type { RemoteError } from '../../messages/index.js'
+import type { RemoteError } from '../../lib/call-error.js'
 import { EntityError, type Refusal } from '../errors.js'
 import { toJsonString } from './json-string.js'
 

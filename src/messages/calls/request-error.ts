@@ -3,9 +3,7 @@ import type { PeerName } from '../../index.js'
 import { CallError, type RemoteError, type RequestErrorCode } from '../../lib/call-error.js'
 import { show } from '../../lib/show.js'
 
-export type { RemoteError }
-
-/** Why a request has no response, or why a stream has ended early. {@link CallError.code} explains the codes. */
+/** Why a request has no response, or why a stream has ended early. {@link CallError} explains the codes. */
 export class RequestError extends CallError<RequestErrorCode> {
   /** The node that was asked, if there was one. */
   readonly peer: PeerName | undefined

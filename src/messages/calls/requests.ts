@@ -14,7 +14,8 @@ import { Balancer } from './balancer.js'
 import { anyNode, Call, type CallSpec, type Routing } from './call.js'
 import { CallsByPeer } from './calls-by-peer.js'
 import { Deadlines } from './deadlines.js'
-import type { RemoteError, RequestError } from './request-error.js'
+import type { RemoteError } from '../../lib/call-error.js'
+import type { RequestError } from './request-error.js'
 
 type Code = RequestError['code']
 
