@@ -255,8 +255,23 @@ describe('a timer that was due before its owner changed', () => {
     expect(runtime.run()).toBe('deferred')
   })
 
+  test('is not quarantined while unknown processes, such as those of another cluster, may still run it', () => {
+    const { runtime } = inherited(3)
+    runtime.advanceBy(4999)
+    expect([runtime.run(), runtime.recordOf().events]).toEqual(['OVERLOADED', []])
+    runtime.advanceBy(1)
+    expect([runtime.run(), runtime.recordOf().suspectTimers]).toMatchObject(['ok', [{ isQuarantined: true }]])
+  })
+
+  test('is quarantined at once if its processes have restarted under the same names', () => {
+    const { runtime } = inherited(3)
+    runtime.placement.live.push(...processes.map((process) => `new-${process}`))
+    expect([runtime.run(), runtime.recordOf().suspectTimers]).toMatchObject(['ok', [{ isQuarantined: true }]])
+  })
+
   test('is quarantined after three lost attempts, until a command changes its time', () => {
     const { runtime, fired } = inherited(3)
+    runtime.placement.isGone = () => true
     expect([runtime.run(), runtime.run(), dueMsAfterTurn(runtime), fired]).toEqual(['ok', 'ok', 100_000, []])
     runtime.advanceBy(5)
     expect([runtime.deadLetters, runtime.reports]).toMatchObject([

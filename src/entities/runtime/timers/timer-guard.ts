@@ -1,4 +1,5 @@
 import { timer } from 'rxjs'
+import { nameOf } from '../../cluster/replica-set.js'
 import { quarantineAfterCrashes } from '../quarantine.js'
 import type { Permit } from '../semaphore.js'
 import { wake$ } from '../system-commands.js'
@@ -14,6 +15,8 @@ export type TimerVerdict =
 const maxAttempts = quarantineAfterCrashes - 1
 /** An attempt takes less than this. If its process is still live afterwards, it has only lost the entity or a write. */
 const attemptTtlMs = 30_000
+/** This is short, because it also delays a quarantine after all processes have restarted under new names. */
+const unknownProcessGraceMs = 5000
 
 /**
  * Counts the crashes of timers without an extra write for healthy ones. A timer runs before its turn commits anything,
@@ -27,10 +30,10 @@ export class TimerGuard {
   constructor(private readonly context: RuntimeContext) {}
 
   decide(id: string, suspect: SuspectTimer, nowMs: number): TimerVerdict {
-    const { self, live } = this.context.placement
+    const { self } = this.context.placement
     const { name, dueMs, survivor } = suspect
     if (survivor === self || suspect.attempts.some(({ process }) => process === self)) return { kind: 'run' }
-    const crashed = suspect.attempts.filter(({ process }) => !live.includes(process))
+    const crashed = suspect.attempts.filter((attempt) => this.#hasCrashed(attempt, nowMs))
     if (crashed.length >= maxAttempts)
       return { kind: 'quarantine', suspect: { name, dueMs, attempts: [], isQuarantined: true } }
     // The failure detector may not have noticed the latest crashes yet.
@@ -47,6 +50,16 @@ export class TimerGuard {
 
   close(): void {
     this.#isolated?.permit.unsubscribe()
+  }
+
+  /** A process that this node has never seen may be working in another cluster, so its attempt gets the time to finish. */
+  #hasCrashed({ process, atMs }: SuspectTimer['attempts'][number], nowMs: number): boolean {
+    const { placement } = this.context
+    if (placement.live.includes(process)) return false
+    const name = nameOf(process)
+    const isReplaced = placement.live.map(nameOf).includes(name)
+    // The clock of that process may have been ahead.
+    return isReplaced || placement.isGone(name) || Math.abs(nowMs - atMs) >= unknownProcessGraceMs
   }
 
   #tryIsolate(id: string): boolean {
