@@ -69,7 +69,7 @@ describe('the clock of the cluster', () => {
     const own = { monotonicMs: 0, wallMs: 0, isCurrent: true }
     const report = jest.fn()
     const replicaSet = { live: new Map(offsetsMs.map((clockOffsetMs, i) => [i, { clockOffsetMs }])) }
-    const replica = { space: { clock: () => own, report }, replicaSet, isCurrent: () => own.isCurrent }
+    const replica = { namespace: { clock: () => own, report }, replicaSet, isCurrent: () => own.isCurrent }
     return { clock: new ClusterClock(replica as unknown as MapReplica), own, report }
   }
 
