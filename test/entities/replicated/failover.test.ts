@@ -309,6 +309,20 @@ describe('a merge', () => {
     expect(onNoQuorum).toHaveBeenCalledTimes(1)
   })
 
+  test('lets lossy entities keep the changes that a replaced owner has answered just before its return', () => {
+    const onNoQuorum = jest.fn()
+    const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`
+    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, mergeStates, onNoQuorum })
+    network.view.live = [b, c]
+    network.failOver([b, c], 2000)
+    network.add(b, 'b')
+    network.view.live = [a, b, c]
+    network.add(a, 'a')
+    network.failOver([a, b, c], 1000)
+    expect(network.stateOn(a)).toEqual(['1b', '1a'])
+    expect(onNoQuorum).toHaveBeenCalledTimes(1)
+  })
+
   test.each([
     { candidates: [c], state: '1a' },
     { candidates: [a, c], state: 'c' },

@@ -95,6 +95,10 @@ export class Owner {
     this.#work = merge(sweeps$, timers$).subscribe()
   }
 
+  get hasOpenTurns(): boolean {
+    return this.#openTurns.size > 0
+  }
+
   stop(): void {
     this.#isStopped = true
     this.#work.unsubscribe()

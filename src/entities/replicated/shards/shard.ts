@@ -22,7 +22,7 @@ import {
   type ShardConfig,
   type Vote,
 } from '../rpcs.js'
-import type { Page } from '../shard-data.js'
+import { newBranch, type Page } from '../shard-data.js'
 
 /** One process's state for one shard. It is the acceptor and learner of Paxos, and holds the replica if there is one. */
 export class Shard {
@@ -43,6 +43,8 @@ export class Shard {
   readonly quorumTimeout: QuorumTimeout
   /** The voters that were proposed to this process before it had a configuration. They may have accepted one. */
   readonly #promisedVoters = new Set<PeerName>()
+  /** The head at which this process last resigned with lossy changes that its backup had not acknowledged. */
+  #unacknowledgedHead: Head | undefined
   #waitingCallers = 0
   #isClosed = false
   /** The remaining pages for each peer that is copying the replica. */
@@ -236,6 +238,21 @@ export class Shard {
     return done
   }
 
+  /**
+   * A failover without this process lacks the changes that it has answered alone, however recent they are. The replica
+   * then begins a branch, so that it is merged instead of replaced. Returns whether it has begun one.
+   */
+  branchIfReplacedBy({ epoch, replicaSet, formerReplicaSets }: ShardConfig): boolean {
+    const { replica } = this
+    const { placement, random, onNoQuorum } = this.context
+    if (!replica?.isAt(this.#unacknowledgedHead)) return false
+    const isChosen = formerReplicaSets.length === 0
+    if (!isChosen || epoch <= replica.epoch || replicaSet.includes(placement.self)) return false
+    replica.branch = newBranch(random)
+    onNoQuorum?.()
+    return true
+  }
+
   resignForMerge(): void {
     this.mustAskAll = true
     this.resign()
@@ -243,6 +260,7 @@ export class Shard {
 
   resign(): void {
     if (this.owner === undefined) return
+    if (this.context.prefersAvailability && this.owner.hasOpenTurns) this.#unacknowledgedHead = this.head
     this.owner.stop()
     this.owner = undefined
     this.#changed.next()
