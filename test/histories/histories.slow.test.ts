@@ -99,6 +99,8 @@ test.each([3, 19].map(drawPlan))(
 )
 
 test('a seed always gives the same history', async () => {
-  const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)
+  // The key of an event must be unique across runs, so its prefix does not come from the seed.
+  const keyPrefixes = /\b[0-9a-f]{16}(?=-\d)/g
+  const describeRun = async () => describeHistory(all, await runHistory(all, 3), true).replace(keyPrefixes, '')
   expect(await describeRun()).toBe(await describeRun())
 })

@@ -18,7 +18,8 @@ import type {
 } from '../runtime/outbox/dead-letter-storage.js'
 import { errorOf } from '../runtime/commands.js'
 
-const indexOf = (key: string): number => mixed(fnv(key)) % bucketCount
+/** Only the counter at the end of a key chooses its bucket. The prefix is random, and would make a simulation differ between runs. */
+const indexOf = (key: string): number => mixed(fnv(key.slice(key.indexOf('-') + 1))) % bucketCount
 
 /** The dead letters of the replicated backend. Each bucket is one page. */
 export class DeadLetterBuckets implements DeadLetterStorage {
