@@ -79,6 +79,8 @@ const mayWait = (
   if (database === 'flaky' && (fault.kind === 'lost machine' || fault.kind === 'partition')) return true
   if (fault.kind === 'peak' && calledMs <= fault.fromMs + plan.fault.durationMs + recoveryWithinMs) return true
   if (calledMs > fault.untilMs) return false
+  // On the slowest links, the detour around a cut uses up the 10 s for which a command is retried after a failure of the store.
+  if (database === 'flaky' && plan.latencyMs > 80 && (fault.kind === 'cut' || fault.kind === 'one-way cut')) return true
   return isCpuFault(fault.kind)
     ? fault.untilMs > fault.fromMs
     : fault.kind === 'pause' && fault.victims.includes(process)
