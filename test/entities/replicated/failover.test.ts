@@ -207,6 +207,17 @@ test('the quorum timeout restarts only for a newer configuration, or after 20 s 
   expect(timeout.wait).toEqual({ epoch: 3, forMs: 7 })
 })
 
+test.each([
+  { liveMembers: ['c'], isServing: true },
+  { liveMembers: ['a', 'c'], isServing: false },
+])('lossy entities wait only 10 s for voters that the node has never seen: %j', ({ liveMembers, isServing }) => {
+  const network = ShardNetwork.serving({ prefersAvailability: true, quorumTimeoutMs: 60_000 })
+  Object.assign(network.view, { live: [c], liveMembers })
+  expect(network.failOver([c], 9000)).toBe(false)
+  network.cluster.advanceBy(3000)
+  expect(network.shard(c).owner !== undefined).toBe(isServing)
+})
+
 describe('the placement', () => {
   test.each<[string, (network: ShardNetwork) => void, string]>([
     ['the replica set changes', (network) => network.place([a, d]), 'prepare b,prepare d'],

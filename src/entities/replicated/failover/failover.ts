@@ -194,8 +194,10 @@ export class Failover {
     const { placement, quorumTimeoutMs, prefersAvailability, reports } = this.context
     const reason = `these processes do not answer: ${[...awaited].sort().join(', ')}`
     const waitedMs = shard.quorumTimeout.noteBlocked(config?.epoch ?? 0)
-    const hasWaitedEnough =
-      waitedMs >= quorumTimeoutMs || (prefersAvailability && awaited.every((name) => placement.isGone(name)))
+    // A member that this node has never seen may have just joined. After a long wait, it has more likely failed earlier.
+    const isLost = (name: PeerName): boolean =>
+      placement.isGone(name) || (waitedMs >= longWaitMs && !placement.liveMembers.includes(name))
+    const hasWaitedEnough = waitedMs >= quorumTimeoutMs || (prefersAvailability && awaited.every(isLost))
     // The larger side of a partition may continue without a loss, so the smaller side begins a branch only when a
     // caller waits. Lossy entities always begin one, because their first caller cannot wait for the next attempt.
     const isNeeded = prefersAvailability || shard.isWanted || !placement.isMinority
