@@ -12,7 +12,7 @@ import { ConfigError, LifecycleError } from '../lib/errors.js'
 import { NodeChannels } from './channels.js'
 import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
-import { membersOf, ownership, peersOf } from './members.js'
+import { memberLists, ownership } from './members.js'
 import { keySpace, namespaces } from './namespace.js'
 import type { GossipOptions } from './options/options.js'
 import { parseOptions } from './options/parse.js'
@@ -75,6 +75,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly owners = this.#ownership.owners
   readonly owner$ = this.#ownership.owner$
 
+  readonly #memberLists = memberLists(this.parts)
   readonly peers$ = this.streams.state$([changes.peers], () => this.peers)
   readonly members$ = this.streams.state$([changes.peers, changes.self], () => this.members)
   readonly pressure$ = this.streams.state$([changes.pressure], () => this.node?.writes.pressure ?? noPressure)
@@ -113,11 +114,11 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   }
 
   get peers(): ReadonlyMap<PeerName, Peer> {
-    return new Map(this.node && peersOf(this.node, this.environment.clock()).map((peer) => [peer.name, peer]))
+    return this.#memberLists().peers
   }
 
   get members(): ReadonlyMap<PeerName, Peer> {
-    return new Map(this.node && membersOf(this.node, this.environment.clock()).map((peer) => [peer.name, peer]))
+    return this.#memberLists().members
   }
 
   suspect(peer: PeerName): void {

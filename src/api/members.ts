@@ -11,18 +11,56 @@ import type { NodeParts } from './lifecycle.js'
 import { changes } from './streams.js'
 import type { Gossip, Peer, ValuesOptions } from './types.js'
 
-export const peersOf = (node: GossipNode, now: Instant): Peer[] =>
-  [...node.peers.all()].filter(({ announced }) => announced).map((peer) => viewOf(peer, now, peer.lastFailure))
+interface MemberLists extends Pick<Gossip, 'peers' | 'members'> {
+  /** The wall clock minus the monotonic clock, when the lists were built. */
+  readonly clockOffsetMs: number
+  readonly memberChanges: number
+}
 
-/** All nodes including this one unless it is an observer, in the order of their names. */
-export const membersOf = (node: GossipNode, now: Instant): Peer[] =>
-  [...peersOf(node, now), ...(node.isObserver ? [] : [viewOf(node.own, now)])].sort(byName)
+/** The two clocks are not read at the same instant, so a smaller change of their offset does not mean that the wall clock was set. */
+const minClockStepMs = 10
+
+/**
+ * Returns a function that gives the current `peers` and `members`. Features read them for each peer and each shard, so the lists are
+ * cached until a member changes, or a step of the wall clock changes `since`.
+ */
+export const memberLists = ({ driver, streams }: NodeParts): (() => Pick<Gossip, 'peers' | 'members'>) => {
+  let cached: MemberLists | undefined
+  return () => {
+    const { node, environment } = driver
+    if (node === undefined) return { peers: new Map(), members: new Map() }
+    const { memberChanges } = streams
+    const now = environment.clock()
+    const clockOffsetMs = now.wallMs - now.monotonicMs
+    if (cached?.memberChanges !== memberChanges || Math.abs(clockOffsetMs - cached.clockOffsetMs) >= minClockStepMs)
+      cached = { ...listsOf(node, now), clockOffsetMs, memberChanges }
+    return cached
+  }
+}
+
+const listsOf = (node: GossipNode, now: Instant): Pick<Gossip, 'peers' | 'members'> => {
+  const announced = [...node.peers.all()].filter((peer) => peer.announced)
+  const peers = announced.map((peer) => viewOf(peer, now, peer.lastFailure))
+  const members = [...peers, ...(node.isObserver ? [] : [viewOf(node.own, now)])].sort(byName)
+  const toMap = (list: readonly Peer[]) => new Map(list.map((peer) => [peer.name, peer]))
+  return { peers: toMap(peers), members: toMap(members) }
+}
 
 const viewOf = (state: PeerState, { monotonicMs, wallMs }: Instant, lastFailure?: Peer['lastFailure']): Peer => {
   const { name, address, generation, status, statusSinceMs } = state
   const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
-  const work = { roles: rolesOf(state), isReady: isReady(state), isDraining: status === 'alive' && isDraining(state) }
-  return { name, address, zone: zoneOf(state), generation, status, since, ...work, ...(lastFailure && { lastFailure }) }
+  const view = {
+    name,
+    address,
+    zone: zoneOf(state),
+    generation,
+    status,
+    since,
+    roles: rolesOf(state),
+    isReady: isReady(state),
+    isDraining: status === 'alive' && isDraining(state),
+  }
+  return lastFailure === undefined ? view : { ...view, lastFailure }
 }
 
 export const byName = (one: { name: PeerName }, other: { name: PeerName }): number => (one.name < other.name ? -1 : 1)

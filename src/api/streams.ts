@@ -42,6 +42,8 @@ export interface KeyChange {
  * Call the methods that emit only from a task of the node's queue.
  */
 export class Streams {
+  /** How often a peer or this node's own entry in `members` has changed. */
+  memberChanges = 0
   readonly #updates = new Subject<Update<UnknownValues>>()
   /** Includes the reserved keys. */
   readonly updates$ = this.#updates.asObservable()
@@ -97,6 +99,7 @@ export class Streams {
   }
 
   change(change: StateChange): void {
+    if (change === changes.peers || change === changes.self) this.memberChanges += 1
     this.#followers.get(change)?.forEach((follower) => this.#due.add(follower))
   }
 

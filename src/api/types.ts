@@ -281,7 +281,7 @@ export interface Namespace extends Pick<
    */
   readonly membersKnown$: Observable<unknown>
   /**
-   * Gossips with a peer now. Completes when the peer has the values of this node, and this node has those of the peer and knows its
+   * Gossips with a peer now. Completes when the peer has the earlier writes of this node, and this node has those of the peer and knows its
    * peers. It also completes if the peer is not alive, and after four attempts. Cold; emits nothing. `isCurrent$` is cheaper and does not
    * give up, but it only fetches, and learns of no other peers.
    *

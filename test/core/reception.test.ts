@@ -21,14 +21,14 @@ describe.each(Object.entries(orders))('with the arguments of each merge %s', (_,
     mockOrder = order
   })
 
-  it('a reply is merged before its outcome is seen, so one digest completes a requested exchange', () => {
+  it('a reply is merged before its outcome is seen, so one digest completes all requested exchanges', () => {
     const cluster = new RecordedCluster()
     const [ada] = cluster.join('ada', 'bob')
     const complete = jest.fn()
     const sent = cluster.recordMessages()
-    ada.gossip.namespace('test').exchange$('bob').subscribe({ complete })
+    for (const name of ['one', 'other']) ada.gossip.namespace(name).exchange$('bob').subscribe({ complete })
     cluster.advanceBy(15)
-    expect(complete).toHaveBeenCalledTimes(1)
+    expect(complete).toHaveBeenCalledTimes(2)
     expect(sent.filter(({ from, message }) => from === 'ada' && message.type === 'digest')).toHaveLength(1)
   })
 

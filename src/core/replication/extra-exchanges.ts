@@ -9,7 +9,9 @@ import {
   type Observable,
   of,
   type SchedulerLike,
+  share,
   take,
+  tap,
   timer,
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
@@ -17,9 +19,10 @@ import { type Emit, handle } from '../lib/operators.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
 import { digestOf, digestOfRows, type DigestState, takeLargestDigest, requestRow } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
-import { digestRowOf } from '../state/maps/peer-state.js'
+import { digestRowOf, type PeerState } from '../state/maps/peer-state.js'
 import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
 import { goodbyeWitnesses, maxRequested } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import { acceptsDelta } from './merge.js'
@@ -67,12 +70,24 @@ export const missedGoodbyeChecks = (
     ),
   )
 
-/** Two attempts usually suffice. More are needed if messages are lost, and no number does while one side keeps writing. */
+/** Two attempts usually suffice. More are needed if messages are lost, or if the peer has a large state. */
 const maxAttempts = 4
 
+/** What one exchange has shown. */
+interface ExchangeResult {
+  /** Whether this node now has the values of the peer, and knows all its peers. */
+  readonly hasPeerState: boolean
+  /** The version of this node's values that the peer had when it replied. */
+  readonly deliveredVersion: number
+}
+
+const noReply: ExchangeResult = { hasPeerState: false, deliveredVersion: -1 }
+
 /**
- * Exchanges that a library requests. Each is repeated until a reply shows that the peer lacked nothing of this node, and that this node
- * knows all its peers. So of two nodes that exchange with the same peer, the later one learns of the earlier one.
+ * Exchanges that a library requests. Each is repeated until a reply shows that the peer had all that this node wrote before the request,
+ * and that this node knows all its peers. So of two nodes that exchange with the same peer, the later one learns of the earlier one.
+ *
+ * All features of a starting node ask for the same peers, so requests share each exchange that has not begun yet.
  */
 export const requestedExchanges = (
   requested$: Observable<{ readonly peer: PeerName; readonly id: number }>,
@@ -81,29 +96,56 @@ export const requestedExchanges = (
   state: DigestState,
   scheduler: SchedulerLike,
 ): Observable<Effect> => {
-  /** Emits once, when the attempts are over. */
-  const attempts$ = (name: PeerName, attempt = 1): Observable<unknown> => {
-    const peer = state.peers.get(name)
-    if (peer?.status !== 'alive') return of(true)
+  const { own, peers, settings } = state
+  const planned = new Map<PeerName, Observable<ExchangeResult>>()
+
+  const exchange$ = (peer: Replica | undefined): Observable<ExchangeResult> => {
+    if (peer?.status !== 'alive') return of(noReply)
     const request = { purpose: 'peer', to: peer.address, peer, digest: takeLargestDigest(state) } as const
-    const isComplete$ = merged$.pipe(
+    const replied$ = merged$.pipe(
       filter((merged) => merged.request === request),
-      map(({ message, hasAllPeers }) => {
-        const lacksOwn = message.type === 'reply' && message.rows.some((row) => row.name === state.own.name)
-        return hasAllPeers && !lacksOwn && peer.maxVersion >= peer.heardVersion
-      }),
+      map(({ message, hasAllPeers }) => ({
+        hasPeerState: hasAllPeers && peer.maxVersion >= peer.heardVersion,
+        deliveredVersion: deliveredVersionIn(message, own),
+      })),
     )
     const failed$ = ask(request).pipe(
       filter(({ kind }) => kind !== 'late'),
-      map(() => false),
+      map(() => noReply),
     )
-    const retry$ = timer(state.settings.rumorDelayMs, scheduler).pipe(mergeMap(() => attempts$(name, attempt + 1)))
-    return merge(isComplete$, failed$).pipe(
-      take(1),
-      mergeMap((isComplete) => (isComplete || attempt === maxAttempts ? of(true) : retry$)),
+    return merge(replied$, failed$).pipe(take(1))
+  }
+
+  const plan$ = (name: PeerName, delayMs: number): Observable<ExchangeResult> => {
+    const result$ = timer(delayMs, scheduler).pipe(
+      tap(() => planned.delete(name)),
+      mergeMap(() => exchange$(peers.get(name))),
+      share(),
+    )
+    planned.set(name, result$)
+    return result$
+  }
+
+  /** Emits once, when the attempts are over. */
+  const attempts$ = (name: PeerName, ownVersion: number, attempt = 1): Observable<unknown> => {
+    if (peers.get(name)?.status !== 'alive' || attempt > maxAttempts) return of(true)
+    const result$ = planned.get(name) ?? plan$(name, attempt === 1 ? 0 : settings.rumorDelayMs)
+    return result$.pipe(
+      mergeMap(({ hasPeerState, deliveredVersion }) =>
+        hasPeerState && deliveredVersion >= ownVersion ? of(true) : attempts$(name, ownVersion, attempt + 1),
+      ),
     )
   }
+
   return requested$.pipe(
-    mergeMap(({ peer, id }) => attempts$(peer).pipe(map((): Effect => ({ kind: 'exchanged', id })))),
+    mergeMap(({ peer, id }) => attempts$(peer, own.maxVersion).pipe(map((): Effect => ({ kind: 'exchanged', id })))),
   )
+}
+
+/** A reply has a row about this node only if its sender lacks something. The result is -1 if the sender has no usable copy. */
+const deliveredVersionIn = (reply: Merged['message'], own: PeerState): number => {
+  const row = reply.type === 'reply' ? reply.rows.find(({ name }) => name === own.name) : undefined
+  if (row === undefined) return Infinity
+  const isResyncing = row.maxVersion < row.gcVersion
+  return row.generation === own.generation && !isResyncing ? row.maxVersion : -1
 }

@@ -22,12 +22,32 @@ export const candidatesAmong = (live: readonly LiveProcess[]): readonly LiveProc
   return lacksZone ? staying.filter(({ isReady, zone }) => isReady || !zones.has(zone)) : ready
 }
 
-/** The first process of each zone comes before all others. So the voters are in different zones where there are enough. */
-export const replicaSetAmong = (ranked: readonly LiveProcess[]): ReplicaSet => {
-  // A starting process runs no event handlers, so it owns shards only while no process is ready.
-  const readyFirst = [...ranked].sort((a, b) => Number(b.isReady) - Number(a.isReady))
-  const firstByZone = new Map<string, LiveProcess>()
-  for (const candidate of readyFirst) if (!firstByZone.has(candidate.zone)) firstByZone.set(candidate.zone, candidate)
-  const preferred = new Set([...firstByZone.values(), ...readyFirst])
-  return [...preferred].slice(0, replicaSetSize).map(({ process }) => process)
+/** Each bonus outweighs all smaller ones and any score. */
+const readyBonus = 2 ** 32
+const newZoneBonus = 2 ** 33
+
+/**
+ * Chooses the voters one by one, which is cheaper than sorting all candidates for each shard. A zone without a voter comes first, so
+ * the voters are in different zones where there are enough. A ready process comes next, because a starting one runs no event handlers.
+ *
+ * @param scores The score of each candidate, below 2 ** 32. Of equal candidates, the earlier one wins.
+ */
+export const replicaSetAmong = (candidates: readonly LiveProcess[], scores: readonly number[] = []): ReplicaSet => {
+  const voters: Process[] = []
+  const zones: string[] = []
+  while (voters.length < replicaSetSize) {
+    let best: LiveProcess | undefined
+    let bestRank = -1
+    for (let i = 0; i < candidates.length; i++) {
+      const { process, zone, isReady } = candidates[i] as LiveProcess
+      const rank = (zones.includes(zone) ? 0 : newZoneBonus) + (isReady ? readyBonus : 0) + (scores[i] ?? 0)
+      if (rank <= bestRank || voters.includes(process)) continue
+      best = candidates[i]
+      bestRank = rank
+    }
+    if (best === undefined) break
+    voters.push(best.process)
+    zones.push(best.zone)
+  }
+  return voters
 }

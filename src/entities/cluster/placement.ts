@@ -19,7 +19,7 @@ import { toolRole } from '../../api/members.js'
 import { written$ } from '../../api/own-values.js'
 import { perform } from '../../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
-import { rankedByScore } from '../../lib/hash.js'
+import { scoresOf } from '../../lib/hash.js'
 import { MemberHistory } from './member-history.js'
 import {
   type RegistrationStatus,
@@ -298,10 +298,8 @@ export class Placement {
       replicaSetAmong([...candidates].sort((a, b) => (nameOf(a.process) < nameOf(b.process) ? -1 : 1))),
     )
     this.lacksZones = this.namespace.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
-    const byName = new Map(candidates.map((candidate) => [nameOf(candidate.process), candidate]))
-    const names = [...byName.keys()]
-    const rankedFor = (shard: number): LiveProcess[] =>
-      rankedByScore(`${this.type}/${shard}`, names).flatMap((name) => byName.get(name) ?? [])
-    this.#replicaSets.next(Array.from({ length: shardCount }, (_, shard) => replicaSetAmong(rankedFor(shard))))
+    const names = processes.map(nameOf)
+    const replicaSetOf = (shard: number) => replicaSetAmong(candidates, scoresOf(`${this.type}/${shard}`, names))
+    this.#replicaSets.next(Array.from({ length: shardCount }, (_, shard) => replicaSetOf(shard)))
   }
 }
