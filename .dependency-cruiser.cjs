@@ -24,7 +24,7 @@ const features = ['entities', 'jobs', 'messages', 'presence', 'shared-map']
 
 /** The modules of the node that the layers above it may import, beside `src/index.ts`. Only `api/internals` opens a node itself. */
 const nodeInternals = [
-  'api/(internals|channels|diagnostic|expiry|local-address|members|namespace|own-values|readiness|schema|traffic|types)',
+  'api/(internals|channels|diagnostic|expiry|local-address|lone-local-node|members|namespace|own-values|readiness|schema|traffic|types)',
   'api/options/(config|options|parse)',
   'core/lib',
   'core/state/(events|generation|tuning|messages/message|own/write-throttle|peers/forgotten-peers)',

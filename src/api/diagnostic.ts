@@ -50,6 +50,7 @@ export const diagnosticKinds = table({
   'name-conflict': { severity: 'error', redacted: false },
   'leave-timeout': { severity: 'warning', redacted: false },
   'not-handed-over': { severity: 'warning', redacted: false },
+  'memory-only': { severity: 'info', redacted: false },
   stopped: { severity: 'info', redacted: () => 'the application writes to a node that has stopped' },
   'internal-error': { severity: 'error', redacted: false },
 

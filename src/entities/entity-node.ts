@@ -13,6 +13,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { isLoneLocalNode } from '../api/lone-local-node.js'
 import { type Emit, handle, perform } from '../core/lib/operators.js'
 import { ConfigError, type Gossip, LifecycleError, type Namespace } from '../index.js'
 import { randomId } from '../lib/random.js'
@@ -237,7 +238,7 @@ const contextOf = (
   const report: Namespace['report'] = (problem) => {
     if (!settings.prefersAvailability || problem.kind === 'unknown-format') namespace.report(problem)
   }
-  const reports = new Reports(type, { scheduler, report })
+  const reports = new Reports(type, { scheduler, report }, () => isLoneLocalNode(gossip))
   const messages = new TypeMessages(gossip, type, (peer, name) => reports.noteUnreadableRpc(peer, name))
   const rpcTimeoutMs = settings.store === undefined ? undefined : answerWithinMsOf(settings.timeoutMs)
   const rpcs = new RpcBatcher(messages, scheduler, () => placement.self, rpcTimeoutMs)

@@ -2,10 +2,14 @@ import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node
 import type { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { ignoreElements, interval, type Observable, tap } from 'rxjs'
+import { hasMethod } from '../lib/arguments.js'
 
 const sweepIntervalMs = 100
 /** A client that has just connected gets this long to begin its request. */
 const firstRequestMs = 1000
+
+/** `instanceof` would load `node:http` into every process. */
+export const isHttpServer = (value: unknown): value is HttpServer => hasMethod(value, 'closeAllConnections')
 
 /**
  * Lets an HTTP server finish. Its `close` waits for all connections, and three kinds would stay: one that is kept alive after a
@@ -16,10 +20,9 @@ export class HttpConnections {
   readonly #open = new Map<Socket, ServerResponse | undefined>()
   #keepsAlive = true
 
-  /** Returns `undefined` for anything but a server for HTTP/1. `instanceof` would load `node:http` into every process. */
+  /** Returns `undefined` for anything but a server for HTTP/1. */
   static of(server: unknown): HttpConnections | undefined {
-    const isServer = typeof (server as Partial<HttpServer> | undefined)?.closeAllConnections === 'function'
-    return isServer ? new HttpConnections(server as HttpServer) : undefined
+    return isHttpServer(server) ? new HttpConnections(server) : undefined
   }
 
   private constructor(private readonly server: HttpServer) {

@@ -1,9 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, raceWith, timer } from 'rxjs'
+import { exhaustMap, from, fromEvent, merge, NEVER, onErrorResumeNextWith, raceWith, take, tap, timer } from 'rxjs'
+import { isLoneLocalNode } from '../api/lone-local-node.js'
 import type { Gossip } from '../api/types.js'
-import { aFunction, anything, checkNode, checkOptions, numberIn } from '../lib/arguments.js'
+import { aFlag, aFunction, anything, checkNode, checkOptions, hasMethod, numberIn, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
-import { HttpConnections } from './connections.js'
+import { stackOf } from '../lib/show.js'
+import { HttpConnections, isHttpServer } from './connections.js'
+import { exitAfterOutput, ignoreUncaughtLifecycleErrors$ } from './process-exit.js'
 
 /** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */
 export interface HttpServer {
@@ -12,17 +15,30 @@ export interface HttpServer {
   closeAllConnections(): void
 }
 
-/** How a server ends. All times are in milliseconds, from 0 to one hour. */
+/** How a process ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions {
+  /** The HTTP server of the application, if it has one. Pass it before it accepts its first connection. */
+  readonly server?: HttpServer | undefined
+  /**
+   * Runs after the node has left, for example to end a database pool. It may return a promise, which gets the rest of `timeoutMs`, and
+   * at least 1 s. If it fails or takes longer, the reason goes to stderr, and the exit code is 1.
+   */
+  readonly cleanup?: (() => unknown) | undefined
+  /**
+   * Whether to call `process.exit` after the cleanup. With `false`, the process runs on while timers or connections are open.
+   *
+   * @defaultValue `true`
+   */
+  readonly exit?: boolean | undefined
   /**
    * How long the server goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer needs
    * to notice that.
    *
-   * @defaultValue `3000` after SIGTERM, and `0` after any other signal
+   * @defaultValue `3000` after SIGTERM. It is `0` after any other signal, and for a node on a loopback address that has no live peer.
    */
   readonly delayMs?: number | undefined
   /**
-   * How long to wait for running requests and for the work of the node, after `delayMs`. Then all connections are closed.
+   * How long to wait for running requests, the work of the node and the cleanup, after `delayMs`. Longer requests are cut off.
    *
    * @defaultValue `25000`, so that both times end before Kubernetes kills the process
    */
@@ -44,59 +60,106 @@ export interface ShutdownOptions {
    *
    * @defaultValue It calls `server.close`.
    */
-  readonly close?: (() => PromiseLike<unknown>) | undefined
+  readonly closeServer?: (() => PromiseLike<unknown>) | undefined
 }
 
-/** The default of `delayMs` after SIGTERM. */
-export const sigtermDelayMs = 3000
+/** Even if the work has used up the timeout, the cleanup gets this long. */
+const minCleanupMs = 1000
 
 const upToAnHour = numberIn(0, 3_600_000)
 export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, eventStreamsMs: upToAnHour }
 
+const rules = {
+  ...shutdownTimes,
+  server: where('a server of node:http or node:https, such as createServer(app)', isHttpServer),
+  cleanup: aFunction,
+  exit: aFlag,
+  signals: anything,
+  closeServer: aFunction,
+}
+
+/** The shutdowns that have begun. A process with several nodes exits only after the last one. */
+const shutdowns = new Set<Promise<void>>()
+
+/** The default of `delayMs` after SIGTERM. Watchers send that signal at each saved file. */
+export const sigtermDelayMs = (gossip: Gossip): number => (isLoneLocalNode(gossip) ? 0 : 3000)
+
 /**
- * Shuts down an HTTP server and its node at a signal, without losing a request. The node drains, the server goes on for `delayMs`, then
- * it closes and finishes its requests, and the node leaves. Call it before the server listens.
+ * Shuts down the process at SIGTERM or Ctrl-C, without losing work. Call it before `gossip.start()`. It takes these steps:
  *
- * Resolves when all that is done, so do not await it before `start` and `listen`. It does not end the process, which ends by itself
- * unless something else is still open.
+ * 1. The node drains, and the `server` goes on for `delayMs`.
+ * 2. The server closes. Running requests and the work of the node finish, and the node leaves.
+ * 3. `cleanup` runs.
+ * 4. The process exits, even if timers or connections are still open. No other function of the library ends the process.
+ *
+ * A signal during the start makes `start()` or `ready()` reject with a `LifecycleError`. You need not catch it, because from the
+ * signal on, an uncaught error of that class does not interrupt these steps.
  *
  * @throws `ConfigError` for an invalid argument.
  * @see docs/guides/deploys.md
- * @example void shutDownOnSignal(gossip, server)
+ * @example shutDownOnSignal(gossip, { server, cleanup: () => pool.end() })
  */
-export const shutDownOnSignal = (gossip: Gossip, server: HttpServer, options: ShutdownOptions = {}): Promise<void> => {
+export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}): void => {
   checkNode('shutDownOnSignal', gossip)
-  checkOptions('shutDownOnSignal', options, { ...shutdownTimes, signals: anything, close: aFunction })
-  const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
-  const { signals = ['SIGTERM', 'SIGINT'], close = () => closeServer(server) } = options
+  if (hasMethod(options, 'listen'))
+    throw new ConfigError('pass the server as an option: shutDownOnSignal(gossip, { server })')
+  checkOptions('shutDownOnSignal', options, rules)
+  const { server, cleanup, exit = true, signals = ['SIGTERM', 'SIGINT'] } = options
+  const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000, closeServer = () => server && close(server) } = options
   const connections = HttpConnections.of(server)
-  if (connections === undefined) {
-    throw new ConfigError(
-      'the second argument of shutDownOnSignal must be a server of node:http or node:https, such as createServer(app)',
-    )
-  }
 
-  const shutDown = async (signal: string): Promise<void> => {
-    connections.endKeepAlive()
-    await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? sigtermDelayMs : 0))])
-    const closed = Promise.resolve().then(close)
+  const finishRequestsAndLeave = async (): Promise<void> => {
+    const closed = Promise.resolve().then(closeServer)
     gossip.delayLeave('HTTP requests', closed)
     // A node that has stopped on its own waits for nothing, but the requests still get their time.
     const served$ = from(closed).pipe(
-      raceWith(timer(timeoutMs), connections.finish$(eventStreamsMs)),
+      raceWith(timer(timeoutMs), connections?.finish$(eventStreamsMs) ?? NEVER),
       onErrorResumeNextWith(),
     )
-    await Promise.all([served$.forEach(() => undefined), gossip.leave({ timeoutMs })]).finally(() =>
-      connections.destroy(),
-    )
+    const left = gossip.leave({ timeoutMs }).catch((cause: unknown) => reportFailure('leave()', stackOf(cause)))
+    await Promise.all([served$.forEach(() => undefined), left])
+    connections?.destroy()
   }
+
+  const shutDown = async (signal: string): Promise<void> => {
+    connections?.endKeepAlive()
+    await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? sigtermDelayMs(gossip) : 0))])
+    const deadlineMs = performance.now() + timeoutMs
+    await finishRequestsAndLeave()
+    const remainingMs = Math.round(deadlineMs - performance.now())
+    if (cleanup !== undefined) await runCleanup(cleanup, Math.max(remainingMs, minCleanupMs))
+  }
+
+  const handleSignal = async (signal: string): Promise<void> => {
+    ignoreUncaughtLifecycleErrors$().subscribe()
+    shutdowns.add(shutDown(signal))
+    for (const shutdown of shutdowns) await shutdown
+    if (exit) await exitAfterOutput()
+  }
+
   // The listeners stay until the end, because npm passes on a Ctrl-C that the process has got already.
   const signals$ = merge(...signals.map((signal) => fromEvent(process, signal, () => signal)))
-  return firstValueFrom(signals$.pipe(exhaustMap(shutDown)), { defaultValue: undefined })
+  signals$.pipe(exhaustMap(handleSignal), take(1)).subscribe()
 }
 
 /** A server whose application is still starting is closed as soon as it listens. */
-const closeServer = (server: HttpServer): Promise<unknown> => {
+const close = (server: HttpServer): Promise<unknown> => {
   server.once('listening', () => server.close())
   return new Promise((resolve) => server.close(resolve))
+}
+
+const runCleanup = (cleanup: () => unknown, timeoutMs: number): Promise<void> => {
+  const overdue$ = timer(timeoutMs).pipe(
+    tap(() => reportFailure('the cleanup', `it still runs after ${timeoutMs} ms; shorten it, or raise "timeoutMs"`)),
+  )
+  return from(Promise.resolve().then(cleanup))
+    .pipe(raceWith(overdue$))
+    .forEach(() => undefined)
+    .catch((cause: unknown) => reportFailure('the cleanup', stackOf(cause)))
+}
+
+const reportFailure = (step: string, reason: string): void => {
+  // eslint-disable-next-line no-console -- the node has stopped, so `diagnostics$` has completed
+  console.error(`grapevine-rx error: ${step} has failed during the shutdown: ${reason}`)
+  process.exitCode = 1
 }

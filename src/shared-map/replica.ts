@@ -18,6 +18,7 @@ import {
   timer,
   toArray,
 } from 'rxjs'
+import { isLoneLocalNode } from '../api/lone-local-node.js'
 import { delayReadyIfStarting } from '../api/readiness.js'
 import { type ConfigError, type Gossip, type Json, LifecycleError, type Namespace, ValueError } from '../index.js'
 import { show } from '../lib/show.js'
@@ -276,7 +277,8 @@ export class MapReplica implements MapContext {
     const isSaved = this.storage?.isSaved ?? this.options.storeClient !== undefined
     if (isGraceful && hasLastCopy && !isSaved) {
       const message = `this node ends with writes to the shared map "${this.name}" that no peer, file or store is known to hold, so they may be lost`
-      this.namespace.report({ kind: 'not-handed-over', message })
+      const isExpected = this.storage === undefined && isLoneLocalNode(this.gossip)
+      this.namespace.report({ kind: isExpected ? 'memory-only' : 'not-handed-over', message })
     }
     this.#closed.next()
   }

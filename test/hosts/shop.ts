@@ -58,7 +58,7 @@ const server = createServer((request, response) => {
 })
 
 gossip.delayReady('HTTP server', once(server, 'listening'))
-void shutDownOnSignal(gossip, server).then(() => process.exit())
+shutDownOnSignal(gossip, { server })
 
 await gossip.start()
 await gossip.joined()

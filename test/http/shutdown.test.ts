@@ -2,13 +2,16 @@ import { once } from 'node:events'
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
+import { sigtermDelayMs } from '../../src/http/shutdown.js'
 import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 const prepare = async (options?: ShutdownOptions) => {
   const gossip = createGossip({ cluster: 'test' })
   const server = createServer()
-  const ended = shutDownOnSignal(gossip, server, { signals: ['SIGUSR2'], ...options })
+  const ended = new Promise<void>((resolve) =>
+    shutDownOnSignal(gossip, { server, cleanup: resolve, exit: false, signals: ['SIGUSR2'], ...options }),
+  )
   await gossip.start()
   /** Listens, and resolves when the server has got a request. */
   const request = async () => {
@@ -23,10 +26,11 @@ const prepare = async (options?: ShutdownOptions) => {
 
 test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
   const close = jest.fn(() => Promise.resolve())
-  const { gossip, ended } = await prepare({ close })
+  const { gossip, ended } = await prepare({ closeServer: close })
   process.emit('SIGUSR2')
   expect(process.emit('SIGUSR2')).toBe(true)
   await ended
+  await new Promise(setImmediate)
   expect([gossip.status, close.mock.calls.length, process.listenerCount('SIGUSR2')]).toEqual(['stopped', 1, 0])
 })
 
@@ -41,7 +45,7 @@ test('a request that outlasts the timeout is reported and cut off', async () => 
 
 test('a running request finishes although the node has stopped before', async () => {
   const { gossip, server, ended, request } = await prepare({
-    close: async () => {
+    closeServer: async () => {
       const closed = once(server.close(), 'close')
       await new Promise(setImmediate)
       response.end('done')
@@ -76,12 +80,22 @@ test('a server that begins to listen after the signal is closed', async () => {
   expect(server.listening).toBe(false)
 })
 
-test.each<[string, unknown, object]>([
-  ['must be a server of node:http', () => undefined, {}],
-  ['"delayMs" must be a number', createServer(), { delayMs: -1 }],
-  ['no option "timeout"', createServer(), { timeout: 1 }],
-])('an invalid argument is refused: %s', (message, server, options) => {
-  const call = () => shutDownOnSignal(createGossip({ cluster: 'test' }), server as never, options)
+test.each([
+  [0, {}],
+  [0, { host: '::1' }],
+  [3000, { host: '0.0.0.0' }],
+  [3000, { advertise: '10.0.0.1' }],
+])('a node without a peer waits for %i ms after SIGTERM with the options %j', (delayMs, options) => {
+  expect(sigtermDelayMs(createGossip({ cluster: 'test', ...options }))).toBe(delayMs)
+})
+
+test.each<[string, object]>([
+  ['must be a server of node:http', { server: () => undefined }],
+  ['pass the server as an option', createServer()],
+  ['"delayMs" must be a number', { delayMs: -1 }],
+  ['no option "timeout"', { timeout: 1 }],
+])('an invalid argument is refused: %s', (message, options) => {
+  const call = () => shutDownOnSignal(createGossip({ cluster: 'test' }), options)
   expect(call).toThrow(ConfigError)
   expect(call).toThrow(message)
 })

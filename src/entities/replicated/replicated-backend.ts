@@ -109,7 +109,7 @@ export class ReplicatedBackend implements Backend {
     if (this.#host.hasUnsavedEntities) {
       const detail =
         'this process ends, and no other process has taken all of them; their states, waiting events and dead letters may be lost'
-      this.#context.reports.warn('not-handed-over', detail)
+      this.#context.reports.noteOnlyCopy('not-handed-over', detail)
     }
     if (this.gossip.status !== 'stopped' && this.namespace.get('shards') !== undefined) this.#publishCounts(undefined)
   }

@@ -12,7 +12,8 @@ export interface ModuleShutdownOptions extends Pick<ShutdownOptions, 'eventStrea
    * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
    * needs to notice that.
    *
-   * @defaultValue `3000` after SIGTERM, and `0` after another signal or a plain `app.close()`
+   * @defaultValue `3000` after SIGTERM. It is `0` after another signal or a plain `app.close()`, and for a node on a loopback address
+   * that has no live peer.
    */
   readonly delayMs?: number | undefined
   /**

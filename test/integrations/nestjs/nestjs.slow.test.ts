@@ -232,7 +232,8 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
   })
 
-  it('delays its shutdown by default only after SIGTERM', async () => {
+  it('delays its shutdown by default only after SIGTERM, and not as a lone node on loopback', async () => {
+    expect(await observe('delaysShutdown', 'SIGTERM', '127.0.0.1')).toBe(false)
     expect(await observe('delaysShutdown', 'SIGTERM')).toBe(true)
     expect(await observe('delaysShutdown', 'SIGINT')).toBe(false)
     expect(await observe('delaysShutdown')).toBe(false)

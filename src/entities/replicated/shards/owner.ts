@@ -265,7 +265,7 @@ export class Owner {
   #warnOfWeakBackup(): void {
     const { placement, reports } = this.context
     if (this.backup === undefined)
-      reports.warn('entities-no-backup', 'they have no backup, because no other process can hold one')
+      reports.noteOnlyCopy('entities-no-backup', 'they have no backup, because no other process can hold one')
     else if (placement.lacksZones && placement.candidates.length > 1)
       reports.warn(
         'entities-no-backup',

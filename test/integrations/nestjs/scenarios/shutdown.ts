@@ -133,8 +133,11 @@ export const refusedAndDelayed = async () => {
 }
 
 /** Whether the application goes on for 3 s before it closes. */
-export const delaysShutdown = async (signal?: 'SIGTERM' | 'SIGINT') => {
-  const app = await NestFactory.create(moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest' })] }), quiet)
+export const delaysShutdown = async (signal?: 'SIGTERM' | 'SIGINT', advertise = '192.0.2.1') => {
+  const app = await NestFactory.create(
+    moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest', advertise })] }),
+    quiet,
+  )
   await app.listen(0, '127.0.0.1')
   if (signal !== undefined)
     await Promise.all([once(process, signal), Promise.resolve(process.kill(process.pid, signal))])

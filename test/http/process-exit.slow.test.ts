@@ -1,0 +1,58 @@
+import { readFileSync } from 'node:fs'
+import { createGossip } from '../../src/index.js'
+import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
+import { sourceFlags } from '../support/node-flags.js'
+import { killProcesses, startNode, startProcess, succeeds } from '../support/processes.js'
+
+const workerArgs = [...sourceFlags, 'test/http/worker.ts']
+const cleanedUp = 'cleaned up when stopped'
+
+afterEach(killProcesses)
+afterEach(closeAll)
+
+const terminate = async (scenario: string, ...seeds: string[]) => {
+  const worker = startNode([...workerArgs, scenario, ...seeds])
+  await worker.prints('has joined')
+  const startMs = performance.now()
+  const { exitCode } = await worker.end('SIGTERM')
+  return { exitCode, output: worker.output, isDelayed: performance.now() - startMs > 2990 }
+}
+
+test.each([
+  ['failing cleanup', 1, 'the cleanup has failed during the shutdown: Error: the pool is broken'],
+  ['endless cleanup', 1, 'it still runs after 1000 ms'],
+  ['uncaught error', 1, 'the pool is broken'],
+  ['long output', 0, 'last words'],
+  ['no exit', 0, cleanedUp],
+  ['second node', 0, cleanedUp],
+])('%s: a lone process on loopback ends without the delay, with the exit code %i', async (scenario, exitCode, text) => {
+  const { output, ...end } = await terminate(scenario)
+  expect(output).toContain(text)
+  expect(end).toEqual({ exitCode, isDelayed: false })
+})
+
+test('a lone process on loopback keeps an explicit delay', async () => {
+  expect(await terminate('explicit delay')).toMatchObject({ exitCode: 0, isDelayed: true })
+})
+
+test('a process with a peer that gets SIGTERM before ready() keeps the delay, leaves and cleans up', async () => {
+  const peer = createGossip({ cluster: 'test' })
+  cleanUp(() => peer.stop())
+  await peer.start()
+  const { output, ...end } = await terminate('endless start', `127.0.0.1:${peer.address.port}`)
+  expect(output.split('\n').slice(1)).toEqual([cleanedUp, ''])
+  expect(end).toEqual({ exitCode: 0, isDelayed: true })
+  await next(peer.peers$, (peers) => [...peers.values()].some(({ status }) => status === 'left'))
+})
+
+const namespaceFlags = ['--map-root-user', '--pid', '--kill-child']
+const testWithNamespace = succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip
+
+testWithNamespace('process 1 cleans up and exits (needs PID namespaces)', async () => {
+  const parent = startProcess('unshare', [...namespaceFlags, process.execPath, ...workerArgs])
+  await parent.prints('process 1 has joined')
+  const { pid } = parent.child
+  process.kill(Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')), 'SIGTERM')
+  expect(await parent.exited).toEqual({ exitCode: 0 })
+  expect(parent.output).toContain(cleanedUp)
+})

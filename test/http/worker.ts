@@ -1,0 +1,35 @@
+// A process without a server, and with a timer that would keep it alive. Its arguments are a scenario and its seeds.
+import { setTimeout as delay } from 'node:timers/promises'
+import { NEVER } from 'rxjs'
+import { createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
+
+const [scenario = '', ...seeds] = process.argv.slice(2)
+const gossip = createGossip({ cluster: 'test', seeds })
+const keepAlive = setInterval(() => undefined, 1000)
+
+const cleanup = async (): Promise<void> => {
+  await delay(10)
+  console.log(`cleaned up when ${gossip.status}`)
+}
+
+const fail = (): never => {
+  throw new Error('the pool is broken')
+}
+
+const options: Record<string, ShutdownOptions> = {
+  'failing cleanup': { cleanup: fail },
+  'endless cleanup': { cleanup: () => new Promise(() => undefined), timeoutMs: 0 },
+  'uncaught error': { cleanup: () => new Promise(() => setImmediate(fail)) },
+  'long output': { cleanup: () => console.log(`${'x'.repeat(500_000)} last words`) },
+  'no exit': { exit: false, cleanup: () => void cleanup().then(() => clearInterval(keepAlive)) },
+  'explicit delay': { cleanup, delayMs: 3000 },
+}
+
+if (scenario === 'second node') shutDownOnSignal(createGossip({ cluster: 'other' }))
+if (scenario === 'endless start') gossip.delayReady('migration', NEVER)
+shutDownOnSignal(gossip, options[scenario] ?? { cleanup })
+
+await gossip.start()
+await gossip.joined()
+console.log(`process ${process.pid} has joined`)
+await gossip.ready()
