@@ -44,7 +44,7 @@ try {
   await like(1)
 
   process.kill(servers.get('worker-1').pid, 'SIGKILL')
-  const why = 'grapevine-rx why worker-1 -c chat -s 127.0.0.1:9001'.split(' ')
+  const why = 'grapevine-rx why worker-1 -c chat -s 127.0.0.1:7821'.split(' ')
   while (!/worker-1 has failed/.test(execFileSync('npx', why, { cwd, encoding: 'utf8' })));
   await say('still here', 'still here')
   await like(2)

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 
 const {
   PORT = 3001,
-  GOSSIP_PORT = 9001,
+  GOSSIP_PORT = 7821,
   DATABASE_URL,
   SQLITE_FILE = join(import.meta.dirname, 'auction.db'),
 } = process.env

@@ -2,11 +2,11 @@
 import { spawn } from 'node:child_process'
 
 const names = ['web-1', 'web-2', 'worker-1', 'worker-2']
-const GOSSIP_SEEDS = '127.0.0.1:9001-9004'
+const GOSSIP_SEEDS = '127.0.0.1:7821-7824'
 
 for (const [i, NODE_NAME] of names.entries()) {
   const ROLE = NODE_NAME.split('-')[0]
-  const env = { ...process.env, NODE_NAME, ROLE, PORT: 3001 + i, GOSSIP_PORT: 9001 + i, GOSSIP_SEEDS }
+  const env = { ...process.env, NODE_NAME, ROLE, PORT: 3001 + i, GOSSIP_PORT: 7821 + i, GOSSIP_SEEDS }
   const server = spawn(process.execPath, ['dist/server/main.js'], { env, stdio: 'inherit' })
   for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => server.kill())
   server.on('exit', (status) => {

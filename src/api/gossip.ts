@@ -30,7 +30,7 @@ import type { AnyValues, Gossip, Peer, PhiSample } from './types.js'
  * @throws `ConfigError`, which names the option, or the part of the environment, and its valid values.
  * @example
  * const schema = { load: t.number }
- * const gossip = createGossip({ cluster: 'orders', host: '10.0.0.2', port: 9000, seeds: ['10.0.0.1:9000'], schema })
+ * const gossip = createGossip({ cluster: 'orders', host: '10.0.0.2', port: 7820, seeds: ['10.0.0.1:7820'], schema })
  * await gossip.start()
  * gossip.set('load', 0.3)
  */

@@ -17,7 +17,7 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
     .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
     .option(
       '-s, --seed <host:port>',
-      'a node of the cluster; repeat it for several, give a range of ports such as host:9000-9015, or use srv:NAME',
+      'a node of the cluster; repeat it for several, give a range of ports such as host:7820-7835, or use srv:NAME',
       collect,
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")

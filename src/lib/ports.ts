@@ -16,7 +16,7 @@ export const portsOf = (ports: unknown): readonly number[] | undefined => {
   return Array.from({ length: last - first + 1 }, (_, i) => first + i)
 }
 
-export const portsDescription = 'a whole number from 0 to 65535, or a range like "9000-9015"'
+export const portsDescription = 'a whole number from 0 to 65535, or a range like "7820-7835"'
 
 /** Listens on the first port that is not in use. Rejects with the `BindError` of the last one. */
 export const listenOnFirstFree = <T>(ports: readonly number[], listen: (port: number) => Promise<T>): Promise<T> =>

@@ -134,7 +134,7 @@ export interface NodeStateOptions extends Pick<
  * @param random Seeded random numbers make a run repeatable.
  * @throws `ConfigError`, which names the option and its valid values.
  * @example
- * const state = createNodeState({ cluster: 'orders', host: 'ada', port: 9000 }, asyncScheduler)
+ * const state = createNodeState({ cluster: 'orders', host: 'ada', port: 7820 }, asyncScheduler)
  * heartbeatTicks(state, asyncScheduler).subscribe(({ heartbeat }) => console.log(heartbeat))
  */
 export function createNodeState(

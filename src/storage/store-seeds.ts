@@ -45,7 +45,7 @@ import { aStore, neverDue, type Store } from './store.js'
  * If the store belongs to another cluster, the node stops with a `ConfigError`.
  *
  * @throws `ConfigError` if the argument is not a store.
- * @example createGossip({ cluster: 'shop', host: '0.0.0.0', port: 9000, seeds: storeSeeds(postgresStore(pool)) })
+ * @example createGossip({ cluster: 'shop', host: '0.0.0.0', port: 7820, seeds: storeSeeds(postgresStore(pool)) })
  * @see docs/guides/vms-and-paas.md
  */
 export const storeSeeds = (store: Store): SeedRegistry => {

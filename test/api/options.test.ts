@@ -25,7 +25,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     [
       'a number out of range',
       { cluster: 'x', port: 70_000 },
-      '"port" must be a whole number from 0 to 65535, or a range like "9000-9015", not 70000',
+      '"port" must be a whole number from 0 to 65535, or a range like "7820-7835", not 70000',
     ],
     ['a seed without port', { cluster: 'x', seeds: ['b:9000', 'c'] }, '"seeds": "c" is not "host:port"'],
     ['a number as seeds', { cluster: 'x', seeds: 9000 }, 'option "seeds" must be a list'],

@@ -21,12 +21,12 @@ afterEach(closeAll)
 test('two processes of the README see each other and their values, its command lists them, and one reports the end of the other', async () => {
   const port = await reservePorts()
   const ports = `${port}-${port + 9}`
-  const code = blockWith('README.md', 'failures$.subscribe').replaceAll('9000-9009', ports)
+  const code = blockWith('README.md', 'failures$.subscribe').replaceAll('7820-7829', ports)
   const ada = start(code, ['ada'])
   const bob = start(code, ['bob'])
   await ada.prints('bob set mood to happy')
   await bob.prints('ada set mood to happy')
-  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000-9009', ports).split(' ')
+  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('7820-7829', ports).split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
   for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
@@ -77,7 +77,7 @@ test('the server of the PM2 recipe loses no request in a reload, and its old pro
   const port = await reservePorts()
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
   const code = blockWith('docs/guides/networks.md', '// app.mjs')
-    .replaceAll('9000-9015', `${port + 1}-${port + 6}`)
+    .replaceAll('7820-7835', `${port + 1}-${port + 6}`)
     .replace('3000', `${port}`)
     .replace('${gossip.name}', '${process.pid}')
   writeFileSync(join(folder, 'program.mts'), code)

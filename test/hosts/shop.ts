@@ -12,7 +12,7 @@ const store = postgresStore(poolOfGuide('pg', process.env.DATABASE_URL!))
 const gossip = createGossip({
   cluster: 'shop',
   host: '0.0.0.0',
-  port: 9000,
+  port: 7820,
   encryptionKeys: [process.env.GOSSIP_KEY],
   seeds: storeSeeds(store),
 })

@@ -65,11 +65,11 @@ const brokenRelease = (name: string, title: string, database: string, explanatio
 
 const newPodsBlocked: KubernetesEvent = {
   name: 'new-pods-blocked',
-  title: 'new pods cannot reach port 9000',
+  title: 'new pods cannot reach port 7820',
   isFault: true,
   run: async (logs) => {
     // As under a new network policy, the open connections of the old pods stay.
-    await whileDropping('tcp dport 9000 tcp flags syn', () =>
+    await whileDropping('tcp dport 7820 tcp flags syn', () =>
       expectHalt(logs, 'kubectl rollout restart deploy/orders', /has not joined .* firewalls and network policies/),
     )
     progress('opening the port')
@@ -80,7 +80,7 @@ const newPodsBlocked: KubernetesEvent = {
 
 const onePodBlocked: KubernetesEvent = {
   name: 'one-pod-blocked',
-  title: 'port 9000 of one pod blocked',
+  title: 'port 7820 of one pod blocked',
   isFault: true,
   excuses: { 'in the first 10 s': (request, { startMs }) => request.startMs < startMs + 10_000 },
   run: async () => {
@@ -88,7 +88,7 @@ const onePodBlocked: KubernetesEvent = {
     const alert = 'GrapevineRelayInUse'
     const [pod] = await listPods()
     progress(`waiting for ${alert}, which takes more than two minutes`)
-    const hasFired = await whileDropping(`ip daddr ${pod!.ip} tcp dport 9000`, () =>
+    const hasFired = await whileDropping(`ip daddr ${pod!.ip} tcp dport 7820`, () =>
       within(240_000, async () => (await delay(1000, alertsSince(startMs))).includes(alert)),
     )
     assert.ok(hasFired, `${alert} has not fired`)

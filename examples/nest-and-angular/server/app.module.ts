@@ -8,7 +8,7 @@ import { likeCommands } from './web/likes.controller.js'
 import { WebModule } from './web/web.module.js'
 import { WorkerModule } from './worker/worker.module.js'
 
-const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, GOSSIP_KEY } = process.env
+const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, GOSSIP_KEY } = process.env
 
 @Module({
   imports: [

@@ -72,7 +72,7 @@ const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']
 /** A host may contain a colon only if it is an IPv6 address. */
 const isBindable = (host: string): boolean => isAddress({ host, port: 0 }) && (!host.includes(':') || isIPv6(host))
 
-/** `undefined:9000` is a valid address, but always a mistake: an unset variable in a template string. */
+/** `undefined:7820` is a valid address, but always a mistake: an unset variable in a template string. */
 const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T): Parsed<T> => {
   if (host !== 'undefined' && host !== 'null') return E.right(parsed)
   return E.left(
@@ -92,7 +92,7 @@ const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefi
   return E.left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
 }
 
-/** `srv:9000` is a host with a port. */
+/** `srv:7820` is a host with a port. */
 const isSrv = (text: unknown): text is string => typeof text === 'string' && /^srv:(?![\d-]+$)/.test(text)
 
 const parseSrv = (text: string): SrvName | undefined => {
@@ -129,7 +129,7 @@ const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
   const addresses = typeof text === 'string' ? addressesIn(text) : []
   if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
   return E.left(
-    `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`,
+    `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 7820-7835)`,
   )
 }
 

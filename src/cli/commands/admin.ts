@@ -41,7 +41,7 @@ export const set: AddCommand = (program, environment) =>
     .summary('write a value of a node or of a shared map, through an inspector')
     .description('Lets a node write a value, given as JSON or text. The node checks it against its schema.')
     .option('--ttl-ms <ms>', 'let the value expire after this time', integerIn(1, Number.MAX_SAFE_INTEGER))
-    .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:9100')
+    .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:7840')
     .action((assignment: string, flags: AdminFlags) => {
       const { key, value } = parseAssignment(assignment)
       return write(flags, environment, { method: 'PUT', path: pathOf(flags, key), body: value })
@@ -77,7 +77,7 @@ export const leave: AddCommand = (program) =>
 /** Sends a request to the inspector. Each failure is an error whose message the user can act on. */
 const call = async ({ admin, token }: AdminFlags, { method, path, body }: AdminRequest): Promise<AdminResult> => {
   if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
-    throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:9100')
+    throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:7840')
   }
   const secret = readSecret('--token', token, 'INSPECTOR_TOKEN')
   if (secret === undefined) throw new UsageError('the token is missing: pass --token <file>, or set INSPECTOR_TOKEN')

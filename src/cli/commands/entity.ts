@@ -17,7 +17,7 @@ export const entity: AddCommand = (program, environment) =>
         'state. "!" marks what may make it slow. The state itself appears only if its type has the option "showStates".',
     )
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  grapevine-rx entity game 17 -c orders -s 10.0.0.1:9000')
+    .addHelpText('after', '\nExample:\n  grapevine-rx entity game 17 -c orders -s 10.0.0.1:7820')
     .action((type: string, id: string, flags: ClusterFlags & { readonly json?: boolean }) => {
       checkId(id, 'the look-up')
       return observe(flags, environment, (observer) =>
@@ -35,7 +35,7 @@ export const deadLetters: AddCommand = (program, environment) =>
         'its error, or to retry or discard it, use the inspector with its token: see docs/guides/operations.md.',
     )
     .option('--json', 'print JSON')
-    .addHelpText('after', '\nExample:\n  grapevine-rx dead-letters order -c orders -s 10.0.0.1:9000')
+    .addHelpText('after', '\nExample:\n  grapevine-rx dead-letters order -c orders -s 10.0.0.1:7820')
     .action((type: string, flags: ClusterFlags & { readonly json?: boolean }) =>
       observe(flags, environment, (observer) =>
         requireAnswer$(observer, type, observer.deadLetters$(type)).pipe(

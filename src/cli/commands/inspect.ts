@@ -62,7 +62,7 @@ export const sharedMap: AddCommand = (program, environment) =>
         'application hides. To change a value, use "set --map" or "delete --map".',
     )
     .option('--json', 'print JSON, which is the default')
-    .addHelpText('after', '\nExample:\n  grapevine-rx map flags beta -c orders -s 10.0.0.1:9000')
+    .addHelpText('after', '\nExample:\n  grapevine-rx map flags beta -c orders -s 10.0.0.1:7820')
     .action((name: string, key: string | undefined, flags: InspectFlags) =>
       observe(flags, environment, (observer) => {
         const otherFormat = observer.explainOtherFormat(name)
@@ -89,7 +89,7 @@ export const owner: AddCommand = (program, environment) =>
     )
     .option('--role <role>', 'the role that the application asks for')
     .option('--json', 'print JSON, with the members that would take over, in their order')
-    .addHelpText('after', '\nExample:\n  grapevine-rx owner cart:17 --role worker -c orders -s 10.0.0.1:9000')
+    .addHelpText('after', '\nExample:\n  grapevine-rx owner cart:17 --role worker -c orders -s 10.0.0.1:7820')
     .action((key: string, { role, json, ...flags }: InspectFlags) =>
       observe(flags, environment, ({ gossip, sourceName, entityHosts }) => {
         if (entityHosts.size > 0) environment.stderr.write(`${notForEntities}\n`)

@@ -23,7 +23,7 @@ export const members: AddCommand = (program, environment) =>
     .option('--json', 'print JSON')
     .addHelpText(
       'after',
-      `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --role worker --status alive --json | jq -r '.[].address'`,
+      `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:7820 --role worker --status alive --json | jq -r '.[].address'`,
     )
     .action((flags: MembersFlags & { readonly values?: boolean }) => {
       const isSelected = memberFilter(flags)
@@ -42,7 +42,7 @@ export const watch: AddCommand = (program, environment) =>
         'only their updates; * stands for any string.',
     )
     .option('--json', 'print one JSON object per line')
-    .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
+    .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:7820`)
     .action((keys: readonly string[], flags: MembersFlags) => {
       const isSelected = memberFilter(flags)
       const keyTests = keys.map(matching)

@@ -33,7 +33,7 @@ const parsed = new BoundedMap<string, Address>(4096)
 /**
  * Writes an address as `host:port`, an IPv6 host in brackets.
  *
- * @example formatAddress({ host: '::1', port: 9000 }) // '[::1]:9000'
+ * @example formatAddress({ host: '::1', port: 7820 }) // '[::1]:7820'
  */
 export const formatAddress = ({ host, port }: Address): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
@@ -44,7 +44,7 @@ export const formatAddress = ({ host, port }: Address): string =>
  *
  * The result is frozen, because applications receive the same object that the node dials.
  *
- * @example parseAddress('[::1]:9000') // { host: '::1', port: 9000 }
+ * @example parseAddress('[::1]:7820') // { host: '::1', port: 7820 }
  */
 export const parseAddress = (text: string): Address | undefined => {
   const known = parsed.get(text)

@@ -23,7 +23,7 @@ const minTtlMs = 10
  * replaces each event.
  *
  * @example
- * const gossiper = new Gossiper({ port: 9001, seeds: ['127.0.0.1:9000'] })
+ * const gossiper = new Gossiper({ port: 7821, seeds: ['127.0.0.1:7820'] })
  * gossiper.on('update', (peer, key, value) => console.log(`${peer} set ${key} to ${value}`))
  * gossiper.start()
  * gossiper.setLocalState('somekey', 'somevalue')

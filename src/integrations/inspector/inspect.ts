@@ -48,7 +48,7 @@ export interface InspectorOptions {
 
 /** A running inspector. */
 export interface Inspector {
-  /** Where it listens, for example `http://127.0.0.1:9100/`. */
+  /** Where it listens, for example `http://127.0.0.1:7840/`. */
   readonly url: string
   /** Ends open connections and frees the port. The node goes on. Idempotent. */
   close(): Promise<void>
@@ -81,7 +81,7 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  *
  * @throws `ConfigError` without a token on an address that other machines reach, for invalid `maps` or `jobs`, or if the registry has these
  *   metrics already; `BindError` if the port is in use; `LifecycleError` if the node has stopped.
- * @example const inspector = await inspect(gossip, { port: 9100, jobs, maps: { flags: { from: flags, keys: 'all' } } })
+ * @example const inspector = await inspect(gossip, { port: 7840, jobs, maps: { flags: { from: flags, keys: 'all' } } })
  */
 export async function inspect(gossip: Gossip, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)

@@ -30,7 +30,7 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
  * import { createDefaultCacheHandler } from 'next/dist/server/lib/cache-handlers/default.js'
  * import { shareTags } from 'grapevine-rx/next'
  *
- * export default await shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 9000, seeds: ['shop:9000'] })
+ * export default await shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 7820, seeds: ['shop:7820'] })
  */
 export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
   const { NEXT_PHASE, NODE_ENV } = process.env

@@ -10,7 +10,7 @@ afterEach(closeAll)
 
 test('the users of the deploys guide see no error while a worker is replaced, and one when it is killed', async () => {
   const port = await reservePorts()
-  const code = blockWith(page, '// app.mjs').replaceAll('9000-9009', `${port}-${port + 9}`)
+  const code = blockWith(page, '// app.mjs').replaceAll('7820-7829', `${port}-${port + 9}`)
   const startApp = async (role: string, name: string, httpPort: number) => {
     const app = start(code, [role, name, `${httpPort}`])
     await app.prints(`${name} is ready\n`)
@@ -57,5 +57,5 @@ test('the seeds of the manifests stand for the pods of both Deployments, and use
   }
   expect(behind('invoices-gossip')).toEqual(['invoices-api', 'invoices-worker'])
   expect(behind('invoices')).toEqual(['invoices-api'])
-  for (const { spec } of deployments) expect(JSON.stringify(spec)).toContain('"invoices-gossip:9000"')
+  for (const { spec } of deployments) expect(JSON.stringify(spec)).toContain('"invoices-gossip:7820"')
 })

@@ -11,7 +11,7 @@ afterEach(closeAll)
 
 test('the servers of the entities guide sell each seat once, although the owner of the show is killed', async () => {
   const port = await reservePorts()
-  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('9000-9009', `${port}-${port + 9}`)
+  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const httpPorts = { ada: port + 10, bob: port + 11, cem: port + 12 }
   type Name = keyof typeof httpPorts
   const startServer = async (name: Name) => {

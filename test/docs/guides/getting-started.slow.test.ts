@@ -11,7 +11,7 @@ afterEach(closeAll)
 
 test('the nodes of the first cluster share their values, and tell a leave from a crash', async () => {
   const port = await reservePorts()
-  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('9000-9009', `${port}-${port + 9}`)
+  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const startNode = async (name: string) => {
     const node = start(onOwnPorts('// hello.mjs'), [name])
     await node.prints(`${name} is ready\n`)

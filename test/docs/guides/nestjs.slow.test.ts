@@ -17,7 +17,7 @@ afterEach(closeAll)
 
 test('the replicas of the NestJS guide share a banner that outlives its writer, and tell a leave from a crash', async () => {
   const port = await reservePorts()
-  const code = compile(blockWith(page, '// main.ts').replaceAll('9000-9009', `${port}-${port + 9}`))
+  const code = compile(blockWith(page, '// main.ts').replaceAll('7820-7829', `${port}-${port + 9}`))
   const startReplica = async (name: string, httpPort: number) => {
     const replica = start(code, [name, `${httpPort}`])
     await replica.prints(`${name} is ready\n`)

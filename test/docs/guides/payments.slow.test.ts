@@ -36,7 +36,7 @@ beforeAll(async () => {
   providerPort = gossipPort + 10
   firstHttpPort = await reservePorts()
   const shop = [1, 2, 3].map((part) => blockWith(page, `// shop.mts, part ${part}`)).join('')
-  await bundle('shop.mjs', shop.replaceAll('9000-9009', `${gossipPort}-${gossipPort + 9}`))
+  await bundle('shop.mjs', shop.replaceAll('7820-7829', `${gossipPort}-${gossipPort + 9}`))
   await bundle('provider.mjs', blockWith(page, '// provider.mts').replace('4000', `${providerPort}`))
 }, 120_000)
 

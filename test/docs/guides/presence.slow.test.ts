@@ -12,7 +12,7 @@ afterEach(closeAll)
 
 /** Starts the program of the page. Its node takes one of the ten ports from `firstPort`. */
 const startServer = async (firstPort: number, httpPort: number) => {
-  const code = blockWith(page, '// room.mjs').replaceAll('9000-9009', `${firstPort}-${firstPort + 9}`)
+  const code = blockWith(page, '// room.mjs').replaceAll('7820-7829', `${firstPort}-${firstPort + 9}`)
   const server = start(code, [`${httpPort}`])
   await server.prints(blockWith(page, 'listening on port 3001').replace('3001', `${httpPort}`))
   return server

@@ -15,7 +15,7 @@ const printed = (text: string, runId = '') => blockWith(page, text).replace(/rep
 test('one process of the jobs guide sends the report, and the other repeats it after a crash and finishes it at Ctrl-C', async () => {
   const port = await reservePorts()
   const code = blockWith(page, '// report.mjs')
-    .replaceAll('9000-9009', `${port}-${port + 9}`)
+    .replaceAll('7820-7829', `${port}-${port + 9}`)
     .replace('*/10 * * * * *', '*/5 * * * * *')
   const startProcess = async (name: string) => {
     const program = start(code, [name])

@@ -8,7 +8,7 @@ const page = 'docs/guides/services.md'
 afterEach(closeAll)
 
 const withPorts = (port: number) => (text: string) =>
-  blockWith(page, text).replace(/9000-9009|\b3000\b/g, (ports) =>
+  blockWith(page, text).replace(/7820-7829|\b3000\b/g, (ports) =>
     ports === '3000' ? `${port + 10}` : `${port}-${port + 9}`,
   )
 

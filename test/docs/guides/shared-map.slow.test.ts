@@ -11,7 +11,7 @@ afterEach(closeAll)
 
 test('the flag of the shared map guide reaches both services, outlives their replacement, and ends with the last of them', async () => {
   const port = await reservePorts()
-  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('9000-9009', `${port}-${port + 9}`)
+  const onOwnPorts = (text: string) => blockWith(page, text).replaceAll('7820-7829', `${port}-${port + 9}`)
   const off = blockWith(page, 'the new checkout is off')
   const on = blockWith(page, 'the new checkout is on')
   const startShop = async (firstLine: string) => {

@@ -38,7 +38,7 @@ const optionsToken = Symbol('InspectorModuleOptions')
  * Serves the dashboard, metrics and health checks of the node on a port of their own, until the node stops. The dashboard shows the
  * jobs, too. The port opens with the module, so it also answers while a provider waits for a cluster that the node cannot join.
  *
- * @example imports: [GossipModule.forRoot(options), InspectorModule.forRoot({ port: 9100, maps: ['flags'] })]
+ * @example imports: [GossipModule.forRoot(options), InspectorModule.forRoot({ port: 7840, maps: ['flags'] })]
  */
 @Module({})
 export class InspectorModule {
