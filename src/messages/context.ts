@@ -12,6 +12,8 @@ export interface MessagesSettings {
   readonly topics: Topics
   readonly maxPayloadBytes: number
   readonly maxUnackedBytes: number
+  /** Whether light traffic shares its connections with other namespaces. */
+  readonly isMultiplexed: boolean
   readonly asksSilentPeers: boolean
 }
 

@@ -17,7 +17,7 @@ import type { Messages } from './types.js'
 /** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
 export interface MessagesOptions {
   /**
-   * Gives a library messages of its own, with their own topics, connections, queues and gaps. They reach only the same namespace of
+   * Gives a library messages of its own, with their own topics, queues and gaps. They reach only the same namespace of
    * other nodes. It has 1 to 100 characters. By default, the messages are those of the application.
    */
   readonly namespace?: string | undefined
@@ -84,7 +84,9 @@ const openMessages = (
   const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = internalsOf(gossip)
   const topics = new Topics(schema)
-  return messagesOf(new MessageNode(instance, { service, topics, maxPayloadBytes, maxUnackedBytes, asksSilentPeers }))
+  const isMultiplexed = namespace !== undefined
+  const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, asksSilentPeers }
+  return messagesOf(new MessageNode(instance, settings))
 }
 
 /** The methods that the application calls. They check their arguments, and pass them to the parts of the node. */

@@ -1,4 +1,4 @@
-import { openChannels } from '../../api/channels.js'
+import { openChannels, openMultiplexedChannels } from '../../api/channels.js'
 import type { Address, PeerName } from '../../index.js'
 import type {
   Channel,
@@ -7,14 +7,27 @@ import type {
   Channels,
   DialledChannelEvents,
 } from '../../network/channels/channel.js'
+import { maxMultiplexedBytes } from '../../network/channels/multiplexer.js'
 import type { MessagesContext } from '../context.js'
 import { maxFrameBytes } from './frame.js'
 
 type Accept = ChannelOptions['accept']
 
+interface Destination {
+  readonly peer: PeerName
+  readonly address: Address
+  readonly isMultiplexed: boolean
+}
+
+interface Listener {
+  readonly dedicated: Channels
+  readonly multiplexed: Channels | undefined
+  readonly accept: Accept
+}
+
 /** Opens and accepts the channels of one node's messages: to its peers over the network, and to itself in memory. */
 export class Connector {
-  #listener: { readonly channels: Channels; readonly accept: Accept } | undefined
+  #listener: Listener | undefined
 
   constructor(private readonly context: MessagesContext) {}
 
@@ -23,22 +36,30 @@ export class Connector {
   }
 
   /** Throws or rejects if the node cannot have channels. */
-  listen(accept: Accept): Promise<void> {
-    const { gossip, service } = this.context
-    const channels = openChannels(gossip, { service, maxFrameBytes, accept })
-    this.#listener = { channels, accept }
-    return channels.listening
+  listen(accept: Accept): Promise<unknown> {
+    const { gossip, service, isMultiplexed } = this.context
+    const dedicated = openChannels(gossip, { service, maxFrameBytes, accept })
+    const multiplexed = isMultiplexed ? openMultiplexedChannels(gossip, { service, accept }) : undefined
+    this.#listener = { dedicated, multiplexed, accept }
+    return Promise.all([dedicated.listening, multiplexed?.listening])
+  }
+
+  /** Whether a queue of this size may use the connection that the namespaces share. */
+  canMultiplex(peer: PeerName, queuedBytes: number): boolean {
+    return this.context.isMultiplexed && queuedBytes <= maxMultiplexedBytes && peer !== this.context.gossip.name
   }
 
   /** Call it only after `listen`. */
-  connect(peer: PeerName, at: Address, events: DialledChannelEvents): Channel {
+  connect({ peer, address, isMultiplexed }: Destination, events: DialledChannelEvents): Channel {
     if (this.#listener === undefined) throw new Error('the messages send before they listen')
-    const { channels, accept } = this.#listener
-    return peer === this.context.gossip.name ? this.#connectLocally(events, accept) : channels.connect(peer, at, events)
+    const { dedicated, multiplexed = dedicated, accept } = this.#listener
+    if (peer === this.context.gossip.name) return this.#connectLocally(events, accept)
+    return (isMultiplexed ? multiplexed : dedicated).connect(peer, address, events)
   }
 
   close(): void {
-    this.#listener?.channels.close()
+    this.#listener?.dedicated.close()
+    this.#listener?.multiplexed?.close()
   }
 
   /** With a channel, what a node sends to itself has the same order, limits and encoding as everything else. */

@@ -47,6 +47,7 @@ const redialBackoff = { firstMs: 25, maxMs: 1000 }
 
 interface OutgoingConnection {
   readonly channel: Channel
+  readonly isMultiplexed: boolean
   /** Closes the connection, which causes a reconnect. */
   readonly close: (detail: string) => void
   /** `handshake` lasts until the receiver has said where to resume. */
@@ -120,6 +121,11 @@ export class PeerSender {
     }
     const connection = this.#connection
     while (connection?.state === 'ready') {
+      if (connection.isMultiplexed && !this.senders.connector.canMultiplex(this.peer, this.queue.bytes)) {
+        // The backlog would delay the other namespaces, so the queue resumes on a connection of its own.
+        connection.channel.end()
+        return this.#dial()
+      }
       const envelopes = this.queue.nextFrame()
       if (envelopes.length === 0) return
       const hasRoom = connection.channel.write(toFrame(envelopes))
@@ -183,6 +189,8 @@ export class PeerSender {
 
   /** One connection. Completes when it has closed or stalled. */
   #connect$({ endpointId, address }: Endpoint): Observable<never> {
+    const { peer, queueId } = this
+    const { connector } = this.senders
     const { directory, gossip } = this.context
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
@@ -191,19 +199,14 @@ export class PeerSender {
         if (this.queue.isFullyAcked && connection.state === 'handshake') this.#stop()
         subscriber.complete()
         this.#reportDisconnection()
-        gossip.suspect(this.peer)
+        gossip.suspect(peer)
       }
-      const channel = this.senders.connector.connect(this.peer, address, {
+      const isMultiplexed = connector.canMultiplex(peer, this.queue.bytes)
+      const destination = { peer, address, isMultiplexed }
+      const channel = connector.connect(destination, {
         opened: () => {
           const { host, port } = gossip.address
-          const hello = encode({
-            kind: 'hello',
-            from: directory.endpointId,
-            to: endpointId,
-            queueId: this.queueId,
-            host,
-            port,
-          })
+          const hello = encode({ kind: 'hello', from: directory.endpointId, to: endpointId, queueId, host, port })
           channel.write(frameOf([hello]))
           this.#connection = connection
         },
@@ -218,6 +221,7 @@ export class PeerSender {
       })
       const connection: OutgoingConnection = {
         channel,
+        isMultiplexed,
         close: closed,
         state: 'handshake',
         silentMs: 0,
@@ -257,7 +261,10 @@ export class PeerSender {
 
   #countIdleTick(): void {
     this.#idleMs += tickMs
-    if (this.#idleMs >= idleTimeoutMs) this.#stop()
+    if (this.#idleMs < idleTimeoutMs) return
+    // Unlike `destroy`, this lets later channels use the same connection.
+    if (this.#connection?.isMultiplexed === true) this.#connection.channel.end()
+    this.#stop()
   }
 
   #countSilentTick(): void {

@@ -51,7 +51,7 @@ const maxIncompleteBytes = 256 * 1024 * 1024
 /** An unused offer is replaced after this time, because its connection may have died unnoticed. */
 const offerMs = 10_000
 const offerRetryMs = 1000
-/** Each namespace of messages needs a connection of its own, and would otherwise wait for the one before it. */
+/** Several services may each need a connection, and would otherwise wait for one another. */
 const offersPerPeer = 4
 
 /**
