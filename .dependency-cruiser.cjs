@@ -28,7 +28,7 @@ const nodeInternals = [
   'api/options/(config|options|parse)',
   'core/lib',
   'core/state/(events|generation|tuning|messages/message|own/write-throttle|peers/forgotten-peers)',
-  'network/(channels/channel|security/keyring|wire/bytes|wire/combinators)',
+  'network/(channels/channel|channels/multiplexer|security/keyring|wire/bytes|wire/combinators)',
   'network/transport/tcp/(connection|inbound-limits|tcp-port)',
 ]
 
@@ -41,7 +41,7 @@ const featureInternals = {
   'jobs/record': ['cli'],
   'messages/(calls/request-error|delivery/envelope)': ['entities'],
   'messages/delivery/registration': ['entities', 'integrations/socket.io'],
-  'messages/create-messages': ['integrations/graphql', 'integrations/socket.io'],
+  'messages/create-messages': ['entities', 'integrations/graphql', 'integrations/socket.io', 'shared-map'],
   'messages/introduction': ['integrations/nestjs', 'integrations/socket.io', 'presence'],
   'shared-map/replica': ['jobs'],
   'shared-map/entries': ['jobs', 'cli'],

@@ -80,13 +80,28 @@ interface KeySpace<V extends object> extends Pick<Gossip<V>, CommonMember>, Pick
 }
 type CommonMember = 'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 
+interface MemberValue {
+  readonly name: PeerName
+  readonly json: Json
+  readonly value: unknown
+}
+
+/** A decoded value may have any type, so only its JSON can be compared. */
+const areSameValues = (a: readonly MemberValue[], b: readonly MemberValue[]): boolean =>
+  a.length === b.length && a.every(({ name, json }, i) => name === b[i]?.name && jsonEqual(json, b[i].json))
+
 /** Reads and writes the keys that begin with a prefix. Those of the application have none. */
 export const keySpace = <V extends object>(prefix: string, parts: NodeParts): KeySpace<V> => {
   const { driver, streams, values, own } = parts
   const { clock } = driver.environment
   const includes = (fullKey: string): boolean => (prefix === '' ? !isReserved(fullKey) : fullKey.startsWith(prefix))
   const fullKeyOf = (key: string): string => (prefix === '' ? unreserved(key) : prefix + key)
-  const checked = (key: string): string => values.checked(fullKeyOf(key))
+  // A caller often reads one key of each member. V8 would hash the full key again after each concatenation.
+  let last: { readonly key: string; readonly fullKey: string } | undefined
+  const checked = (key: string): string => {
+    if (last === undefined || last.key !== key) last = { key, fullKey: values.checked(fullKeyOf(key)) }
+    return last.fullKey
+  }
   const jsonIn = (state: PeerState | undefined, fullKey: string): Json | undefined =>
     state?.entries.live(fullKey, clock().monotonicMs)?.value
   const ownValue = (fullKey: string): unknown => values.read('this node', fullKey, own.get(fullKey)).value
@@ -101,15 +116,15 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
     }
   }
 
-  const liveValues = (fullKey: string, counts: (member: PeerState) => boolean) =>
-    (driver.node === undefined ? [] : [driver.node.own, ...driver.node.peers.live])
-      .filter(counts)
-      .flatMap((member) => {
-        const json = jsonIn(member, fullKey)
-        const { value } = values.read(member.name, fullKey, json)
-        return json === undefined || value === undefined ? [] : [{ name: member.name, json, value }]
-      })
-      .sort(byName)
+  const liveValues = (fullKey: string, counts: (member: PeerState) => boolean): MemberValue[] => {
+    const list: MemberValue[] = []
+    for (const member of driver.node === undefined ? [] : [driver.node.own, ...driver.node.peers.live]) {
+      const json = counts(member) ? jsonIn(member, fullKey) : undefined
+      const { value } = values.read(member.name, fullKey, json)
+      if (json !== undefined && value !== undefined) list.push({ name: member.name, json, value })
+    }
+    return list.sort(byName)
+  }
 
   const updates$ = streams.updates$.pipe(filter(({ key }) => includes(key)))
   const space: KeySpace<Record<string, unknown>> = {
@@ -134,8 +149,7 @@ export const keySpace = <V extends object>(prefix: string, parts: NodeParts): Ke
       return streams
         .state$([fullKey, changes.peers, changes.self], () => liveValues(fullKey, counts))
         .pipe(
-          // A decoded value may have any type, so only its JSON can be compared.
-          distinctUntilChanged(jsonEqual, (list) => list.flatMap(({ name, json }) => [name, json])),
+          distinctUntilChanged(areSameValues),
           map((list) => new Map(list.map(({ name, value }) => [name, value]))),
         )
     },

@@ -126,7 +126,7 @@ export const memberProtocol = (
 
 /** Answers each message, pulls what is missing, and pushes this node's own writes. */
 const replication = (streams: ProtocolStreams, state: NodeState, scheduler: SchedulerLike) => {
-  const { inputs, steps$, merged$, control$, ask } = streams
+  const { inputs, steps$, merged$, control$, outcomes$, ask } = streams
   const leaves$ = inputs('command').pipe(
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
@@ -141,7 +141,7 @@ const replication = (streams: ProtocolStreams, state: NodeState, scheduler: Sche
     pushes$,
     rumorsOfNews(merged$, state),
     goodbyes(leaves$, control$, state),
-    requestedExchanges(inputs('exchange'), control$, ask, state, scheduler),
+    requestedExchanges(inputs('exchange'), { merged$: control$, outcomes$ }, ask, state, scheduler),
   )
   const requests$ = merge(indirectReportChecks(control$, state), missedGoodbyeChecks(control$, state, scheduler))
   return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }

@@ -14,6 +14,8 @@ export interface MessagesSettings {
   readonly maxUnackedBytes: number
   /** Whether light traffic shares its connections with other namespaces. */
   readonly isMultiplexed: boolean
+  /** Whether gossip shows the topics that this node answers. Only `requestAny` and `streamAny` need that. */
+  readonly publishesTopics: boolean
   readonly asksSilentPeers: boolean
 }
 

@@ -8,6 +8,7 @@ import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
 import { anyNode } from './calls/call.js'
 import type { Requests } from './calls/requests.js'
+import type { MessagesSettings } from './context.js'
 import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { allPeers } from './delivery/send-queues.js'
 import { MessageNode } from './node.js'
@@ -55,20 +56,27 @@ export function createMessages<T extends object = never>(
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
-  return openMessages(gossip, options, { asksSilentPeers: false })
+  return openMessages(gossip, options, { publishesTopics: true, asksSilentPeers: false })
 }
 
 /**
- * Messages for an adapter that must not miss the first broadcast of any peer. `ready` also waits for an exchange of gossip with each
- * peer that seems to have sent no broadcast, which costs a connection to that peer.
+ * Messages for a feature that names the peer of each request. `requestAny` finds no node, because gossip does not carry their topics,
+ * which would be most of a node's state.
+ */
+export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
+  openMessages(gossip, options, { publishesTopics: false, asksSilentPeers: false })) as typeof createMessages
+
+/**
+ * Like `createFeatureMessages`, for an adapter that must not miss the first broadcast of any peer. `ready` also waits for an exchange of
+ * gossip with each peer that seems to have sent no broadcast, which costs a connection to that peer.
  */
 export const createAdapterMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
-  openMessages(gossip, options, { asksSilentPeers: true })) as typeof createMessages
+  openMessages(gossip, options, { publishesTopics: false, asksSilentPeers: true })) as typeof createMessages
 
 const openMessages = (
   gossip: Gossip,
   options: MessagesOptions,
-  { asksSilentPeers }: { asksSilentPeers: boolean },
+  variant: Pick<MessagesSettings, 'publishesTopics' | 'asksSilentPeers'>,
 ): Messages => {
   checkNode('createMessages', gossip)
   checkOptions('createMessages', options, {
@@ -85,7 +93,7 @@ const openMessages = (
   const instance = internalsOf(gossip)
   const topics = new Topics(schema)
   const isMultiplexed = namespace !== undefined
-  const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, asksSilentPeers }
+  const settings = { service, topics, maxPayloadBytes, maxUnackedBytes, isMultiplexed, ...variant }
   return messagesOf(new MessageNode(instance, settings))
 }
 

@@ -20,7 +20,6 @@ import {
   tap,
   toArray,
 } from 'rxjs'
-import { written$ } from '../api/own-values.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
 import { pauseCheckIntervalMs, PauseDetector } from '../lib/pause-detector.js'
@@ -57,12 +56,12 @@ export class CatchUp {
       distinctUntilChanged(),
       takeUntil(closed$),
     )
-    const answering$ = written$(namespace, () => rpc.answerComparisons(() => this.isCurrent()))
     const running$ = defer(() => {
+      rpc.answerComparisons(() => this.isCurrent())
       this.#pauseDetector.check() // the time of the load is not a pause
       return merge(this.#catchUps$(), this.#antiEntropy$())
     })
-    const steps$ = concat(loaded$, namespace.membersKnown$, answering$, running$)
+    const steps$ = concat(loaded$, namespace.membersKnown$, running$)
     merge(this.#registerWhileAlone$(), steps$).pipe(takeUntil(closed$)).subscribe()
   }
 

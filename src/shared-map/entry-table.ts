@@ -74,6 +74,10 @@ export class EntryTable {
     return this.#buckets[bucketOf(key)]?.get(key)
   }
 
+  isEmpty(bucket: number): boolean {
+    return (this.#buckets[bucket]?.size ?? 0) === 0
+  }
+
   entriesIn(bucket: number): MapEntry[] {
     return [...(this.#buckets[bucket]?.values() ?? [])]
   }
@@ -88,6 +92,7 @@ export class EntryTable {
 
   /** The buckets whose hashes differ from the `hashes` of another table. */
   bucketsDifferingFrom(hashes: Buffer): number[] {
+    if (hashes.equals(this.hashes)) return []
     return buckets.filter((bucket) => hashes.readInt32LE(4 * bucket) !== this.hash(bucket))
   }
 
@@ -135,6 +140,7 @@ export class EntryTable {
   #moveHorizon(bucket: number, horizonMs: number): void {
     const beforeMs = this.#horizonOf(bucket)
     this.#horizonsMs[bucket] = horizonMs
+    if (this.isEmpty(bucket)) return
     const tombstones = this.entriesIn(bucket).filter((entry) => expiredBefore(entry, Math.max(beforeMs, horizonMs)))
     for (const entry of tombstones) this.#addHash(bucket, hashOf(entry, horizonMs) - hashOf(entry, beforeMs))
     // If the clock of its writer is hours behind, a value can be behind the horizon while it is still visible here.

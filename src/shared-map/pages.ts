@@ -51,7 +51,7 @@ type PageRequest = MapRequests['pull']['request']
 /** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
 function* entriesFor(table: EntryTable, { wanted, from }: PageRequest): Generator<MapEntry, undefined> {
   for (const [index, [bucket, hash]] of wanted.entries()) {
-    if (hash === table.hash(bucket)) continue
+    if (table.isEmpty(bucket) || hash === table.hash(bucket)) continue
     const entries = table.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
     yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
   }

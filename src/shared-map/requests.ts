@@ -10,6 +10,12 @@ const hashes = t.refinement(
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * buckets.length,
 )
 
+/** A long list that decoding would not change. The type guard is enough, and does not build an error path for each item. */
+const listOf = <T>(item: t.Type<T>) => {
+  const list = t.array(item)
+  return t.refinement(t.unknown, list.is, list.name)
+}
+
 /** A response names the replica that gives it, its store, and the time on its wall clock. */
 const responder = t.intersection([t.type({ id: t.number, wallMs: t.number }), t.partial({ storeId: t.string })])
 const response = <P extends t.Props>(props: P) => t.intersection([responder, t.partial(props)])
@@ -30,7 +36,7 @@ const schemaWith = (entriesCodec: EntriesCodec) => ({
       /** Only for a request with an `id`: set while the responder catches up, so it may not know all replicas. */
       isCatchingUp: t.boolean,
       /** Only for a request with an `id`: the replicas that the caller may not know from gossip yet. */
-      replicas: t.array(t.type({ name: t.string, id: t.number })),
+      replicas: listOf(t.type({ name: t.string, id: t.number })),
       /** Only for a request with an `id`, and only from a replica with a full copy. */
       purgedUntilMs: t.number,
     }),
@@ -38,7 +44,7 @@ const schemaWith = (entriesCodec: EntriesCodec) => ({
   pull: {
     request: t.type({
       /** Pairs of a bucket and the caller's hash of it. With `null` for the hash, it wants the bucket in any case. */
-      wanted: t.array(t.tuple([t.number, t.union([t.number, t.null])])),
+      wanted: listOf(t.tuple([t.number, t.union([t.number, t.null])])),
       /** The first key that it wants of the first bucket. */
       from: t.string,
     }),

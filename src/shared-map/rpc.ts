@@ -21,7 +21,8 @@ import {
 import type { PeerName } from '../index.js'
 import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
-import { createMessages, type RequestOptions, type TypedMessages } from '../messages/index.js'
+import { createFeatureMessages } from '../messages/create-messages.js'
+import type { RequestOptions, TypedMessages } from '../messages/index.js'
 import { handoverSaveMs } from './durable-storage.js'
 import { type MapEntry, takeSlice, valueAt } from './entries.js'
 import type { RemoteReplica, MapReplicaSet, JoinerSource } from './replica-set.js'
@@ -78,7 +79,7 @@ export class MapRpc {
   ) {
     const { gossip, name, namespace, id: ownId, table } = context
     const schema = requestSchemaOf(() => namespace.clock().wallMs)
-    this.#messages = createMessages(gossip, { namespace: `map:${name}`, schema })
+    this.#messages = createFeatureMessages(gossip, { namespace: `map:${name}`, schema })
     this.#nextTurn$ = nextTurn$(1, namespace.scheduler)
     this.#messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#response(pageFor(table, request)))))
     this.#messages.answer('confirm', ({ entries, storeId }, { peer }) => {

@@ -1,6 +1,13 @@
+import fc from 'fast-check'
 import * as t from 'io-ts'
 import { BehaviorSubject, EMPTY, isObservable, NEVER, type Observable, Subject, VirtualTimeScheduler } from 'rxjs'
-import { candidatesAmong, type LiveProcess, replicaSetAmong } from '../../src/entities/cluster/candidates.js'
+import {
+  assignShards,
+  candidatesAmong,
+  type LiveProcess,
+  noAssignment,
+  replicaSetAmong,
+} from '../../src/entities/cluster/candidates.js'
 import { Placement } from '../../src/entities/cluster/placement.js'
 import { nameOf, ShardNumber } from '../../src/entities/cluster/replica-set.js'
 import { RpcBatcher } from '../../src/entities/cluster/rpc-batcher.js'
@@ -34,6 +41,17 @@ describe('the choice of voters', () => {
   ])('turns the ranking %s into the replica set %s', (ranked, replicaSet) => {
     expect(replicaSetAmong(parse(ranked)).join(' ')).toBe(replicaSet)
   })
+
+  test('does not depend on the previous assignment', () => {
+    const candidates = fc
+      .subarray(parse('a1 a2 a3 a4 b1 b2 b3 c1 d1'))
+      .chain((all) => fc.subarray(all).map((ready) => all.map((one) => ({ ...one, isReady: ready.includes(one) }))))
+    const property = fc.property(candidates, candidates, (before, now) => {
+      const { replicaSets } = assignShards('type', now, assignShards('type', before, noAssignment))
+      expect(replicaSets.join()).toBe(assignShards('type', now, noAssignment).replicaSets.join())
+    })
+    fc.assert(property, { numRuns: 40 })
+  })
 })
 
 describe('a placement', () => {
@@ -50,6 +68,7 @@ describe('a placement', () => {
       value: (name: string, key: string) => (key === 'process/type' ? values.get(name) : undefined),
       set: (_: string, value: object) => values.set('a', value),
       values$: () => changed$,
+      updates$: NEVER,
       exchange$: () => EMPTY,
       isCurrent$: () => current$,
     }

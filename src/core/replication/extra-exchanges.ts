@@ -16,7 +16,7 @@ import {
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
 import { type Emit, handle } from '../lib/operators.js'
-import type { Exchange, Request } from '../rounds/exchange.js'
+import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { digestOf, digestOfRows, type DigestState, takeLargestDigest, requestRow } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import { digestRowOf, type PeerState } from '../state/maps/peer-state.js'
@@ -91,7 +91,7 @@ const noReply: ExchangeResult = { hasPeerState: false, deliveredVersion: -1 }
  */
 export const requestedExchanges = (
   requested$: Observable<{ readonly peer: PeerName; readonly id: number }>,
-  merged$: Observable<Merged>,
+  { merged$, outcomes$ }: { merged$: Observable<Merged>; outcomes$: Observable<Outcome> },
   ask: Exchange,
   state: DigestState,
   scheduler: SchedulerLike,
@@ -116,8 +116,19 @@ export const requestedExchanges = (
     return merge(replied$, failed$).pipe(take(1))
   }
 
-  const plan$ = (name: PeerName, delayMs: number): Observable<ExchangeResult> => {
-    const result$ = timer(delayMs, scheduler).pipe(
+  /** A catch-up that is in flight exchanges the values of both sides. A second digest beside it would make both send them twice. */
+  const afterCatchUp$ = (peer: Replica | undefined): Observable<unknown> => {
+    if (peer?.catchUp?.version !== Infinity) return of(true)
+    const ended$ = outcomes$.pipe(filter(({ request }) => request.to === peer.address))
+    return merge(ended$, timer(settings.probeTimeoutMs, scheduler)).pipe(take(1))
+  }
+
+  const plan$ = (name: PeerName, attempt: number): Observable<ExchangeResult> => {
+    const due$ =
+      attempt === 1
+        ? timer(0, scheduler).pipe(mergeMap(() => afterCatchUp$(peers.get(name))))
+        : timer(settings.rumorDelayMs, scheduler)
+    const result$ = due$.pipe(
       tap(() => planned.delete(name)),
       mergeMap(() => exchange$(peers.get(name))),
       share(),
@@ -129,7 +140,7 @@ export const requestedExchanges = (
   /** Emits once, when the attempts are over. */
   const attempts$ = (name: PeerName, ownVersion: number, attempt = 1): Observable<unknown> => {
     if (peers.get(name)?.status !== 'alive' || attempt > maxAttempts) return of(true)
-    const result$ = planned.get(name) ?? plan$(name, attempt === 1 ? 0 : settings.rumorDelayMs)
+    const result$ = planned.get(name) ?? plan$(name, attempt)
     return result$.pipe(
       mergeMap(({ hasPeerState, deliveredVersion }) =>
         hasPeerState && deliveredVersion >= ownVersion ? of(true) : attempts$(name, ownVersion, attempt + 1),

@@ -1,5 +1,6 @@
 /** Which processes host shards, and how a replica set spreads over zones. */
-import { type Process, type ReplicaSet, replicaSetSize } from './replica-set.js'
+import { scoresOf } from '../../lib/hash.js'
+import { nameOf, type Process, type ReplicaSet, replicaSetSize, shardCount } from './replica-set.js'
 
 /** A live process that has registered for the entity type. */
 export interface LiveProcess {
@@ -30,7 +31,7 @@ const newZoneBonus = 2 ** 33
  * Chooses the voters one by one, which is cheaper than sorting all candidates for each shard. A zone without a voter comes first, so
  * the voters are in different zones where there are enough. A ready process comes next, because a starting one runs no event handlers.
  *
- * @param scores The score of each candidate, below 2 ** 32. Of equal candidates, the earlier one wins.
+ * @param scores The score of each candidate, below 2 ** 32. The lower name wins a tie.
  */
 export const replicaSetAmong = (candidates: readonly LiveProcess[], scores: readonly number[] = []): ReplicaSet => {
   const voters: Process[] = []
@@ -41,7 +42,9 @@ export const replicaSetAmong = (candidates: readonly LiveProcess[], scores: read
     for (let i = 0; i < candidates.length; i++) {
       const { process, zone, isReady } = candidates[i] as LiveProcess
       const rank = (zones.includes(zone) ? 0 : newZoneBonus) + (isReady ? readyBonus : 0) + (scores[i] ?? 0)
-      if (rank <= bestRank || voters.includes(process)) continue
+      const isBetter =
+        best === undefined || rank > bestRank || (rank === bestRank && nameOf(process) < nameOf(best.process))
+      if (!isBetter || voters.includes(process)) continue
       best = candidates[i]
       bestRank = rank
     }
@@ -50,4 +53,38 @@ export const replicaSetAmong = (candidates: readonly LiveProcess[], scores: read
     zones.push(best.zone)
   }
   return voters
+}
+
+/** The replica set of each shard, and the candidates from which they were chosen. */
+export interface ShardAssignment {
+  readonly candidates: readonly LiveProcess[]
+  readonly replicaSets: readonly ReplicaSet[]
+}
+
+export const noAssignment: ShardAssignment = { candidates: [], replicaSets: [] }
+
+/**
+ * Assigns the shards of a type by rendezvous hashing. The result does not depend on `previous`, which only saves work: while all voters
+ * of a shard are unchanged, only a new or changed candidate can displace one.
+ */
+export const assignShards = (
+  type: string,
+  candidates: readonly LiveProcess[],
+  previous: ShardAssignment,
+): ShardAssignment => {
+  const before = new Map(previous.candidates.map((candidate) => [candidate.process, candidate]))
+  const unchanged = new Map<Process, LiveProcess>()
+  const changed: LiveProcess[] = []
+  for (const candidate of candidates) {
+    const old = before.get(candidate.process)
+    if (old?.zone === candidate.zone && old.isReady === candidate.isReady) unchanged.set(candidate.process, candidate)
+    else changed.push(candidate)
+  }
+  const replicaSetOf = (shard: number): ReplicaSet => {
+    const voters = (previous.replicaSets[shard] ?? []).map((voter) => unchanged.get(voter))
+    const contenders = voters.every((voter) => voter !== undefined) ? voters.concat(changed) : candidates
+    const names = contenders.map(({ process }) => nameOf(process))
+    return replicaSetAmong(contenders, scoresOf(`${type}/${shard}`, names))
+  }
+  return { candidates, replicaSets: Array.from({ length: shardCount }, (_, shard) => replicaSetOf(shard)) }
 }

@@ -1,4 +1,4 @@
-import type { Observable } from 'rxjs'
+import { filter, type Observable, startWith } from 'rxjs'
 import type { Report } from '../../api/diagnostic.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import type { Format } from '../../lib/format.js'
@@ -22,9 +22,13 @@ export class IncompatiblePeers {
     this.#endpoints = gossip.namespace(`messages:${messagesNamespace}`)
   }
 
-  /** Emits when `diagnose` may return another result for the same registration. */
+  /** Emits now, and when `diagnose` may return another result for the same registration. */
   get changed$(): Observable<unknown> {
-    return this.#endpoints.values$(endpointKey)
+    const isUnreadable = (json: unknown): boolean => readEndpointRegistration(json)?.isUnreadable === true
+    return this.#endpoints.updates$.pipe(
+      filter(({ key, value, previous }) => key === endpointKey && (isUnreadable(value) || isUnreadable(previous))),
+      startWith(undefined),
+    )
   }
 
   /** Returns the reason why a peer is incompatible, or `undefined` if it is compatible. */

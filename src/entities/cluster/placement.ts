@@ -19,7 +19,6 @@ import { toolRole } from '../../api/members.js'
 import { written$ } from '../../api/own-values.js'
 import { perform } from '../../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
-import { scoresOf } from '../../lib/hash.js'
 import { MemberHistory } from './member-history.js'
 import {
   type RegistrationStatus,
@@ -35,17 +34,23 @@ import {
   newProcess,
   ownerIn,
   type Process,
-  shardCount,
   shardOf,
   replicasIn,
   type ReplicaSet,
 } from './replica-set.js'
 import type { EntitySettings } from '../settings.js'
 import { IncompatiblePeers } from './incompatible-peers.js'
-import { candidatesAmong, type LiveProcess, replicaSetAmong } from './candidates.js'
+import { assignShards, candidatesAmong, type LiveProcess, noAssignment, replicaSetAmong } from './candidates.js'
 
 /** The deregistration has a TTL, because the process may keep running after it closes this type. */
 const deregistrationTtlMs = 60_000
+
+interface MemberRegistration {
+  readonly member: Peer
+  readonly published: RegistrationStatus
+}
+
+const isAlive = ({ member }: MemberRegistration): boolean => member.status === 'alive'
 
 /**
  * Assigns each shard a replica set by rendezvous hashing over this node's view of the cluster. Nodes may disagree for a
@@ -86,7 +91,7 @@ export class Placement {
   #olderMembers: ReadonlySet<PeerName> = new Set()
   readonly #history: MemberHistory
   readonly #incompatiblePeers: IncompatiblePeers
-  readonly #replicaSets = new BehaviorSubject<readonly ReplicaSet[]>([])
+  readonly #assignment = new BehaviorSubject(noAssignment)
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
   readonly #key: string
@@ -131,12 +136,12 @@ export class Placement {
   }
 
   replicaSetOf(shard: number): ReplicaSet {
-    return this.#replicaSets.value[shard] ?? []
+    return this.#assignment.value.replicaSets[shard] ?? []
   }
 
   /** The present replica set, and then its changes. */
   replicaSetOf$(shard: number): Observable<ReplicaSet> {
-    return this.#replicaSets.pipe(
+    return this.#assignment.pipe(
       map(() => this.replicaSetOf(shard)),
       distinctUntilChanged(isSameReplicaSet),
     )
@@ -167,7 +172,7 @@ export class Placement {
     this.self = newProcess(this.gossip.name)
     // A process that starts among incompatible peers closes the type. Until then, its registration would block those
     // peers.
-    const published$ = this.#findIncompatiblePeers().length > 0 ? of(undefined) : this.#publish$()
+    const published$ = this.#incompatibleAmong(this.#readMembers()).length > 0 ? of(undefined) : this.#publish$()
     return published$.pipe(switchMap(() => this.#followMembers$()))
   }
 
@@ -225,24 +230,21 @@ export class Placement {
   }
 
   #update(unheard: readonly PeerName[]): void {
-    const hasRegistration = (member: Peer): boolean => mayHoldShards(this.#registrationOf(member))
-    const members = [...this.gossip.members.values()].filter(
-      (member) => hasRegistration(member) || this.#hasRole(member),
-    )
-    const alive = members.filter(({ status }) => status === 'alive')
-    const failed = members.filter(({ status }) => status === 'failed')
-    this.incompatiblePeers = this.#findIncompatiblePeers()
-    const live = alive.flatMap((member) => this.#asLive(member) ?? [])
+    const all = this.#readMembers()
+    const hasRegistration = ({ published }: MemberRegistration): boolean => mayHoldShards(published)
+    const hosts = all.filter((one) => hasRegistration(one) || this.#hasRole(one.member))
+    const alive = hosts.filter(isAlive)
+    const failed = hosts.filter(({ member }) => member.status === 'failed')
+    this.incompatiblePeers = this.#incompatibleAmong(all)
+    const live = alive.map((one) => this.#asLive(one)).filter((process) => process !== undefined)
     this.live = live.map(({ process }) => process)
-    this.liveMembers = [...this.gossip.members.values()]
-      .filter(({ status }) => status === 'alive')
-      .map(({ name }) => name)
+    this.liveMembers = all.filter(isAlive).map(({ member }) => member.name)
     this.isSelfLive = this.live.includes(this.self)
     this.isSelfEnding = live.some(({ process, isEnding }) => process === this.self && isEnding)
     this.isMinority = failed.length >= alive.length
     // The larger side of a partition may have created this type since it was last heard.
     const missing = this.isMinority ? failed : failed.filter(hasRegistration)
-    this.missing = [...unheard, ...missing.map(({ name }) => name)]
+    this.missing = [...unheard, ...missing.map(({ member }) => member.name)]
     // This includes the update in which the last peer is heard, because that peer may have brought more members.
     if (!this.hasHeardPeers) this.#olderMembers = new Set(this.gossip.members.keys())
     this.hasHeardPeers = unheard.length === 0
@@ -251,7 +253,7 @@ export class Placement {
     // that prefer availability do not wait for that timeout.
     const forksAfterMs = this.settings.prefersAvailability ? 0 : this.settings.quorumTimeoutMs / 2
     const hasReturn = this.live.some((one) => this.#history.downForMs(one) > forksAfterMs)
-    for (const member of this.gossip.members.values()) this.#remember(member)
+    for (const one of all) this.#remember(one)
     this.#place(this.incompatiblePeers.length > 0 ? [] : candidatesAmong(live))
     if (hasReturn) this.#returned.next()
     this.#changed.next()
@@ -262,27 +264,29 @@ export class Placement {
     return role === undefined ? !roles.includes(toolRole) : roles.includes(role)
   }
 
-  #registrationOf({ name }: Peer): RegistrationStatus {
-    return decodeRegistration(this.namespace.value(name, this.#key))
+  #readMembers(): MemberRegistration[] {
+    return [...this.gossip.members.values()].map((member) => ({
+      member,
+      published: decodeRegistration(this.namespace.value(member.name, this.#key)),
+    }))
   }
 
-  #findIncompatiblePeers(): Report[] {
-    const alive = [...this.gossip.peers.values()].filter(({ status }) => status === 'alive')
-    return alive.flatMap(
-      (peer) => this.#incompatiblePeers.diagnose(peer.name, this.#registrationOf(peer), this.#storeId) ?? [],
-    )
+  #incompatibleAmong(all: readonly MemberRegistration[]): Report[] {
+    const { name: ownName } = this.gossip
+    return all
+      .filter((one) => isAlive(one) && one.member.name !== ownName)
+      .map(({ member, published }) => this.#incompatiblePeers.diagnose(member.name, published, this.#storeId))
+      .filter((report) => report !== undefined)
   }
 
-  #asLive(member: Peer): LiveProcess | undefined {
+  #asLive({ member, published }: MemberRegistration): LiveProcess | undefined {
     const { name, zone, isReady, isDraining } = member
-    const published = this.#registrationOf(member)
     if (published.kind !== 'registration' || this.incompatiblePeers.some(({ peer }) => peer === name)) return undefined
     const { process, isClosing } = published.registration
     return { process, zone, isReady, isEnding: isDraining || isClosing }
   }
 
-  #remember(member: Peer): void {
-    const published = this.#registrationOf(member)
+  #remember({ member, published }: MemberRegistration): void {
     if (published.kind === 'registration') this.#history.noteRegistration(member, published.registration.process)
     if (published.kind === 'deregistration') this.#history.noteDeregistration(member.name, published.deregistration)
   }
@@ -294,12 +298,8 @@ export class Placement {
     this.#ready = ready
     this.changedMs = this.namespace.clock().wallMs
     this.candidates = processes
-    this.pollers = replicasIn(
-      replicaSetAmong([...candidates].sort((a, b) => (nameOf(a.process) < nameOf(b.process) ? -1 : 1))),
-    )
+    this.pollers = replicasIn(replicaSetAmong(candidates))
     this.lacksZones = this.namespace.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
-    const names = processes.map(nameOf)
-    const replicaSetOf = (shard: number) => replicaSetAmong(candidates, scoresOf(`${this.type}/${shard}`, names))
-    this.#replicaSets.next(Array.from({ length: shardCount }, (_, shard) => replicaSetOf(shard)))
+    this.#assignment.next(assignShards(this.type, candidates, this.#assignment.value))
   }
 }

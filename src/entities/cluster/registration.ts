@@ -1,6 +1,7 @@
 /** The gossip value by which a process offers to host an entity type. docs/internals/protocol.md describes the format. */
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
 import { Process } from './replica-set.js'
 import { struct } from './rpcs.js'
 
@@ -42,7 +43,7 @@ export const encodeRegistration = (value: Registration | Deregistration) => ({
   ...value,
 })
 
-export const decodeRegistration = (json: unknown): RegistrationStatus => {
+export const decodeRegistration = memoizeByIdentity((json): RegistrationStatus => {
   if (json === undefined) return { kind: 'none' }
   const version = versionOf(json)
   const isKnown = version === entitiesFormat.version
@@ -50,4 +51,4 @@ export const decodeRegistration = (json: unknown): RegistrationStatus => {
   return isKnown && Registration.is(json)
     ? { kind: 'registration', registration: json }
     : { kind: 'unreadable', version }
-}
+})

@@ -2,14 +2,9 @@ import { map, type Observable, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type PeerName } from '../../index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
+import { createFeatureMessages } from '../../messages/create-messages.js'
 import { maxEnvelopeBytes } from '../../messages/delivery/envelope.js'
-import {
-  type Caller,
-  createMessages,
-  type Messages,
-  type RequestHandler,
-  type StreamHandler,
-} from '../../messages/index.js'
+import type { Caller, Messages, RequestHandler, StreamHandler } from '../../messages/index.js'
 import type { Topic } from './rpcs.js'
 
 /**
@@ -30,7 +25,7 @@ const sharedByNode = new WeakMap<Gossip, SharedMessages>()
 
 const sharedOf = (gossip: Gossip): SharedMessages => {
   const shared = sharedByNode.get(gossip) ?? {
-    messages: createMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes }),
+    messages: createFeatureMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes }),
     types: new Set(),
   }
   sharedByNode.set(gossip, shared)

@@ -92,12 +92,7 @@ export class ReplicatedBackend implements Backend {
       switchMap(() => written$(this.namespace, () => this.#publishCounts(this.#host.counts))),
     )
     // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
-    return merge(
-      counts$,
-      this.#context.losses.work$(),
-      this.#host.evacuate$(),
-      placeShards$(this.#host.shards, this.#context),
-    )
+    return merge(counts$, this.#context.losses.work$(), this.#host.evacuate$(), placeShards$(this.#host, this.#context))
   }
 
   retire(): void {

@@ -59,7 +59,7 @@ export class Answers {
     if (this.#handlers.has(topic))
       throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
     const registration = new Subscription(() => this.#handlers.delete(topic))
-    registration.add(this.context.directory.registerTopic(topic))
+    if (this.context.publishesTopics) registration.add(this.context.directory.registerTopic(topic))
     this.hasHadHandler = true
     this.#handlers.set(topic, { kind, handler })
     this.#registrations.add(registration)

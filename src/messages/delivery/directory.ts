@@ -62,6 +62,8 @@ export class Directory {
   readonly #changes = new Subject<PeerName>()
   readonly #viewChanges = new Subject<PeerViewChange>()
   readonly #subscriptions = new Subscription()
+  /** The key of a registration in the core. */
+  readonly #fullKey: string
   #publishedBroadcasts: number | null = 0
 
   readonly peers$ = this.#live.asObservable()
@@ -79,6 +81,7 @@ export class Directory {
       const what = service === 'messages' ? service : show(service.replace('messages:', ''))
       throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
     }
+    this.#fullKey = prefixOf(service) + endpointKey
     this.#writeRegistration(0, false)
   }
 
@@ -104,7 +107,7 @@ export class Directory {
     const replica = this.gossip.node?.peers.get(peer)
     if (replica === undefined) return undefined
     const { status, generation, address, entries } = replica
-    const registration = readEndpointRegistration(entries.live(prefixOf(this.service) + endpointKey, 0)?.value)
+    const registration = readEndpointRegistration(entries.live(this.#fullKey, 0)?.value)
     return { status, generation, address, registration }
   }
 
@@ -219,17 +222,19 @@ export class Directory {
   }
 
   #update(names: Iterable<PeerName>): void {
+    let hasChanged = false
     for (const peer of names) {
       const before = this.views.get(peer)
       const now = this.viewOf(peer)
       if (isSameView(before, now)) continue
+      hasChanged = true
       if (now === undefined) this.views.delete(peer)
       else this.views.set(peer, now)
       this.#updateEndpoint(peer, now)
       this.#changes.next(peer)
       this.#viewChanges.next({ peer, before, now })
     }
-    this.#updateLive()
+    if (hasChanged) this.#updateLive()
   }
 
   #updateLive(): void {

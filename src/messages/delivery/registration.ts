@@ -1,5 +1,6 @@
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
+import { memoizeByIdentity } from '../../lib/memoize.js'
 import { isCount, isEndpointId } from './envelope.js'
 
 /** Covers the registration, the keys of topics, the frames and the envelopes. */
@@ -34,7 +35,7 @@ const withEndpointId = t.type({ endpointId: endpointIdCodec })
 const closed = t.type({ isClosed: t.literal(true) })
 
 /** Returns `undefined` only if the peer has published nothing. */
-export const readEndpointRegistration = (json: unknown): EndpointRegistration | undefined => {
+export const readEndpointRegistration = memoizeByIdentity((json): EndpointRegistration | undefined => {
   if (json === undefined || registrationCodec.is(json)) return json
   return {
     format: versionOf(json),
@@ -43,7 +44,7 @@ export const readEndpointRegistration = (json: unknown): EndpointRegistration | 
     isClosed: closed.is(json),
     isUnreadable: true,
   }
-}
+})
 
 export const isSameRegistration = (a: EndpointRegistration | undefined, b: EndpointRegistration | undefined): boolean =>
   a?.endpointId === b?.endpointId && a?.broadcasts === b?.broadcasts && a?.isClosed === b?.isClosed

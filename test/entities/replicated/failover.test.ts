@@ -5,6 +5,7 @@ import { PreparePhase } from '../../../src/entities/replicated/failover/prepare-
 import type { Vote } from '../../../src/entities/replicated/rpcs.js'
 import { QuorumTimeout } from '../../../src/entities/replicated/shards/quorum-timeout.js'
 import { ShardReplica } from '../../../src/entities/replicated/shards/shard-replica.js'
+import type { Shard } from '../../../src/entities/replicated/shards/shard.js'
 import { a, b, c, d, e, ShardNetwork, valuesOf } from './shard-network.js'
 
 const configOf = (epoch: number, replicaSet: string[], ...formerReplicaSets: string[][]) => ({
@@ -20,6 +21,8 @@ const headOf = (process: string, branch: number, epoch: number, version = 0) => 
   version,
   isEmpty: false,
 })
+
+const hostOf = (shard: Shard) => ({ shards: [shard], changed$: shard.changed$ })
 
 describe('the prepare phase', () => {
   const phaseWith = (votes: Record<string, Vote>, input = {}): PreparePhase => {
@@ -225,7 +228,7 @@ describe('the placement', () => {
     ['a process returns', ({ view }) => view.returned$.next(), 'prepare b,prepare c,prepare d,prepare e'],
   ])('causes one failover when %s', (_, cause, prepares) => {
     const network = ShardNetwork.serving()
-    placeShards$([network.shard(a)], network.contextOf(a)).subscribe()
+    placeShards$(hostOf(network.shard(a)), network.contextOf(a)).subscribe()
     network.sent = []
     cause(network)
     network.cluster.advanceBy(5000)
@@ -240,7 +243,8 @@ describe('the placement', () => {
     network.view.live = [a, c]
     network.failOver([a, c])
     Object.assign(network, { sent: [], delays: 'catchUp' })
-    for (const process of [b, c, d]) placeShards$([network.shard(process)], network.contextOf(process)).subscribe()
+    for (const process of [b, c, d])
+      placeShards$(hostOf(network.shard(process)), network.contextOf(process)).subscribe()
     network.cluster.advanceBy(20_000)
     network.deliver()
     expect([network.sent, network.shard(b).isNeeded]).toEqual([['catchUp a'], false])

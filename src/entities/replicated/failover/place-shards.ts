@@ -21,6 +21,7 @@ import {
 } from 'rxjs'
 import { perform } from '../../../core/lib/operators.js'
 import type { ReplicatedContext } from '../context.js'
+import type { ShardHost } from '../shards/shard-host.js'
 import type { Shard } from '../shards/shard.js'
 import { isSameReplicaSet, ownerIn, type ReplicaSet } from '../../cluster/replica-set.js'
 import { Failover, retryBackoff } from './failover.js'
@@ -32,11 +33,14 @@ const tickMs = 2000
 const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
 
 /** Moves each shard to the replica set that the placement assigns to it. Never completes. */
-export const placeShards$ = (shards: readonly Shard[], context: ReplicatedContext): Observable<never> => {
+export const placeShards$ = (
+  { shards, changed$ }: Pick<ShardHost, 'shards' | 'changed$'>,
+  context: ReplicatedContext,
+): Observable<never> => {
   const { placement, scheduler } = context
   // All shards share one timer, so that their catch-up requests share batches. The timer restarts whenever a shard
   // moves, because the owners are then still busy with failovers.
-  const ticks$ = merge(...shards.map(({ changed$ }) => changed$)).pipe(
+  const ticks$ = changed$.pipe(
     startWith(undefined),
     switchMap(() => interval(tickMs, scheduler)),
     share(),

@@ -1,4 +1,4 @@
-import { EMPTY, first, map, merge, type Observable, startWith, Subject, switchMap, take, takeUntil } from 'rxjs'
+import { EMPTY, first, map, merge, type Observable, share, startWith, Subject, switchMap, take, takeUntil } from 'rxjs'
 import type { ReplicatedContext } from '../context.js'
 import type { Deregistration } from '../../cluster/registration.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../../cluster/replica-set.js'
@@ -38,7 +38,7 @@ export class ShardHost {
     const { messages, rpcs } = context
     this.shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
     this.#evacuations = this.shards.map((shard) => new Evacuation(shard, context))
-    this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$))
+    this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$)).pipe(share())
     rpcs.answer(runRpc, (batch, respond) => this.#run(batch, respond))
     rpcs.answer(appendRpc, (request, respond) => respond(this.#at(request.shard).append(request)))
     rpcs.answer(prepareRpc, (request, respond) => respond(this.#at(request.shard).prepare(request)))
