@@ -34,6 +34,7 @@ import {
   newProcess,
   ownerIn,
   type Process,
+  shardCount,
   shardOf,
   replicasIn,
   type ReplicaSet,
@@ -91,7 +92,9 @@ export class Placement {
   #olderMembers: ReadonlySet<PeerName> = new Set()
   readonly #history: MemberHistory
   readonly #incompatiblePeers: IncompatiblePeers
-  readonly #assignment = new BehaviorSubject(noAssignment)
+  #assignment = noAssignment
+  /** One subject for each shard, because a change of a member moves few of them. */
+  readonly #replicaSets = Array.from({ length: shardCount }, () => new BehaviorSubject<ReplicaSet>([]))
   readonly #changed = new Subject<void>()
   readonly #returned = new Subject<void>()
   readonly #key: string
@@ -136,12 +139,13 @@ export class Placement {
   }
 
   replicaSetOf(shard: number): ReplicaSet {
-    return this.#assignment.value.replicaSets[shard] ?? []
+    return this.#assignment.replicaSets[shard] ?? []
   }
 
   /** The present replica set, and then its changes. */
   replicaSetOf$(shard: number): Observable<ReplicaSet> {
-    return this.#assignment.pipe(
+    // This reads the assignment, because a subscriber may arrive while the subjects of earlier shards emit.
+    return (this.#replicaSets[shard] as Observable<ReplicaSet>).pipe(
       map(() => this.replicaSetOf(shard)),
       distinctUntilChanged(isSameReplicaSet),
     )
@@ -300,6 +304,10 @@ export class Placement {
     this.candidates = processes
     this.pollers = replicasIn(replicaSetAmong(candidates))
     this.lacksZones = this.namespace.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
-    this.#assignment.next(assignShards(this.type, candidates, this.#assignment.value))
+    this.#assignment = assignShards(this.type, candidates, this.#assignment)
+    this.#replicaSets.forEach((subject, shard) => {
+      const replicaSet = this.replicaSetOf(shard)
+      if (!isSameReplicaSet(replicaSet, subject.value)) subject.next(replicaSet)
+    })
   }
 }
