@@ -324,6 +324,22 @@ describe('a merge', () => {
     expect(onNoQuorum).toHaveBeenCalledTimes(1)
   })
 
+  test.each([
+    { isReplaced: false, reports: 0 },
+    { isReplaced: true, reports: 1 },
+  ])('reports a lossy owner with a failed backup only if it was replaced: %j', ({ isReplaced, reports }) => {
+    const onNoQuorum = jest.fn()
+    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, onNoQuorum })
+    network.delays = 'append'
+    network.add(a, 'a')
+    network.view.live = [b, c, d]
+    if (isReplaced) network.failOver([b, c, d])
+    network.cluster.advanceBy(2000)
+    Object.assign(network.view, { live: [a, c, d], missing: ['b'] })
+    expect(network.failOver([a, c, d], 1000)).toBe(true)
+    expect(onNoQuorum).toHaveBeenCalledTimes(reports)
+  })
+
   test('lets lossy entities keep the changes that a replaced owner has answered just before its return', () => {
     const onNoQuorum = jest.fn()
     const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`

@@ -26,7 +26,7 @@ import { firstDueMs } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
-import type { Process } from '../../cluster/replica-set.js'
+import { nameOf, type Process } from '../../cluster/replica-set.js'
 import type { ShardReplica } from './shard-replica.js'
 import { sweepOf } from './sweep.js'
 import { ShardTurn } from './turn.js'
@@ -154,11 +154,12 @@ export class Owner {
 
   /** A newer replica of the same branch would replace the commands that this owner has answered alone. Another branch is merged. */
   #branchIfCutOff(): void {
-    const { clock, random, onNoQuorum } = this.context
+    const { clock, random, placement, onNoQuorum } = this.context
     const [oldestTurn] = this.#openTurns
     if (oldestTurn === undefined || clock().wallMs - oldestTurn.nowMs < silentBackupMs) return
     this.replica.branch = newBranch(random)
-    onNoQuorum?.()
+    // A failed backup has usually crashed. If it has replaced this owner instead, the next failover finds that out.
+    if (this.backup !== undefined && !placement.isGone(nameOf(this.backup))) onNoQuorum?.()
   }
 
   #runLater(batch: RequestOf<typeof runRpc>, respond: Respond<typeof runRpc>): void {

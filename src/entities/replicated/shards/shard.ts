@@ -260,8 +260,9 @@ export class Shard {
 
   resign(): void {
     if (this.owner === undefined) return
-    if (this.context.prefersAvailability && this.owner.hasOpenTurns) this.#unacknowledgedHead = this.head
+    const { hasOpenTurns } = this.owner
     this.owner.stop()
+    if (this.context.prefersAvailability && hasOpenTurns) this.#unacknowledgedHead = this.head
     this.owner = undefined
     this.#changed.next()
   }
