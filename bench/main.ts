@@ -69,6 +69,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/reference/benchmarks.md',
     load: () => import('./entity-store/main.js'),
   },
+  restart: {
+    description: 'restarts under node --watch, tsx watch and nest start --watch (Linux, needs postgresql)',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./restart/main.js'),
+  },
   'rate-limit': {
     description: 'Express with a rate limit, beside rate-limit-redis (Linux, needs redis-server)',
     page: 'docs/guides/rate-limit.md',

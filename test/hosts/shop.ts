@@ -1,5 +1,4 @@
 // The application of docs/guides/vms-and-paas.md, with entities, a job and a map. Its only settings are those in its environment.
-import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createGossip, shutDownOnSignal } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'
@@ -57,9 +56,8 @@ const server = createServer((request, response) => {
   )
 })
 
-gossip.delayReady('HTTP server', once(server, 'listening'))
 shutDownOnSignal(gossip, { server })
 
 await gossip.start()
-await gossip.joined()
+await gossip.ready()
 server.listen(process.env.PORT ?? 3000)

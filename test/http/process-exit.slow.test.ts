@@ -48,11 +48,20 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
 const namespaceFlags = ['--map-root-user', '--pid', '--kill-child']
 const testWithNamespace = succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip
 
-testWithNamespace('process 1 cleans up and exits (needs PID namespaces)', async () => {
-  const parent = startProcess('unshare', [...namespaceFlags, process.execPath, ...workerArgs])
-  await parent.prints('process 1 has joined')
-  const { pid } = parent.child
-  process.kill(Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')), 'SIGTERM')
-  expect(await parent.exited).toEqual({ exitCode: 0 })
-  expect(parent.output).toContain(cleanedUp)
-})
+testWithNamespace.each(['worker', 'nest-worker'])(
+  'as process 1, the %s cleans up and exits at a SIGTERM before ready() (needs PID namespaces)',
+  async (program) => {
+    const parent = startProcess('unshare', [
+      ...namespaceFlags,
+      process.execPath,
+      ...sourceFlags,
+      `test/http/${program}.ts`,
+      'endless start',
+    ])
+    await parent.prints('process 1 has joined')
+    const { pid } = parent.child
+    process.kill(Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8')), 'SIGTERM')
+    expect(await parent.exited).toEqual({ exitCode: 0 })
+    expect(parent.output).toContain('cleaned up')
+  },
+)

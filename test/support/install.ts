@@ -4,7 +4,7 @@ import { execaSync } from 'execa'
 
 /** Installs the packages of a folder of test/projects into a temporary folder, from its lock file. */
 export const install = (project: string, folder: string): void => {
-  cpSync(join(__dirname, '../projects', project), folder, { recursive: true })
+  cpSync(join('test/projects', project), folder, { recursive: true })
   const flags = ['--no-audit', '--no-fund', '--ignore-scripts', '--prefer-offline', '--engine-strict=false']
   execaSync('npm', ['ci', ...flags], { cwd: folder })
 }

@@ -1,0 +1,7 @@
+import { NestFactory } from '@nestjs/core'
+import { reportStart } from './report-start.js'
+
+const app = await NestFactory.create({ module: class AppModule {} }, { logger: ['warn', 'error'] })
+app.enableShutdownHooks([], { useProcessExit: true })
+await app.listen(0, '127.0.0.1')
+reportStart()

@@ -1,0 +1,20 @@
+// The settings of the guides: PostgreSQL for the data and the seeds, or else memory and a range of ports.
+import { replicatedMemory } from 'grapevine-rx/entities'
+import { postgresStore, storeSeeds } from 'grapevine-rx/storage'
+
+const { DATABASE_URL, GOSSIP_PORTS } = process.env
+
+export const pool = DATABASE_URL ? new (await import('pg')).Pool({ connectionString: DATABASE_URL }) : undefined
+export const store = pool && postgresStore(pool)
+
+export const nodeOptions = {
+  cluster: 'restart',
+  port: GOSSIP_PORTS,
+  seeds: store ? storeSeeds(store) : `127.0.0.1:${GOSSIP_PORTS}`,
+}
+
+export const likesOptions = {
+  store: store ?? replicatedMemory(),
+  initial: 0,
+  commands: { add: (count: number) => ({ state: count + 1 }) },
+}

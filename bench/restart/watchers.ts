@@ -1,0 +1,106 @@
+import { on, once } from 'node:events'
+import { appendFileSync } from 'node:fs'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { join, resolve } from 'node:path'
+import { buildSync } from 'esbuild'
+import { reservePorts } from '../../test/support/ports.js'
+import { startNode } from '../../test/support/processes.js'
+
+export interface Watcher {
+  readonly title: string
+  readonly framework: 'http' | 'nest'
+  /** The watched file, within the project. */
+  readonly file: string
+  readonly nodeArgs: readonly string[]
+}
+
+export const watchers: readonly Watcher[] = [
+  { title: 'node --watch', framework: 'http', file: 'main.mjs', nodeArgs: ['--watch', 'main.mjs'] },
+  {
+    title: 'tsx watch',
+    framework: 'http',
+    file: 'main.mts',
+    nodeArgs: [resolve('node_modules/tsx/dist/cli.mjs'), 'watch', 'main.mts'],
+  },
+  {
+    title: 'nest start --watch',
+    framework: 'nest',
+    file: 'src/main.ts',
+    nodeArgs: ['node_modules/@nestjs/cli/bin/nest.js', 'start', '--watch'],
+  },
+]
+
+export interface Application {
+  readonly kind: 'plain' | 'library'
+  readonly databaseUrl?: string
+}
+
+export interface Restart {
+  /** From the save of the file to the end of the old process. */
+  readonly endMs: number
+  /** From the creation of the new process until it serves. */
+  readonly startMs: number
+}
+
+export interface WatchResult {
+  readonly restarts: readonly Restart[]
+  /** All lines of the output, except those that the watcher prints at each restart. */
+  readonly warnings: readonly string[]
+}
+
+const usualLine = /^\W*c?$|Restarting|Starting (incremental )?compilation|Found 0 errors/
+
+/** Runs the application under the watcher in a folder of `createWatchedProject`, and saves its file `count` times. */
+export const watchRestarts = async (
+  project: string,
+  watcher: Watcher,
+  application: Application,
+  count: number,
+): Promise<WatchResult> => {
+  const outfile = join(project, watcher.file)
+  const entryPoints = [`bench/restart/programs/${watcher.framework}-${application.kind}.ts`]
+  buildSync({ entryPoints, outfile, bundle: true, format: 'esm', packages: 'external', external: ['grapevine-rx'] })
+
+  const signal = AbortSignal.timeout(30_000 * (count + 1))
+  const reports = createServer()
+  await once(reports.listen(0, '127.0.0.1'), 'listening')
+  const port = await reservePorts()
+  const env = {
+    REPORT_PORT: `${(reports.address() as AddressInfo).port}`,
+    GOSSIP_PORTS: `${port}-${port + 9}`,
+    DATABASE_URL: application.databaseUrl ?? '',
+  }
+  const running = startNode(watcher.nodeArgs, { cwd: project, env, detached: true })
+  // As in a terminal, the whole group gets the signal. NestJS starts the application in a shell that would not pass it on.
+  const pressCtrlC = (): void => {
+    if (running.child.exitCode === null) process.kill(-running.child.pid!, 'SIGINT')
+  }
+  process.prependListener('exit', pressCtrlC)
+  const connections = on(reports, 'connection', { signal })
+  const nextProcess = async () => {
+    const [socket] = (await connections.next()).value as [Socket]
+    const [report] = (await once(socket, 'data', { signal })) as [Buffer]
+    return { socket, startMs: Number(report.toString()) }
+  }
+
+  try {
+    const restarts: Restart[] = []
+    let current = await nextProcess()
+    while (restarts.length < count) {
+      const savedMs = performance.now()
+      appendFileSync(outfile, '// saved\n')
+      await once(current.socket, 'close', { signal })
+      const endMs = performance.now() - savedMs
+      current = await nextProcess()
+      restarts.push({ endMs, startMs: current.startMs })
+    }
+    return { restarts, warnings: running.output.split('\n').filter((line) => !usualLine.test(line)) }
+  } catch (cause) {
+    throw new Error(`${watcher.title} has not restarted the application:\n${running.output}`, { cause })
+  } finally {
+    reports.close()
+    process.off('exit', pressCtrlC)
+    pressCtrlC()
+    await running.exited
+  }
+}

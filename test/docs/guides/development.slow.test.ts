@@ -1,0 +1,86 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { buildSync } from 'esbuild'
+import { watchers, watchRestarts } from '../../../bench/restart/watchers.js'
+import { reservePorts } from '../../support/ports.js'
+import { usePostgres } from '../../support/postgres.js'
+import { killProcesses, runNode, startNode } from '../../support/processes.js'
+import { createWatchedProject, type WatchedProject } from '../../support/watched-project.js'
+import { blockWith } from '../support.js'
+
+const { connectionString } = usePostgres()
+let project: WatchedProject
+
+const codeOf = (file: string): string => blockWith('docs/guides/development.md', `// ${file}\n`)
+const save = (file: string, code = codeOf(file)): void => writeFileSync(join(project.folder, file), code)
+const saveReply = (reply: string): void => save('holds.mjs', codeOf('holds.mjs').replace("'held'", `'${reply}'`))
+
+/** Bundles the sources as a package, because the slow tests run without a build. */
+const installLibrary = (outdir: string): void => {
+  const features = ['entities', 'jobs', 'nestjs', 'shared-map', 'storage', 'testing']
+  buildSync({
+    entryPoints: [{ in: 'grapevine-rx', out: 'index' }, ...features.map((out) => ({ in: `grapevine-rx/${out}`, out }))],
+    outdir,
+    bundle: true,
+    splitting: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+  })
+  const exports = { '.': './index.js', './*': './*.js' }
+  writeFileSync(join(outdir, 'package.json'), JSON.stringify({ name: 'grapevine-rx', type: 'module', exports }))
+}
+
+beforeAll(() => {
+  project = createWatchedProject()
+  installLibrary(project.libraryFolder)
+}, 240_000)
+
+beforeEach(() => save('holds.mjs'))
+afterEach(killProcesses)
+afterAll(() => project.remove())
+
+describe.each(watchers)('$title', (watcher) => {
+  test.each([
+    ['in memory', ''],
+    ['with a store', connectionString],
+  ])(
+    'restarts entities, a job and a map %s without a warning',
+    async (_, databaseUrl) => {
+      const { warnings } = await watchRestarts(project.folder, watcher, { kind: 'library', databaseUrl }, 1)
+      expect(warnings).toEqual([])
+    },
+    120_000,
+  )
+})
+
+test('the tests of the guide pass in parallel, beside a server that holds the same seat', async () => {
+  const port = await reservePorts()
+  save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
+  const server = startNode(['main.mjs'], { cwd: project.folder })
+  await server.prints('ready')
+  expect(await (await fetch(`http://127.0.0.1:${port}/a1`)).text()).toBe('held')
+
+  save('holds.test.mjs')
+  for (const file of ['first.test.mjs', 'second.test.mjs']) save(file, codeOf('real-node.test.mjs'))
+  const { stdout } = await runNode(['--test', '--test-concurrency=3'], { cwd: project.folder })
+  expect(stdout).toContain('pass 3')
+  expect([await server.end('SIGTERM'), server.output]).toEqual([{ exitCode: 0 }, 'ready\n'])
+}, 120_000)
+
+test('after each of twelve reloads under Vite, the new code serves and all old nodes have stopped', async () => {
+  const port = await reservePorts()
+  save('cluster.ts')
+  const vite = startNode(['node_modules/vite/bin/vite.js', '--port', `${port}`], { cwd: project.folder })
+  await vite.prints('ready in')
+  const hold = async (): Promise<unknown> => (await fetch(`http://127.0.0.1:${port}/a1`)).json()
+  expect(await hold()).toEqual({ reply: 'held', statuses: ['ready'] })
+
+  for (let count = 1; count <= 12; count++) {
+    saveReply(`version ${count}`)
+    await vite.prints(new RegExp(`(reload holds[^]*?){${count}}`), 20_000)
+    const statuses = [...Array<string>(count).fill('stopped'), 'ready']
+    expect(await hold()).toEqual({ reply: `version ${count}`, statuses })
+  }
+  expect(vite.output).not.toMatch(/warning|error/i)
+}, 120_000)
