@@ -1,5 +1,5 @@
 import { Component, computed, inject, signal } from '@angular/core'
-import { rankedByScore } from '../src/lib/hash.js'
+import { rankedByScore } from '../src/core/lib/hash.js'
 import { formatShare } from '../src/lib/words.js'
 import { History } from './history.js'
 import { NodeLink, Nodes } from './nodes.js'

@@ -35,6 +35,7 @@ import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind, perform } from './lib/operators.js'
 import { Reception } from './reception.js'
 import { answers, pullAnswers } from './replication/answers.js'
+import { broadcast } from './replication/broadcast.js'
 import { indirectReportChecks, missedGoodbyeChecks, requestedExchanges } from './replication/extra-exchanges.js'
 import { goodbyes, pushes, throttling } from './replication/pushes.js'
 import type { Merged } from './replication/incoming-deltas.js'
@@ -124,7 +125,7 @@ export const memberProtocol = (
   )
 }
 
-/** Answers each message, pulls what is missing, and pushes this node's own writes. */
+/** Answers each message, pulls what is missing, pushes this node's own writes, and passes on the news of its peers. */
 const replication = (streams: ProtocolStreams, state: NodeState, scheduler: SchedulerLike) => {
   const { inputs, steps$, merged$, control$, outcomes$, ask } = streams
   const leaves$ = inputs('command').pipe(
@@ -139,12 +140,13 @@ const replication = (streams: ProtocolStreams, state: NodeState, scheduler: Sche
     throttling(pullAnswers$, state, scheduler),
     pulls(merged$, state, scheduler),
     pushes$,
+    broadcast(merged$, state, scheduler),
     rumorsOfNews(merged$, state),
     goodbyes(leaves$, control$, state),
     requestedExchanges(inputs('exchange'), { merged$: control$, outcomes$ }, ask, state, scheduler),
   )
   const requests$ = merge(indirectReportChecks(control$, state), missedGoodbyeChecks(control$, state, scheduler))
-  return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }
+  return { outputs$, requests$, pushes$ }
 }
 
 /** A doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure. */

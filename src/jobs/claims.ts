@@ -15,7 +15,7 @@ import {
   timer,
 } from 'rxjs'
 import { perform } from '../core/lib/operators.js'
-import { fnv, mixed } from '../lib/hash.js'
+import { fnv, mixed } from '../core/lib/hash.js'
 import { isoOf, type Job } from './job.js'
 import { hasEnded, isRunning, jobsFormat, predecessorsAfter, type RunRecord } from './record.js'
 

@@ -2,7 +2,7 @@ import { distinctUntilChanged, interval, map, type Observable, Subject, switchMa
 import { deepFreeze } from '../core/lib/json.js'
 import { perform } from '../core/lib/operators.js'
 import type { Namespace } from '../index.js'
-import { fnv, mixed } from '../lib/hash.js'
+import { fnv, mixed } from '../core/lib/hash.js'
 import { slices$ } from '../lib/slices.js'
 import { bytesOf, type MapEntry } from './entries.js'
 

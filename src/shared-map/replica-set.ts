@@ -22,7 +22,7 @@ import { backoffMs } from '../core/lib/backoff.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
 import { versionOf } from '../lib/format.js'
-import { mixed } from '../lib/hash.js'
+import { mixed } from '../core/lib/hash.js'
 import { replicaKey, mapRegistrationOf, isMapRegistration, mapFormat } from './format.js'
 import type { MapStoreContext } from './store-sync.js'
 

@@ -19,6 +19,8 @@ export interface PeerChange {
    */
   readonly kind: 'introduced' | 'written' | 'left' | 'recovered' | 'refuted' | 'reported-failed'
   readonly peer: Replica
+  /** For `written`: the version that the replica had before. */
+  readonly fromVersion?: number
 }
 
 export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
@@ -227,7 +229,7 @@ const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): re
     decline(message)
   } else if (replica.maxVersion > maxVersion) replica.backPressure = undefined
   if (applied.advanced) reportLargeEntry(state, delta)
-  return replica.maxVersion > maxVersion ? [{ kind: 'written', peer: replica }] : none
+  return replica.maxVersion > maxVersion ? [{ kind: 'written', peer: replica, fromVersion: maxVersion }] : none
 }
 
 /** Such an entry is not dropped, because the nodes that get the peer's state from this one would never learn of it. */

@@ -29,9 +29,9 @@ import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import { entriesPerTurn, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
-import { packRumor, reachesAllPeers, type Rumor, rumorBytes } from './rumors.js'
+import { packRumor, reachesAllPeers, rumorBytes } from './rumors.js'
 
-type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
+type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'budget'>
 
 interface Push {
   readonly message: RumorMessage
@@ -41,7 +41,7 @@ interface Push {
 
 /**
  * Pushes this node's own writes, each once to each target: the eager push of Plumtree (Leitão, Pereira and Rodrigues 2007). In a large
- * cluster it also emits a rumor, from which the other nodes learn of the writes.
+ * cluster the targets forward them: see `broadcast`.
  *
  * - A write goes out as soon as the application returns to the event loop. Only a busy writer collects its writes: each message that it
  *   has sent delays the next push by `pushPauseMs`.
@@ -54,7 +54,7 @@ export const pushes = (
   changes$: Observable<unknown>,
   state: PushState,
   scheduler: SchedulerLike,
-): Observable<Outgoing | Rumor> =>
+): Observable<Outgoing> =>
   defer(() => {
     const { own, settings } = state
     let isAnnouncementOwed = false
@@ -70,21 +70,22 @@ export const pushes = (
     )
     return merge(writes$, announcements$).pipe(
       filter(mayPush),
-      handle((_, emit: Emit<Outgoing | Rumor>) => {
+      handle((_, emit: Emit<Outgoing>) => {
         const targets = directTargets(state)
-        const needsRumor = own.maxVersion > own.pushedVersion && !reachesAllPeers(state)
         const messages = pushTo(state, targets)
         pauseEndsMs = scheduler.now() + Math.min(settings.rumorDelayMs, messages.length * pushPauseMs)
         isAnnouncementOwed = targets.some((peer) => pushedTo(state, peer).toldVersion < own.maxVersion)
         messages.forEach(emit)
-        if (needsRumor) emit({ kind: 'rumor', topic: 'urgent', peer: own })
       }),
     )
   })
 
-/** The targets of this node's writes: all peers of a small cluster, and otherwise `rumorFanout` that rarely change. */
-export const directTargets = (state: PushState): Replica[] =>
-  state.settings.rumorFanout > 0 && reachesAllPeers(state) ? [...state.peers.live] : state.pushTargets.members
+/** The targets of this node's writes: all peers of a small cluster, and otherwise its children in its own tree. */
+export const directTargets = (state: PushState): Replica[] => {
+  const { own, peers, settings } = state
+  if (settings.rumorFanout === 0) return []
+  return reachesAllPeers(state) ? [...peers.live] : peers.ring.childrenFor(own.name)
+}
 
 /** A new target is assumed to have the writes of the last push, and pulls them otherwise. */
 const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): PushTarget => {
@@ -136,7 +137,9 @@ export const renewCredit = (
   windowBytes: number,
 ): void => {
   const peer = peers.get(sender.name)
-  const pushed = peer?.generation === sender.generation ? peer.pushed : undefined
+  if (peer?.generation !== sender.generation) return
+  peer.forwardCreditBytes = deltas.some(isCut) ? 0 : windowBytes - entryBytesOf(deltas)
+  const { pushed } = peer
   const delta = deltas.find(({ name }) => name === own.name)
   if (delta === undefined || pushed?.generation !== own.generation) return
   pushed.sentVersion = Math.max(pushed.sentVersion, delta.toVersion)

@@ -15,7 +15,7 @@ import {
   pushesWithoutRepetition,
   repeatedLastWrites,
   roundsPerTarget,
-  smallClusterPauses,
+  repairPauses,
 } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
@@ -24,7 +24,7 @@ import type { PeerChange } from './merge.js'
 export interface Rumor {
   readonly kind: 'rumor'
   /**
-   * - `urgent`: a join, a departure, a refutation of this node, or writes in a large cluster.
+   * - `urgent`: a departure, a refutation of this node, or a join in a small cluster.
    * - `spare`: writes in a small cluster. Their owner reaches all nodes itself, so the rumor only bridges a broken link.
    * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
    */
@@ -37,9 +37,17 @@ export interface Rumor {
 /** Whether the cluster is so small that each writer pushes to all of its peers. */
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
+/**
+ * Whether `broadcast` spreads a change. Departures and suspicions are rumors at any size, because they must arrive in time even when
+ * many nodes of a tree are gone.
+ */
+export const isBroadcast = (state: State<'peers'>, { kind, peer }: PeerChange): boolean =>
+  !reachesAllPeers(state) && peer.status === 'alive' && (kind === 'introduced' || kind === 'written')
+
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
     mapToMany(({ news }) => news),
+    filter((change) => !isBroadcast(state, change)),
     filterMap((change) => rumorOf(state, change)),
   )
 
@@ -90,7 +98,7 @@ export const rumorPushes = (
     }
     return merge(
       spread$('urgent', 0, () => 1),
-      spread$('spare', rumorDelayMs, () => smallClusterPauses),
+      spread$('spare', rumorDelayMs, () => repairPauses),
       spread$('status', rumorDelayMs, (waiting) => Math.max(1, Math.min(maxStatusPauses, pausesPerRumor * waiting))),
     )
   })

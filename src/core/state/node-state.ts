@@ -9,7 +9,6 @@ import { ExpiryDeadlines } from './maps/versioned-map.js'
 import type { PeerName, Sender } from './messages/message.js'
 import { OwnPeer } from './own/own-peer.js'
 import { WriteThrottle } from './own/write-throttle.js'
-import { PeerSample } from './peers/peer-sample.js'
 import { PeerTable } from './peers/peer-table.js'
 import { Seeds } from './peers/seeds.js'
 
@@ -49,8 +48,6 @@ export const initialState = (
     deadlines,
     /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
     offers: new Map<PeerName, Offer>(),
-    /** In a large cluster, the few peers to which this node pushes its own writes. */
-    pushTargets: new PeerSample(environment, peers, settings.rumorFanout),
     seeds: new Seeds(environment, peers, identity.seeds),
     joining: new JoinProgress(!settings.isObserver),
     claim: new NameClaim(),

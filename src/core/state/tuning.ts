@@ -135,10 +135,19 @@ export const minFanout = 3
 export const maxStatusPauses = 10
 
 /**
- * In a small cluster, the writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, each receiver of a
+ * The writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, each receiver of a
  * steady writer would send three messages for each one that it gets.
  */
-export const smallClusterPauses = 12
+export const repairPauses = 12
+
+/** The base of the broadcast trees. With 4, a write reaches 1,000 nodes in five hops, and a node has at most 15 children. */
+export const treeRadix = 4
+
+/** A node announces news to this many successors on the ring. One repair then bypasses as many faulty nodes. It is below `treeRadix`. */
+export const repairSuccessors = 2
+
+/** Those announcements wait for this multiple of `rumorDelayMs`, because each hop of a tree may collect news for one. */
+export const repairDelayPauses = 5
 
 /** A rumor about a peer that left repeats this many of its last writes. */
 export const repeatedLastWrites = 16

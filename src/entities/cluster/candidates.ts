@@ -1,5 +1,5 @@
 /** Which processes host shards, and how a replica set spreads over zones. */
-import { scoresOf } from '../../lib/hash.js'
+import { scoresOf } from '../../core/lib/hash.js'
 import { nameOf, type Process, type ReplicaSet, replicaSetSize, shardCount } from './replica-set.js'
 
 /** A live process that has registered for the entity type. */

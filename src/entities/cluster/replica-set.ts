@@ -1,7 +1,7 @@
 /** The terms that all parts of entities share: shards, processes and replica sets. docs/internals/how-an-entity-moves.md explains them. */
 import * as t from 'io-ts'
 import type { PeerName } from '../../index.js'
-import { fnv, mixed } from '../../lib/hash.js'
+import { fnv, mixed } from '../../core/lib/hash.js'
 import { randomId } from '../../lib/random.js'
 
 /** Entities move in groups, because one failover for each would take too long. */

@@ -1,5 +1,5 @@
 import { map, type Observable, take, tap, throwError, timeout } from 'rxjs'
-import { fnv, mixed } from '../../lib/hash.js'
+import { fnv, mixed } from '../../core/lib/hash.js'
 import type { Backend } from '../backend.js'
 import { unavailable } from '../client/failures.js'
 import type { EntitiesContext } from '../context.js'

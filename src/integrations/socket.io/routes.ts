@@ -2,7 +2,7 @@ import { concatWith, EMPTY, exhaustMap, filter, NEVER, retry, startWith, Subject
 import type { Room } from 'socket.io-adapter'
 import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
-import { fnv } from '../../lib/hash.js'
+import { fnv } from '../../core/lib/hash.js'
 import type { Selection } from './namespaces.js'
 import type { Servers } from './servers.js'
 

@@ -2,7 +2,7 @@ import { defer, endWith, firstValueFrom, ignoreElements, type Observable, race, 
 import { internalsOf } from '../../api/internals.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { Format, type Unreadable, versionOf } from '../../lib/format.js'
-import { fnv, mixed } from '../../lib/hash.js'
+import { fnv, mixed } from '../../core/lib/hash.js'
 import { messageOf } from '../../lib/show.js'
 import {
   type Caller,

@@ -7,6 +7,7 @@ import type { Delta, PeerName, Status } from '../messages/message.js'
 import { maxRequested } from '../tuning.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
 import { Replica } from './replica.js'
+import { Ring } from './ring.js'
 
 /** The peers that have one status. */
 export class PeerGroup extends Set<Replica> {
@@ -37,6 +38,7 @@ export class PeerTable {
   readonly #requested = new Set<PeerName>()
   /** Until this time, any node may still gossip a peer that this node forgot early to free capacity. */
   #evictedUntilMs = -Infinity
+  #ring: Ring<Replica> | undefined
 
   constructor(
     private readonly environment: Environment,
@@ -58,6 +60,12 @@ export class PeerTable {
   /** Whether there are `maxPeers` peers, including those that failed or left. */
   get isTaken(): boolean {
     return this.size >= this.environment.settings.maxPeers
+  }
+
+  /** The ring of the live members. It is built at its first use after a change. */
+  get ring(): Ring<Replica> {
+    this.#ring ??= new Ring(this.own.name, this.live)
+    return this.#ring
   }
 
   get(name: PeerName): Replica | undefined {
@@ -83,6 +91,7 @@ export class PeerTable {
   setStatus(replica: Replica, status: Status, sinceMs = this.environment.now.monotonicMs): void {
     this.#groupOf(replica.status).delete(replica)
     this.#groupOf(status).add(replica)
+    this.#ring = undefined
     replica.status = status
     replica.catchUp = undefined
     replica.statusSinceMs = sinceMs
@@ -103,6 +112,7 @@ export class PeerTable {
     this.regroupedMs = replica.changedMs
     this.#replicas.set(replica.name, replica)
     this.live.add(replica)
+    this.#ring = undefined
     this.#requested.delete(replica.name)
     return replica
   }
@@ -120,6 +130,7 @@ export class PeerTable {
     this.bytes -= replica.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
+    this.#ring = undefined
     this.merging.delete(replica)
     replica.entries.clear()
     replica.resync?.entries.clear()

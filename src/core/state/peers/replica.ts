@@ -10,7 +10,7 @@ import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines, VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, maxDeclinedRounds } from '../tuning.js'
+import { entriesPerTurn, initialWindowBytes, maxDeclinedRounds } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
@@ -67,6 +67,8 @@ export class Replica implements PeerState {
   /** Whether the peer's host refused the connection for this node's latest exchange. A timeout does not count. */
   isPortClosed = false
   pushed: PushTarget | undefined
+  /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */
+  forwardCreditBytes = initialWindowBytes
   /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */

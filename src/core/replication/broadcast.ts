@@ -1,0 +1,156 @@
+import {
+  defer,
+  delay,
+  distinctUntilChanged,
+  filter,
+  map,
+  merge,
+  type Observable,
+  type OperatorFunction,
+  type SchedulerLike,
+  share,
+  tap,
+} from 'rxjs'
+import { type Emit, handle, mapToMany, paced } from '../lib/operators.js'
+import { announcementOf, isCut, packDelta } from '../state/digests/scuttle-depth.js'
+import { mayAnnounce } from '../state/join-progress.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import type { PeerState } from '../state/maps/peer-state.js'
+import type { Delta, PeerName, RumorMessage } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
+import { packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
+import type { Merged } from './incoming-deltas.js'
+import { isBroadcast, reachesAllPeers, rumorBytes } from './rumors.js'
+
+type BroadcastState = State<'own' | 'peers' | 'joining' | 'claim'>
+
+/** A member has joined or has written. */
+interface News {
+  readonly name: PeerName
+  /** The writes after this version are new. */
+  readonly fromVersion: number
+}
+
+/**
+ * Spreads the joins and writes of a large cluster, as Plumtree does (Leitão, Pereira and Rodrigues 2007): news travels once down a tree,
+ * and later announcements repair the losses. `Ring` defines the trees, and `pushes` sends a write on its first hop.
+ */
+export const broadcast = (
+  merged$: Observable<Merged>,
+  state: BroadcastState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> => {
+  const { own, joining, settings } = state
+  // All state is new to a node that joins, but not to its peers.
+  const afterJoin$ = merged$.pipe(filter(() => settings.rumorFanout > 0 && joining.hasJoined && mayAnnounce(state)))
+  const ownJoins$ = afterJoin$.pipe(
+    map(() => own.generation),
+    distinctUntilChanged(),
+    filter(() => !reachesAllPeers(state)),
+    map((): News => ({ name: own.name, fromVersion: 0 })),
+  )
+  // The changes from anti-entropy count, too. A round may overtake the tree, and the children still wait for this node.
+  const news$ = afterJoin$.pipe(
+    mapToMany(({ changes }) => changes),
+    filter((change) => isBroadcast(state, change)),
+    map(({ peer, fromVersion = 0 }): News => ({ name: peer.name, fromVersion })),
+    share(),
+  )
+  return merge(forwards(merge(ownJoins$, news$), state, scheduler), repairs(news$, state, scheduler))
+}
+
+/** The eager push: forwards the news of each member to this node's children in that member's tree. */
+const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
+  news$.pipe(
+    filter(({ name }) => state.peers.ring.childrenFor(name).length > 0),
+    inBatches({ pauses: 1, deltaOf: (member, version) => smallDelta(state, member, version) }, state, scheduler),
+    handle((deltas, emit) => {
+      for (const [child, wanted] of byChild(state, deltas))
+        emit(sendTo(child, messageOf(state, spendCredit(child, wanted))))
+    }),
+  )
+
+/**
+ * The lazy push: announces all news to this node's successors, which pull what they lack and forward it. The announcements wait until
+ * the tree has had its time, because a successor would otherwise pull writes that are on their way.
+ */
+const repairs = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> => {
+  const { peers, now, settings } = state
+  return news$.pipe(
+    inBatches({ pauses: repairPauses, deltaOf: (member) => announcementOf(member, now.monotonicMs) }, state, scheduler),
+    delay(repairDelayPauses * settings.rumorDelayMs, scheduler),
+    map((deltas) => messageOf(state, deltas)),
+    mapToMany((message) => peers.ring.successors.map((successor) => sendTo(successor, message))),
+  )
+}
+
+interface Batching {
+  /** The time between two batches, as a multiple of `rumorDelayMs`. The first batch does not wait. */
+  readonly pauses: number
+  readonly deltaOf: (member: PeerState, fromVersion: number) => Delta
+}
+
+/** Collects news into batches that fit into one message. The queue holds one version for each member, however much it writes. */
+const inBatches =
+  ({ pauses, deltaOf }: Batching, state: BroadcastState, scheduler: SchedulerLike): OperatorFunction<News, Delta[]> =>
+  (news$) =>
+    defer(() => {
+      const queue = new Map<PeerName, number>()
+      const pauseMs = () => pauses * state.settings.rumorDelayMs
+      return news$.pipe(
+        tap(({ name, fromVersion }) => queue.set(name, Math.min(fromVersion, queue.get(name) ?? Infinity))),
+        paced({ delayMs: 0, pauseMs, hasWork: () => queue.size > 0 }, scheduler),
+        handle((_, emit: Emit<Delta[]>) => emit(takeBatch(state, queue, deltaOf))),
+        filter((deltas) => deltas.length > 0),
+      )
+    })
+
+const takeBatch = (state: BroadcastState, queue: Map<PeerName, number>, deltaOf: Batching['deltaOf']): Delta[] => {
+  const deltas: Delta[] = []
+  let freeBytes = rumorBytes(state)
+  for (const [name, fromVersion] of queue) {
+    const member = state.peers.stateOf(name)
+    if (member?.status === 'alive' && member.resync === undefined) {
+      const delta = deltaOf(member, fromVersion)
+      const bytes = state.sizes.deltaHeader(member) + entryBytesOf([delta])
+      if (bytes <= freeBytes) {
+        deltas.push(delta)
+        freeBytes -= bytes
+      } else if (deltas.length > 0) break
+    }
+    queue.delete(name)
+  }
+  return deltas
+}
+
+/** The writes after a version if they fit into a packet, and otherwise their announcement. A child pulls those at its own pace. */
+const smallDelta = (state: BroadcastState, peer: PeerState, fromVersion: number): Delta => {
+  const { sizes, now } = state
+  const maxBytes = Math.min(packetBytes, rumorBytes(state))
+  const delta = packDelta({ peer, fromVersion, isWholeMap: false }, maxBytes, sizes, now.monotonicMs)?.delta
+  return delta === undefined || isCut(delta) ? announcementOf(peer, now.monotonicMs) : delta
+}
+
+const byChild = (state: BroadcastState, deltas: readonly Delta[]): Map<Replica, Delta[]> => {
+  const groups = new Map<Replica, Delta[]>()
+  for (const delta of deltas)
+    for (const child of state.peers.ring.childrenFor(delta.name)) groups.set(child, [...(groups.get(child) ?? []), delta])
+  return groups
+}
+
+/** Flow control: a child whose credit does not cover the writes gets their announcements. Its pull then renews the credit. */
+const spendCredit = (child: Replica, deltas: readonly Delta[]): readonly Delta[] => {
+  const bytes = entryBytesOf(deltas)
+  if (bytes > child.forwardCreditBytes)
+    return deltas.map((delta) => ({ ...delta, fromVersion: delta.toVersion, entries: [] }))
+  child.forwardCreditBytes -= bytes
+  return deltas
+}
+
+const messageOf = (state: BroadcastState, deltas: readonly Delta[]): RumorMessage => ({
+  type: 'rumor',
+  ...envelopeOf(state),
+  deltas,
+})
