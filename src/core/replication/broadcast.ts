@@ -20,8 +20,9 @@ import type { Delta, PeerName, RumorMessage } from '../state/messages/message.js
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
+import { forwardPauses, manyNewPeers, packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
+import type { PeerChange } from './merge.js'
 import { isBroadcast, reachesAllPeers, rumorBytes } from './rumors.js'
 
 type BroadcastState = State<'own' | 'peers' | 'joining' | 'claim'>
@@ -51,9 +52,8 @@ export const broadcast = (
     filter(() => !reachesAllPeers(state)),
     map((): News => ({ name: own.name, fromVersion: 0 })),
   )
-  // The changes from anti-entropy count, too. A round may overtake the tree, and the children still wait for this node.
   const news$ = afterJoin$.pipe(
-    mapToMany(({ changes }) => changes),
+    mapToMany(freshChanges),
     filter((change) => isBroadcast(state, change)),
     map(({ peer, fromVersion = 0 }): News => ({ name: peer.name, fromVersion })),
     share(),
@@ -61,11 +61,18 @@ export const broadcast = (
   return merge(forwards(merge(ownJoins$, news$), state, scheduler), repairs(news$, state, scheduler))
 }
 
+/**
+ * The changes from anti-entropy count as news, because a round may overtake the tree while the children wait for this node. An exchange
+ * that introduces many peers is the exception: this node was behind, and not ahead.
+ */
+const freshChanges = ({ changes, news }: Merged): readonly PeerChange[] =>
+  changes.filter(({ kind }) => kind === 'introduced').length < manyNewPeers ? changes : news
+
 /** The eager push: forwards the news of each member to this node's children in that member's tree. */
 const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
   news$.pipe(
     filter(({ name }) => state.peers.ring.childrenFor(name).length > 0),
-    inBatches({ pauses: 1, deltaOf: (member, version) => smallDelta(state, member, version) }, state, scheduler),
+    inBatches({ pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) }, state, scheduler),
     handle((deltas, emit) => {
       for (const [child, wanted] of byChild(state, deltas))
         emit(sendTo(child, messageOf(state, spendCredit(child, wanted))))

@@ -143,10 +143,13 @@ export const repairPauses = 12
 /** The base of the broadcast trees. With 4, a write reaches 1,000 nodes in five hops, and a node has at most 15 children. */
 export const treeRadix = 4
 
+/** After a node has forwarded news, it collects further news for this multiple of `rumorDelayMs`. */
+export const forwardPauses = 2
+
 /** A node announces news to this many successors on the ring. One repair then bypasses as many faulty nodes. It is below `treeRadix`. */
 export const repairSuccessors = 2
 
-/** Those announcements wait for this multiple of `rumorDelayMs`, because each hop of a tree may collect news for one. */
+/** Those announcements wait for this multiple of `rumorDelayMs`. By then, news has usually passed the whole tree. */
 export const repairDelayPauses = 5
 
 /** A rumor about a peer that left repeats this many of its last writes. */
