@@ -83,6 +83,10 @@ describe('numbers in docs/internals/protocol.md', () => {
     ['src/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
     ['src/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
     ['src/core/state/tuning.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
+    ['src/core/state/tuning.ts', 'treeRadix', /Written in base (\d+),/],
+    ['src/core/state/tuning.ts', 'forwardPauses', /further news for (\d+) pauses/],
+    ['src/core/state/tuning.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
+    ['src/core/state/tuning.ts', 'repairDelayPauses', /sends each batch (\d+) pauses later/],
     ['src/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
     ['src/core/lib/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]

@@ -72,7 +72,11 @@ const freshChanges = ({ changes, news }: Merged): readonly PeerChange[] =>
 const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
   news$.pipe(
     filter(({ name }) => state.peers.ring.childrenFor(name).length > 0),
-    inBatches({ pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) }, state, scheduler),
+    inBatches(
+      { pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) },
+      state,
+      scheduler,
+    ),
     handle((deltas, emit) => {
       for (const [child, wanted] of byChild(state, deltas))
         emit(sendTo(child, messageOf(state, spendCredit(child, wanted))))
@@ -143,7 +147,8 @@ const smallDelta = (state: BroadcastState, peer: PeerState, fromVersion: number)
 const byChild = (state: BroadcastState, deltas: readonly Delta[]): Map<Replica, Delta[]> => {
   const groups = new Map<Replica, Delta[]>()
   for (const delta of deltas)
-    for (const child of state.peers.ring.childrenFor(delta.name)) groups.set(child, [...(groups.get(child) ?? []), delta])
+    for (const child of state.peers.ring.childrenFor(delta.name))
+      groups.set(child, [...(groups.get(child) ?? []), delta])
   return groups
 }
 

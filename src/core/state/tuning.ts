@@ -99,7 +99,7 @@ export const maxExchangedBytes = 4096
 
 export const maxPendingExchanges = 1024
 
-/** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */
+/** For how many nodes this node remembers window and round-trip time. About 12 forward or announce writes to it. */
 export const maxSources = 64
 
 /** A pull times out after this many median round trips without a message of its answer, and not before `exchangeTimeoutMs`. */

@@ -94,3 +94,19 @@ test('a round brings the write whose pushes and announcements were all lost', ()
   expect(cluster.runUntil(() => reader.value(writer.name, 'load') === 1, 3000)).toBeDefined()
   expect(carriers[0]).toMatch(/reply|deltas/)
 })
+
+test('the writes of 50 nodes reach all others within a second, although two more nodes hang', () => {
+  const { cluster } = start(52, { latencyMs: 1, jitterMs: 1 })
+  for (const host of ['n50', 'n51']) cluster.pause(host)
+  const nodes = hosts(50).map((host) => cluster.gossip(host))
+  const delaysMs: number[] = []
+  for (const { updates$ } of nodes)
+    updates$.subscribe(({ key }) => delaysMs.push(cluster.scheduler.now() - Number(key)))
+  for (const node of nodes) {
+    node.set(String(cluster.scheduler.now()), value)
+    cluster.advanceBy(20)
+  }
+  cluster.advanceBy(1000)
+  expect(delaysMs).toHaveLength(50 * 49)
+  expect(Math.max(...delaysMs)).toBeLessThan(1000)
+})

@@ -2,7 +2,6 @@ import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, 
 import { pullAnswers } from '../../../src/core/replication/answers.js'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import { pushes, throttling } from '../../../src/core/replication/pushes.js'
-import type { Rumor } from '../../../src/core/replication/rumors.js'
 import type { DeltasMessage, RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { Outgoing } from '../../../src/core/state/routing.js'
 import type { Settings } from '../../../src/core/state/settings.js'
@@ -47,8 +46,7 @@ const writer = (
 }
 
 /** The keys that a message carries, or else the version that it announces. */
-const contentOf = (sent: Outgoing | Rumor): string => {
-  if (sent.kind === 'rumor') return 'rumor'
+const contentOf = (sent: Outgoing): string => {
   const { entries, senderMaxVersion } = (sent.message as RumorMessage).deltas[0]!
   const content = entries.map(({ key }) => key).join('') || `version ${senderMaxVersion}`
   return sent.kind === 'reply' ? `answer ${content}` : content
@@ -82,13 +80,11 @@ describe('a node pushes', () => {
       time.expectObservable(sent$).toBe(pushed, { 0: ['p0', 'ab'], 1: ['p1', 'ab'] })
     }))
 
-  it('to three peers of a large cluster, and starts a rumor for the others', () =>
+  it('only to its children in a large cluster', () =>
     inVirtualTime((time) => {
-      const writes = '-a     '
-      const pushed = '-(aaar)'
-      time
-        .expectObservable(writer(time, { writes, peers: 33 }).sent$.pipe(map(contentOf)))
-        .toBe(pushed, { a: 'a', r: 'rumor' })
+      const writes = '-a         '
+      const pushed = '-(aaaaaaaa)'
+      time.expectObservable(writer(time, { writes, peers: 33 }).sent$.pipe(map(contentOf))).toBe(pushed)
     }))
 
   it('nothing if `rumorFanout` is 0', () =>

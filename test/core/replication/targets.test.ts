@@ -25,15 +25,14 @@ const cluster = (live: number, seed = 1) => {
   return { state, meet, push, pushes, setStatus, forget, waitEightRounds }
 }
 
-test('the targets of writes are all of 32 peers, and otherwise three that stay while they are alive', () => {
+test('the targets of writes are all of 32 peers, and otherwise the live children in the tree', () => {
   const { state, meet, setStatus } = cluster(32)
   const direct = (): string[] => directTargets(state).map(({ name }) => name)
   expect(direct()).toEqual(names(32))
   meet(names(8, 32))
-  const [failed = '', ...kept] = direct()
+  const [failed = ''] = direct()
   setStatus(failed, 'failed')
-  expect([kept.length, direct().length]).toEqual([2, 3])
-  expect(direct()).toEqual(expect.arrayContaining(kept))
+  expect(direct()).toHaveLength(8)
   expect(direct()).not.toContain(failed)
 })
 

@@ -1,0 +1,131 @@
+import { filter, map, merge, mergeWith, NEVER, share } from 'rxjs'
+import { pullAnswers } from '../../../src/core/replication/answers.js'
+import { broadcast } from '../../../src/core/replication/broadcast.js'
+import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import type { RumorMessage } from '../../../src/core/state/messages/message.js'
+import type { Settings } from '../../../src/core/state/settings.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
+import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
+import { delta, set } from '../support/make.js'
+import { deltas, pull, rumor } from '../support/scene.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** A member of a large cluster. It forwards news every 2 ms, and announces it every 12 ms with a delay of 5 ms. */
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 1, ...settings })
+  state.joining.hasJoined = true
+  const names = Array.from({ length: 40 }, (_, i) => meet(state, `p${i}`).name)
+  const { ring } = state.peers
+  const child = ring.childrenFor('me').at(-1)!
+  const [writer = '', otherWriter = ''] = names.filter((name) => ring.childrenFor(name).includes(child))
+  const write = (version: number, key: string, value = '', name = writer) => ({
+    deltas: [delta({ name, fromVersion: version - 1, entries: [set(version, key, value)] })],
+  })
+  const arrivals: Record<string, Arrival> = {
+    a: rumor('p0', write(1, 'a')),
+    b: rumor('p0', write(2, 'b')),
+    c: rumor('p0', write(3, 'c')),
+    o: rumor('p0', write(1, 'o', '', otherWriter)),
+    L: rumor('p0', write(1, 'large', 'x'.repeat(1000))),
+    e: deltas('p0', write(1, 'a')),
+    g: rumor('p0', { deltas: [delta({ name: writer, status: 'left' })] }),
+    j: rumor('new', { deltas: [delta({ name: 'new' })] }),
+    p: pull(child.name, {}),
+    m: rumor('p0', { deltas: names.flatMap((name) => write(1, 'm', '', name).deltas) }),
+  }
+  const sentTo$ = (target: { name: string }, marbles: string) => {
+    const merged$ = incomingDeltas(hot(marbles, arrivals), state).pipe(mergeWith(NEVER), share())
+    return merge(broadcast(merged$, state, scheduler), pullAnswers(merged$, state, scheduler)).pipe(
+      filter((sent) => sent.kind === 'send' && sent.to.host === target.name),
+      map(({ message }) => message as RumorMessage),
+    )
+  }
+  /** The keys of peers that each message carries, or else the versions that it announces. */
+  const newsFor$ = (target: { name: string }, marbles: string) =>
+    sentTo$(target, marbles).pipe(
+      map((message) => message.deltas.filter(({ name }) => name !== 'me')),
+      map((news) => news.map(({ entries, toVersion }) => entries.map(({ key }) => key).join('') || toVersion).join('')),
+      filter((news) => news !== ''),
+    )
+  return { state, child, successor: ring.successors[0]!, sentTo$, newsFor$ }
+}
+
+describe('a node forwards to its child', () => {
+  // prettier-ignore
+  it.each([
+    ['each write at once, and only once',
+      '-a--a--b',
+      '-a-----b'],
+    ['the writes of all members that arrive during a pause, in one message',
+      '-a(bco)',
+      '-a-x---'],
+    ['a write that an exchange has brought before the tree',
+      '-e--a',
+      '-a---'],
+    ['only the announcement of a large write',
+      '-L',
+      '-1'],
+    ['no write of a member that has left meanwhile',
+      '-a(bg)',
+      '-a----'],
+  ])('%s', (_, heard, sent) =>
+    inVirtualTime((time) => {
+      const { child, newsFor$ } = node(time)
+      time.expectObservable(newsFor$(child, heard)).toBe(sent, { a: 'a', b: 'b', x: 'bco', 1: '1' })
+    }))
+
+  it("only announcements beyond the child's credit, until the child pulls", () =>
+    inVirtualTime((time) => {
+      const heard = '-a--b--p--c'
+      const sent = ' -a--2-----c'
+      const { child, newsFor$ } = node(time)
+      child.forwardCreditBytes = set(1, 'a', '').bytes
+      time.expectObservable(newsFor$(child, heard)).toBe(sent)
+    }))
+
+  it('nothing before it has joined, and then its own introduction with its first values', () =>
+    inVirtualTime((time) => {
+      const heard = ' -a---p---p'
+      const joined = '----j-----'
+      const sent = '  -----k----'
+      const { state, child, sentTo$ } = node(time)
+      state.writes.write({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 100 })
+      state.joining.hasJoined = false
+      time.hot(joined).subscribe(() => {
+        state.joining.hasJoined = true
+      })
+      time.expectObservable(sentTo$(child, heard).pipe(map((message) => message.deltas[0]?.entries[0]?.key))).toBe(sent)
+    }))
+
+  it('nothing if `rumorFanout` is 0', () =>
+    inVirtualTime((time) => {
+      const { child, sentTo$ } = node(time, { rumorFanout: 0 })
+      time.expectObservable(sentTo$(child, '-a')).toBe('')
+    }))
+})
+
+describe('a node announces to its successor', () => {
+  // prettier-ignore
+  it.each([
+    ['the versions that it had five pauses ago, at most once in twelve pauses',
+      '-a-b-c-------------',
+      '------1-----------3'],
+    ['a member that has joined',
+      '-j-----',
+      '------0'],
+  ])('%s', (_, heard, sent) =>
+    inVirtualTime((time) => {
+      const { successor, newsFor$ } = node(time)
+      time.expectObservable(newsFor$(successor, heard)).toBe(sent)
+    }))
+
+  it('the writes of many members in several messages of at most half the limit', () => {
+    const messages: RumorMessage[] = []
+    inVirtualTime((time) => {
+      const { successor, sentTo$ } = node(time, { maxMessageBytes: 2048 })
+      sentTo$(successor, 'm').subscribe((message) => messages.push(message))
+    })
+    expect(messages.flatMap((message) => message.deltas).filter(({ name }) => name !== 'me')).toHaveLength(40)
+    expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(1024)
+  })
+})
