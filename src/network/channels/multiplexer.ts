@@ -30,6 +30,7 @@ const headerBytes = 5
  *
  * `end` and `destroy` never close the channel of another service. `destroy` also means that the connection may be broken, so later
  * channels get a new one. The dialler resets a connection when its last channel closes, which drops the frames that have not arrived.
+ * `end` reports no fault. For invalid input, `received` throws, which closes the whole connection.
  */
 export class Multiplexer {
   readonly #services = new Map<string, MultiplexedService>()
