@@ -79,7 +79,7 @@ export class EntityLookUp {
     const state = body.replica?.contents?.state ?? undefined
     return {
       kind: 'report',
-      title: `${type} ${id} in shard ${body.shard}, at ${formatSecond(this.#history.node().at)}`,
+      title: `${type} ${id} in ${body.shard === null ? 'the database' : `shard ${body.shard}`}, at ${formatSecond(this.#history.node().at)}`,
       findings: findingsOf(body),
       state: state && JSON.stringify(JSON.parse(state), null, 2),
     }

@@ -28,6 +28,8 @@ export interface Backend {
    * the subscription. The stream follows the entity from owner to owner, never goes back, and never ends.
    */
   states$(id: string): Observable<string | null>
+  /** A shortcut to the first value of `states$`. It completes without a value if only the owner can answer. */
+  readLocally$?(id: string): Observable<string | null>
   /** Each id is in exactly one of these lists. */
   readonly idLists: readonly IdList[]
   readonly deadLetters: DeadLetterStorage

@@ -5,7 +5,7 @@ import { delayReadyIfStarting } from '../api/readiness.js'
 import type { EntitiesOptions } from './checked-options.js'
 import { EntityNode } from './entity-node.js'
 import { checkId } from './runtime/commands.js'
-import { nameOf, ownerIn, shardOf } from './cluster/replica-set.js'
+import { nameOf } from './cluster/replica-set.js'
 import { type AnyOptions, type EntitySettings, settingsOf } from './settings.js'
 import type { Commands, Entities, BaseEntitiesOptions, NoSchema } from './types.js'
 
@@ -94,7 +94,7 @@ const open = <S, C, V>(gossip: Gossip, type: string, settings: EntitySettings): 
     },
     owner: (id) => {
       checkId(id, 'the look-up of the owner')
-      const owner = ownerIn(context.placement.replicaSetOf(shardOf(id)))
+      const owner = context.placement.ownerOfEntity(id)
       return owner === undefined ? undefined : nameOf(owner)
     },
     ready: () => node.ready(),

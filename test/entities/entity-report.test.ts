@@ -80,7 +80,7 @@ test('a report prefers the serving replica, lists the oldest queue first, and wa
   }
   const context = {
     scheduler: cluster.scheduler,
-    placement: { replicaSetOf: () => [], missing: [] },
+    placement: { ownerOfEntity: () => undefined, missing: [] },
     messages: { peers$: of(['b', 'c', 'd', 'e']), request$: (peer: keyof typeof answers) => answers[peer] },
   }
   const reports: EntityReport[] = []

@@ -7,7 +7,8 @@ import { entitiesFormat } from '../../src/entities/cluster/registration.js'
 import { applyUpdate, type Patch } from '../../src/entities/runtime/patches.js'
 import type { batchTopic } from '../../src/entities/cluster/rpc-batcher.js'
 import type { RequestOf } from '../../src/entities/cluster/rpcs.js'
-import { nameOf, shardCount, shardOf } from '../../src/entities/cluster/replica-set.js'
+import { assignShards, noAssignment } from '../../src/entities/cluster/candidates.js'
+import { nameOf, type ReplicaSet, shardCount, shardOf } from '../../src/entities/cluster/replica-set.js'
 import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
 import { settingsOf } from '../../src/entities/settings.js'
 import { memoryStore, SimulatedCluster } from '../../src/testing/index.js'
@@ -25,7 +26,7 @@ describe('the hashes of entities', () => {
     expect([shardCount, Object.fromEntries(ids.map((id) => [id, shardOf(id)]))]).toEqual([64, golden['shards']])
   })
 
-  test('give each shard its golden replica set, whose voters are in different zones', () => {
+  test('give each shard and each entity in a database its golden replica set, whose voters are in different zones', () => {
     const cluster = new SimulatedCluster()
     const settings = settingsOf({ initial: 0, commands: {}, store: memoryStore() })
     const zones = { a: 'north', b: 'north', c: 'south', d: 'south', e: 'west' }
@@ -33,13 +34,23 @@ describe('the hashes of entities', () => {
       ([host, machine]) => new EntityNode(cluster.start(host, { machine }), 'game', settings),
     )
     cluster.advanceBy(5000)
-    const replicaSetOf = (shard: number): string =>
-      nodes[0]!.context.placement.replicaSetOf(shard).map(nameOf).join(' ')
-    const replicaSets = {
+    const { placement } = nodes[0]!.context
+    const candidates = Object.entries(zones).map(([host, zone]) => ({
+      process: `1 ${host}:7000`,
+      zone,
+      isReady: true,
+      isEnding: false,
+    }))
+    const { replicaSets } = assignShards('game', candidates, noAssignment)
+    const tableOf = (replicaSetOf: (shard: number) => ReplicaSet) => ({
       zones,
-      byShard: Object.fromEntries([0, 1, 2, 3, 40, 63].map((shard) => [shard, replicaSetOf(shard)])),
-    }
-    expect(replicaSets).toEqual(golden['replicaSets'])
+      byShard: Object.fromEntries(
+        [0, 1, 2, 3, 40, 63].map((shard) => [shard, replicaSetOf(shard).map(nameOf).join(' ')]),
+      ),
+    })
+    expect(tableOf((shard) => replicaSets[shard]!)).toEqual(golden['replicaSets'])
+    // In a database, the id takes the place of the shard's number in the hashed key.
+    expect(tableOf((id) => placement.replicaSetOfEntity(String(id)))).toEqual(golden['replicaSets'])
   })
 
   test('let the golden patch fit its text, and no other', () => {

@@ -61,10 +61,8 @@ const textOf = (report: EntityReport): string => {
   const { type, id, shard, source, replica } = report
   const rows = findingsOf(report).map(({ label, text, isProblem }) => [`${isProblem ? '!' : ' '} ${label}`, text])
   const state = replica?.contents?.state ?? []
-  return [`${type} ${id} is in shard ${shard}, says ${source}.`, ...columns(rows)]
-    .concat(state)
-    .map(printable)
-    .join('\n')
+  const place = shard === null ? 'the database' : `shard ${shard}`
+  return [`${type} ${id} is in ${place}, says ${source}.`, ...columns(rows)].concat(state).map(printable).join('\n')
 }
 
 const deadLetterTable = (type: string, letters: readonly DeadLetterSummary[]): string => {

@@ -1,4 +1,5 @@
 import {
+  concat,
   defer,
   distinctUntilChanged,
   firstValueFrom,
@@ -15,7 +16,7 @@ import type { EntitiesContext } from '../context.js'
 import type { Backend } from '../backend.js'
 import { checkId, errorOf } from '../runtime/commands.js'
 import { closed, unavailable } from './failures.js'
-import { type StateSnapshot, Watch } from './watch.js'
+import { snapshotOf, type StateSnapshot, Watch } from './watch.js'
 
 const aRead = 'a read'
 /** How many pages of ids a call asks for at a time. */
@@ -29,7 +30,7 @@ export class Reader {
 
   /** @param closed$ Emits when the entities of this node have ended, also to a late subscriber. */
   constructor(
-    private readonly backend: Pick<Backend, 'states$' | 'idLists' | 'outage'>,
+    private readonly backend: Pick<Backend, 'states$' | 'readLocally$' | 'idLists' | 'outage'>,
     private readonly context: EntitiesContext,
     private readonly closed$: Observable<unknown>,
   ) {}
@@ -44,7 +45,10 @@ export class Reader {
   }
 
   async read(id: string): Promise<unknown> {
-    return valueOf(await this.#firstInTime(this.#snapshots$(id), aRead, id), id)
+    checkId(id, aRead)
+    const local$ = this.backend.readLocally$?.(id).pipe(map((json) => snapshotOf(json, this.context)))
+    const fromOwner$ = this.#snapshots$(id)
+    return valueOf(await this.#firstInTime(local$ ? concat(local$, fromOwner$) : fromOwner$, aRead, id), id)
   }
 
   async *ids(): AsyncGenerator<string> {

@@ -74,7 +74,7 @@ export class Watch {
   }
 }
 
-const snapshotOf = (json: string | null, settings: Pick<EntitySettings, 'migrate'>): StateSnapshot => {
+export const snapshotOf = (json: string | null, settings: Pick<EntitySettings, 'migrate'>): StateSnapshot => {
   if (json === null) return { json }
   try {
     return { json, value: deepFreeze(JSON.parse(migrated(json, settings)) as Json) }

@@ -19,6 +19,7 @@ import { toolRole } from '../../api/members.js'
 import { written$ } from '../../api/own-values.js'
 import { perform } from '../../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
+import { scoresOf } from '../../lib/hash.js'
 import { MemberHistory } from './member-history.js'
 import {
   type RegistrationStatus,
@@ -54,8 +55,8 @@ interface MemberRegistration {
 const isAlive = ({ member }: MemberRegistration): boolean => member.status === 'alive'
 
 /**
- * Assigns each shard a replica set by rendezvous hashing over this node's view of the cluster. Nodes may disagree for a
- * while. That delays commands, but safety does not depend on it.
+ * Assigns a replica set to each shard, or to each entity in a database, by rendezvous hashing over this node's view of the
+ * cluster. Nodes may disagree for a while. That delays commands, but safety does not depend on it.
  */
 export class Placement {
   /** Empty until the node knows the members. */
@@ -93,6 +94,8 @@ export class Placement {
   readonly #history: MemberHistory
   readonly #incompatiblePeers: IncompatiblePeers
   #assignment = noAssignment
+  #candidateNames: readonly PeerName[] = []
+  readonly #reassigned = new BehaviorSubject<void>(undefined)
   /** One subject for each shard, because a change of a member moves few of them. */
   readonly #replicaSets = Array.from({ length: shardCount }, () => new BehaviorSubject<ReplicaSet>([]))
   readonly #changed = new Subject<void>()
@@ -135,7 +138,25 @@ export class Placement {
   }
 
   isOwnerOf(id: string): boolean {
-    return ownerIn(this.replicaSetOf(shardOf(id))) === this.self
+    return this.ownerOfEntity(id) === this.self
+  }
+
+  /** With a database no data moves between owners, so each entity is placed by its id. That spreads them over any number of processes. */
+  replicaSetOfEntity(id: string): ReplicaSet {
+    if (this.#storeId === null) return this.replicaSetOf(shardOf(id))
+    return replicaSetAmong(this.#assignment.candidates, scoresOf(`${this.type}/${id}`, this.#candidateNames))
+  }
+
+  ownerOfEntity(id: string): Process | undefined {
+    return ownerIn(this.replicaSetOfEntity(id))
+  }
+
+  /** The present owner, and then its changes. `undefined` while there is no candidate. */
+  ownerOfEntity$(id: string): Observable<Process | undefined> {
+    return this.#reassigned.pipe(
+      map(() => this.ownerOfEntity(id)),
+      distinctUntilChanged(),
+    )
   }
 
   replicaSetOf(shard: number): ReplicaSet {
@@ -304,7 +325,10 @@ export class Placement {
     this.candidates = processes
     this.pollers = replicasIn(replicaSetAmong(candidates))
     this.lacksZones = this.namespace.isZoneSet && new Set(candidates.map(({ zone }) => zone)).size === 1
-    this.#assignment = assignShards(this.type, candidates, this.#assignment)
+    this.#candidateNames = processes.map(nameOf)
+    this.#assignment =
+      this.#storeId === null ? assignShards(this.type, candidates, this.#assignment) : { candidates, replicaSets: [] }
+    this.#reassigned.next()
     this.#replicaSets.forEach((subject, shard) => {
       const replicaSet = this.replicaSetOf(shard)
       if (!isSameReplicaSet(replicaSet, subject.value)) subject.next(replicaSet)

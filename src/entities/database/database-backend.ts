@@ -6,6 +6,7 @@ import type { Backend, HeldEntity, IdList } from '../backend.js'
 import type { Database } from './database.js'
 import { EntityRoute } from './entity-route.js'
 import { heldInStore$ } from './held.js'
+import { LocalReads } from './local-reads.js'
 import { Poller } from './poller.js'
 import { Server } from './server.js'
 import { StoreCaller } from './store-caller.js'
@@ -27,6 +28,7 @@ export class DatabaseBackend implements Backend {
   readonly #server: Server
   readonly #caller: StoreCaller
   readonly #poller: Poller
+  readonly #reads: LocalReads
   /** The command queues by entity id. A queue exists only while it has commands. */
   readonly #queues = new Map<string, CommandQueue>()
 
@@ -38,6 +40,7 @@ export class DatabaseBackend implements Backend {
     this.#server = new Server(database, context)
     this.#caller = new StoreCaller(database, context)
     this.#poller = new Poller(this.#caller, context)
+    this.#reads = new LocalReads(database, context)
     this.identity$ = database.client.identity$
     this.changed$ = this.#server.changed$
     this.deadLetters = new DeadLetterRows(database.client, context)
@@ -74,12 +77,16 @@ export class DatabaseBackend implements Backend {
     return this.#caller.states$(id)
   }
 
+  readLocally$(id: string): Observable<string | null> {
+    return this.#reads.read$(id)
+  }
+
   held$(id: string): Observable<HeldEntity> {
     return heldInStore$(id, this.#database, this.context)
   }
 
   work$(): Observable<unknown> {
-    return merge(this.#server.work$(), this.#database.poll$(this.#poller))
+    return merge(this.#server.work$(), this.#reads.work$(), this.#database.poll$(this.#poller))
   }
 
   retire(): void {

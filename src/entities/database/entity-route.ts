@@ -1,12 +1,11 @@
-import { map, type Observable, of, switchMap, take, timer } from 'rxjs'
+import { filter, Observable } from 'rxjs'
 import { backoffMs } from '../../core/lib/backoff.js'
-import { filterMap } from '../../core/lib/operators.js'
 import type { BatchResponse, OpenBatch, OwnerRoute } from '../client/command-queue.js'
 import type { EntitiesContext } from '../context.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { FailureDetails } from '../runtime/commands.js'
 import { refused, inDoubt } from '../cluster/rpcs.js'
-import { ownerIn, type Process, shardOf } from '../cluster/replica-set.js'
+import type { Process } from '../cluster/replica-set.js'
 import type { StoreCaller } from './store-caller.js'
 import { submitRpc, type StoreFailure } from './rpcs.js'
 
@@ -46,19 +45,21 @@ export class EntityRoute implements OwnerRoute {
   servingOwner$(): Observable<Process> {
     const { placement, scheduler, random } = this.context
     const failures = this.#failures
-    const shard = shardOf(this.id)
     // The first retry goes to another process, so it need not wait.
     const pauseMs = failures < 2 ? 0 : backoffMs(failures - 1, retryBackoff, random)
-    const owner$ = (): Observable<Process | undefined> => {
-      const known = ownerIn(placement.replicaSetOf(shard))
-      return known === undefined ? placement.ownerOf$(shard) : of(known)
-    }
-    return timer(pauseMs, scheduler).pipe(
-      switchMap(owner$),
-      filterMap((owner) => owner),
-      take(1),
-      map((owner) => this.#processAfter(owner)),
-    )
+    // Each batch passes here, so the usual case uses no operators.
+    return new Observable((subscriber) => {
+      const choose = (owner: Process): void => {
+        subscriber.next(this.#processAfter(owner))
+        subscriber.complete()
+      }
+      return scheduler.schedule(() => {
+        const owner = placement.ownerOfEntity(this.id)
+        if (owner === undefined)
+          subscriber.add(placement.ownerOfEntity$(this.id).pipe(filter(Boolean)).subscribe(choose))
+        else choose(owner)
+      }, pauseMs)
+    })
   }
 
   nextNumber(): number {

@@ -2,10 +2,10 @@ import { EMPTY, map, type Observable, of, timeout } from 'rxjs'
 import type { EntitiesContext } from '../context.js'
 import type { HeldEntity } from '../backend.js'
 import { lookUpTimeoutMs } from '../inspection/entity-status.js'
-import { replicasIn, ownerIn, shardOf } from '../cluster/replica-set.js'
+import { replicasIn, ownerIn } from '../cluster/replica-set.js'
 import type { StoreRow } from '../../storage/store.js'
 import type { Database } from './database.js'
-import { decodeRow, noRow } from './row.js'
+import { decodeRow } from './row.js'
 
 /** The process must answer an inspection in time, even if its store does not. */
 const maxLoadMs = lookUpTimeoutMs - 1000
@@ -16,7 +16,7 @@ const maxLoadMs = lookUpTimeoutMs - 1000
  */
 export const heldInStore$ = (id: string, database: Database, context: EntitiesContext): Observable<HeldEntity> => {
   const { placement, scheduler } = context
-  const replicaSet = placement.replicaSetOf(shardOf(id))
+  const replicaSet = placement.replicaSetOfEntity(id)
   if (!replicasIn(replicaSet).includes(placement.self)) return EMPTY
   const isServing = ownerIn(replicaSet) === placement.self
   const unread: HeldEntity = { isServing, durableStorage: { kind: 'store', loadMs: null }, record: undefined }
@@ -32,7 +32,6 @@ export const heldInStore$ = (id: string, database: Database, context: EntitiesCo
 }
 
 const recordOf = (stored: StoreRow | undefined): HeldEntity['record'] => {
-  if (stored === undefined) return noRow.record
   const decoded = decodeRow(stored)
   return decoded.kind === 'row' ? decoded.row.record : undefined
 }

@@ -1,7 +1,6 @@
 import { count, from, map, mergeMap, type Observable, of, switchMap, tap } from 'rxjs'
 import type { DueRow } from '../../storage/store.js'
 import { nothingDue, type OldestDue } from '../backend.js'
-import { ownerIn, shardOf } from '../cluster/replica-set.js'
 import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { EntitiesContext } from '../context.js'
 import { pageSize } from './database.js'
@@ -77,7 +76,7 @@ export class Poller implements PolledType {
   #wakeRow$(row: DueRow): Observable<WakeOutcome> {
     const { placement, rpcs, scheduler } = this.context
     const { id, eventKind } = row
-    const owner = ownerIn(placement.replicaSetOf(shardOf(id))) ?? placement.self
+    const owner = placement.ownerOfEntity(id) ?? placement.self
     // If the owner is gone, a timer of this row may have crashed it.
     const orSubstitute$ = (answer: AnswerTo<typeof wakeRpc>) =>
       answer.kind === 'done' || answer.kind === 'gone'

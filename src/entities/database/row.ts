@@ -85,7 +85,8 @@ export type DecodedRow =
   /** `format` is the version that the row names. */
   | { readonly kind: 'unreadable'; readonly format: unknown }
 
-export const decodeRow = (stored: StoreRow): DecodedRow => {
+export const decodeRow = (stored: StoreRow | undefined): DecodedRow => {
+  if (stored === undefined) return { kind: 'row', row: noRow }
   const { version, state, dueMs } = stored
   const json = parsed(stored.meta)
   const hasValidColumns =

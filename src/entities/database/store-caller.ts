@@ -18,7 +18,7 @@ import type { IdList } from '../backend.js'
 import type { FailureDetails } from '../runtime/commands.js'
 import { applyUpdate } from '../runtime/patches.js'
 import type { IdsPage, ResponseOf } from '../cluster/rpcs.js'
-import { backupIn, nameOf, type Process, shardOf } from '../cluster/replica-set.js'
+import { backupIn, nameOf, type Process } from '../cluster/replica-set.js'
 import { type Database, pageSize } from './database.js'
 import { followTopic } from './rpcs.js'
 
@@ -68,7 +68,7 @@ export class StoreCaller implements IdList {
   substituteFor(owner: Process, id: string): Process {
     const { placement } = this.context
     if (placement.isSelfLive && owner !== placement.self) return placement.self
-    return backupIn(placement.replicaSetOf(shardOf(id))) ?? owner
+    return backupIn(placement.replicaSetOfEntity(id)) ?? owner
   }
 
   /** Each stream begins with a read of the store, so its first state is never older than the last one of its predecessor. */
@@ -80,7 +80,7 @@ export class StoreCaller implements IdList {
     }
     const pause = { delay: () => timer(retryMs, scheduler) }
     return placement
-      .ownerOf$(shardOf(id))
+      .ownerOfEntity$(id)
       .pipe(switchMap((owner) => (owner === undefined ? EMPTY : inTurn$(owner).pipe(repeat(pause)))))
   }
 

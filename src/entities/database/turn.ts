@@ -118,7 +118,7 @@ export class Turn {
     const stored = rows.get(entry.id)
     const isCurrent = unchanged.has(entry.id) || cached?.next.version === (stored ?? noRow).version
     if (cached !== undefined && !needsSave(cached) && isCurrent) return this.#complete(cached)
-    const decoded = stored === undefined ? ({ kind: 'row', row: noRow } as const) : decodeRow(stored)
+    const decoded = decodeRow(stored)
     if (cached !== undefined && decoded.kind === 'row' && isDeepStrictEqual(decoded.row, cached.transaction.row))
       return this.#saveOrComplete(cached)
     cached?.transaction.activation.end(false)

@@ -52,7 +52,8 @@ export const statusTopic = { name: 'status', request: t.string, response: Entity
 export const EntityReport = t.type({
   type: t.string,
   id: t.string,
-  shard: t.number,
+  /** `null` with a database, where entities have no shards. */
+  shard: t.union([t.number, t.null]),
   /** The member that has asked all others. */
   source: t.string,
   /** The member to which the source sends the commands. */

@@ -32,7 +32,7 @@ import {
   type EntityStatus,
   statusTopic,
 } from './entity-status.js'
-import { nameOf, ownerIn, shardOf } from '../cluster/replica-set.js'
+import { nameOf, shardOf } from '../cluster/replica-set.js'
 import { registryOf } from './registry.js'
 
 /** The longest id in UTF-8 fits. */
@@ -114,9 +114,9 @@ export class LookUp {
   }
 
   #reportOf(id: string, replies: readonly StatusReply[]): EntityReport {
-    const { placement } = this.context
-    const shard = shardOf(id)
-    const process = ownerIn(placement.replicaSetOf(shard))
+    const { placement, store } = this.context
+    const shard = store === undefined ? shardOf(id) : null
+    const process = placement.ownerOfEntity(id)
     const owner = process === undefined ? null : nameOf(process)
     const replicas = replies.flatMap(({ status }) => status?.replica ?? [])
     // A former owner believes that it serves until it next hears from its backup.

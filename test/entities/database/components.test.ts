@@ -26,7 +26,12 @@ const batchOf = (fields: Partial<Submission> = {}): Submission => ({
 /** A runtime on a process that is neither the owner nor the backup. */
 const besideOwner = (): TestRuntime => {
   const runtime = new TestRuntime()
-  Object.assign(runtime.placement, { isSelfLive: true, pollers: [self], replicaSetOf: () => ['owner', 'backup'] })
+  Object.assign(runtime.placement, {
+    isSelfLive: true,
+    pollers: [self],
+    ownerOfEntity: () => 'owner',
+    replicaSetOfEntity: () => ['owner', 'backup'],
+  })
   return runtime
 }
 
