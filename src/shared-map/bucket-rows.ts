@@ -33,8 +33,6 @@ export class BucketRows {
   readonly unreadable = new Set<number>()
   /** The version of each row, by its id, that the table has merged. */
   readonly #versions = new Map<string, number>()
-  /** The version of each row, by its id, that this node has last saved. */
-  readonly #savedVersions = new Map<string, number>()
   readonly #type: string
 
   constructor(
@@ -64,7 +62,7 @@ export class BucketRows {
         takeLast(1),
       )
     }
-    return this.client.load$(this.#type, batch.map(String), this.#knownVersions()).pipe(map(valueOf), switchMap(merge$))
+    return this.client.load$(this.#type, batch.map(String), this.#versions).pipe(map(valueOf), switchMap(merge$))
   }
 
   /** Saves the entries that the table has at the subscription. Emits the committed buckets. The others have had a conflict. */
@@ -76,12 +74,8 @@ export class BucketRows {
       for (const bucket of batch) this.dirty.delete(bucket)
       const recordOutcome = (reply: StoreReply<ReadonlySet<string>>): void => {
         for (const { id, version } of writes) {
-          if (reply.kind === 'value' && reply.value.has(id)) {
-            this.#versions.set(id, version)
-            this.#savedVersions.set(id, version)
-          } else {
-            this.dirty.add(Number(id))
-          }
+          if (reply.kind === 'value' && reply.value.has(id)) this.#versions.set(id, version)
+          else this.dirty.add(Number(id))
         }
       }
       return this.client.save$(this.#type, writes).pipe(
@@ -89,18 +83,6 @@ export class BucketRows {
         map((reply) => Array.from(valueOf(reply), Number)),
       )
     })
-  }
-
-  /**
-   * A failover may drop a row that this node has only loaded, and a clock that is ahead may then give its version to another commit. So
-   * the node loads such a row in full before it replaces that row.
-   */
-  #knownVersions(): ReadonlyMap<string, number> {
-    return new Map(
-      [...this.#versions].filter(
-        ([id, version]) => !this.dirty.has(Number(id)) || this.#savedVersions.get(id) === version,
-      ),
-    )
   }
 
   #writeOf(bucket: number): StoreWrite {

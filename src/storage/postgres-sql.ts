@@ -4,6 +4,7 @@
  * States travel as `text`, because some drivers encode a `json` parameter a second time. Results are `text`, too, so they depend neither
  * on the driver's type parsers nor on the setting `extra_float_digits`.
  */
+import { maxRowVersion } from './row-version.js'
 import { tablesFormat } from './schema-version.js'
 
 export type Statements = ReturnType<typeof statementsFor>
@@ -50,15 +51,16 @@ const setUp = (schema: string): string => `DO $$ BEGIN
     event_kind text COLLATE "C",
     event_due_ms bigint,
     is_live boolean NOT NULL DEFAULT true,
+    saved_at timestamptz NOT NULL DEFAULT now(),
     PRIMARY KEY (type, id)
   );
   CREATE INDEX rows_due ON ${schema}.rows (type, due_ms) WHERE due_ms IS NOT NULL;
   CREATE INDEX rows_events ON ${schema}.rows (type, event_kind, event_due_ms) WHERE event_kind IS NOT NULL;
   CREATE INDEX rows_live ON ${schema}.rows (type, id) WHERE is_live;
-  CREATE OR REPLACE FUNCTION ${schema}.raise_version() RETURNS trigger LANGUAGE plpgsql
-    AS 'BEGIN NEW.version = OLD.version + 1; NEW.is_live = NEW.state IS NOT NULL; RETURN NEW; END';
-  CREATE TRIGGER raise_version BEFORE UPDATE ON ${schema}.rows
-    FOR EACH ROW WHEN (NEW.version <= OLD.version) EXECUTE FUNCTION ${schema}.raise_version();
+  CREATE OR REPLACE FUNCTION ${schema}.renew_version() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN NEW.version = 1 + floor(random() * ${maxRowVersion}); NEW.saved_at = now(); NEW.is_live = NEW.state IS NOT NULL; RETURN NEW; END';
+  CREATE TRIGGER renew_version BEFORE UPDATE ON ${schema}.rows
+    FOR EACH ROW WHEN (NEW.version = OLD.version) EXECUTE FUNCTION ${schema}.renew_version();
 END $$;`
 
 /**
@@ -112,10 +114,10 @@ const given = `
   unnest($2::text[], $3::int8[], $4::int8[], $5::text[], $6::text[], $7::int8[], $8::text[], $9::int8[])
   AS given (id, expected_version, version, state, meta, due_ms, event_kind, event_due_ms)`
 
-const columns = 'version, state, meta, due_ms, event_kind, event_due_ms, is_live'
+const columns = 'version, state, meta, due_ms, event_kind, event_due_ms, is_live, saved_at'
 
 const givenValues = `
-  given.version, given.state::json, given.meta, given.due_ms, given.event_kind, given.event_due_ms, given.state IS NOT NULL`
+  given.version, given.state::json, given.meta, given.due_ms, given.event_kind, given.event_due_ms, given.state IS NOT NULL, now()`
 
 /** An insert waits for an open transaction that has written the same id. The order prevents a deadlock, and the timeout a long wait. */
 const insert = (table: string): string => `
@@ -134,7 +136,7 @@ const update = (table: string): string => `
 
 /** The most frequent save. The server plans it in a fraction of the time. */
 const updateOne = (table: string): string => `
-  UPDATE ${table} SET (${columns}) = ($4, $5::text::json, $6, $7, $8, $9, $5::text IS NOT NULL)
+  UPDATE ${table} SET (${columns}) = ($4, $5::text::json, $6, $7, $8, $9, $5::text IS NOT NULL, now())
   WHERE type = $1 AND id = $2 AND version = $3
     AND EXISTS (SELECT FROM ${table} WHERE type = $1 AND id = $2 FOR NO KEY UPDATE SKIP LOCKED)
   RETURNING id`

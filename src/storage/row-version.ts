@@ -1,10 +1,14 @@
+import { randomBelow } from '../core/lib/random.js'
 import type { Namespace } from '../index.js'
 
+/** The sum of two versions is still an exact number. */
+export const maxRowVersion = 2 ** 52
+
 /**
- * The version for the next write of a row. Compare-and-set is only safe if a version never stands for two different contents.
+ * The version for the next write of a row: a random number from 1 to 2^52, other than the present one.
  *
- * It is at least the wall clock in microseconds, so a version does not come again after a row was purged, or after a failover has dropped
- * a write that a process has already read. The random step makes that unlikely even if a clock is wrong.
+ * Compare-and-set is only safe if a version never stands for two different contents. A counter or a clock could repeat a version after a
+ * row was purged, or after a failover has dropped a write that a process has already read.
  */
-export const versionAfter = (version: number, { clock, random }: Pick<Namespace, 'clock' | 'random'>): number =>
-  Math.max(version + 1, Math.floor(clock().wallMs) * 1000) + Math.floor(random() * 1000)
+export const versionAfter = (version: number, { random }: Pick<Namespace, 'random'>): number =>
+  ((version + randomBelow(random, maxRowVersion - 1)) % maxRowVersion) + 1

@@ -3,6 +3,7 @@ import { backoffMs } from '../core/lib/backoff.js'
 import { checkOptions, checkValue, hasMethod, where } from '../lib/arguments.js'
 import { systemRandom } from '../lib/random.js'
 import { reasonOf } from '../lib/show.js'
+import { maxRowVersion } from './row-version.js'
 import { checkSchemaVersion, tablesFormat } from './schema-version.js'
 import {
   type DueRow,
@@ -162,13 +163,14 @@ const setUpSql = `CREATE TABLE IF NOT EXISTS grapevine_rows (
   due_ms INTEGER,
   event_kind TEXT,
   event_due_ms INTEGER,
+  saved_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
   PRIMARY KEY (type, id)
 );
 CREATE INDEX IF NOT EXISTS grapevine_rows_due ON grapevine_rows (type, due_ms) WHERE due_ms IS NOT NULL;
 CREATE INDEX IF NOT EXISTS grapevine_rows_events ON grapevine_rows (type, event_kind, event_due_ms) WHERE event_kind IS NOT NULL;
 CREATE INDEX IF NOT EXISTS grapevine_rows_live ON grapevine_rows (type, id) WHERE state IS NOT NULL;
-CREATE TRIGGER IF NOT EXISTS grapevine_raise_version AFTER UPDATE ON grapevine_rows WHEN new.version <= old.version BEGIN
-  UPDATE grapevine_rows SET version = old.version + 1 WHERE rowid = new.rowid;
+CREATE TRIGGER IF NOT EXISTS grapevine_renew_version AFTER UPDATE ON grapevine_rows WHEN new.version = old.version BEGIN
+  UPDATE grapevine_rows SET version = 1 + abs(random() % ${maxRowVersion}), saved_at = CURRENT_TIMESTAMP WHERE rowid = new.rowid;
 END;
 CREATE TABLE IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
 
@@ -208,5 +210,5 @@ const insert = `
   ON CONFLICT DO NOTHING RETURNING id`
 
 const update = `
-  UPDATE grapevine_rows SET version = ?, state = ?, meta = ?, due_ms = ?, event_kind = ?, event_due_ms = ?
+  UPDATE grapevine_rows SET version = ?, state = ?, meta = ?, due_ms = ?, event_kind = ?, event_due_ms = ?, saved_at = CURRENT_TIMESTAMP
   WHERE type = ? AND id = ? AND version = ? RETURNING id`

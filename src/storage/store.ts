@@ -59,7 +59,7 @@ export interface StoreOptions {
 export interface StoreRow {
   /** Up to 2,000 bytes of UTF-8, without NUL. */
   readonly id: string
-  /** A whole number from 1 to 2^53 - 1, which rises with each change of the row. */
+  /** A whole number from 1 to 2^53 - 1. Each change of the row gets a new random one, so versions have no order. */
   readonly version: number
   /** JSON that an operator may query, so its strings contain no NUL and no lone surrogate. `null` makes the row a tombstone. */
   readonly state: string | null

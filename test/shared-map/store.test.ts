@@ -78,22 +78,6 @@ describe('a shared map with a store', () => {
     expect(list).not.toHaveBeenCalled()
   })
 
-  it('does not overwrite a commit that has reused a loaded version after a failover', async () => {
-    const a = join('a')
-    a.set('committed', 1)
-    await cluster.settle(a.replicated())
-    cluster.crash('a')
-    const row = rowOf('committed')!
-    database.edit(type, row.id, { ...row, meta: JSON.stringify({ format: rowFormat.version, entries: [] }) })
-    const b = join('b')
-    database.edit(type, row.id, row)
-    let neighbor = 0
-    while (bucketOf(String(neighbor)) !== bucketOf('committed')) neighbor += 1
-    b.set(String(neighbor), 2)
-    await cluster.settle(b.replicated())
-    expect(survivors()).toEqual({ committed: 1, [neighbor]: 2 })
-  })
-
   it('does not take a visible row for a commit, and saves again after a failover', async () => {
     const a = join('a')
     setFate('not durable')

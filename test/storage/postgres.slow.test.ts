@@ -120,10 +120,10 @@ describe.each(drivers)('with the package %s', (driver) => {
       await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
     })
 
-    test('a manual UPDATE raises the version, so a save from a cache cannot undo it', async () => {
+    test('a manual UPDATE changes the version, so a save from a cache cannot undo it', async () => {
       await admin.query(`UPDATE grapevine.rows SET state = CASE id WHEN 'a' THEN '7'::json END`)
       expect(await store.save('any', [write('a', 1)])).toEqual([])
-      expect(await store.load('any', ['a'])).toMatchObject([{ version: 2, state: '7' }])
+      expect(await store.load('any', ['a'])).toMatchObject([{ state: '7' }])
       expect(await store.list('any', '', 10)).toEqual(['a'])
     })
 

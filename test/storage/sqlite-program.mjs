@@ -37,7 +37,7 @@ const checks = {
 
   'the store keeps the rules of a store': (store) => checkStore(store),
 
-  async 'a manual UPDATE raises the version'(store, admin) {
+  async 'a manual UPDATE changes the version'(store, admin) {
     await store.save('manual', [write('a')])
     admin.exec(`UPDATE grapevine_rows SET state = '7' WHERE type = 'manual'`)
     assert.deepEqual(await store.save('manual', [write('a', 1)]), [])

@@ -14,7 +14,7 @@ test('the store for SQLite passes its checks on Node 22', () => {
   expect(output.split('\n')).toEqual([
     'several processes create the table at once',
     'the store keeps the rules of a store',
-    'a manual UPDATE raises the version',
+    'a manual UPDATE changes the version',
     'a save with a rejected row says that it has written nothing',
     'a save gives up while another process writes, and works afterwards',
     'a save that waits for another process leaves the event loop free',

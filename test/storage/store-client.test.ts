@@ -132,7 +132,8 @@ describe('the store of a cluster', () => {
   })
 })
 
-test('two writes after the same version get different ones, also if that version is ahead of the clock', () => {
+test.each([0, 2 ** 52])('1,000 writes that replace version %d all get different versions', (version) => {
   const client = clientOf('production')
-  expect(client.nextVersion(2 ** 52)).not.toBe(client.nextVersion(2 ** 52))
+  const versions = Array.from({ length: 1000 }, () => client.nextVersion(version))
+  expect(new Set([version, ...versions.filter(Number.isSafeInteger)]).size).toBe(1001)
 })

@@ -1,5 +1,5 @@
 import type { StoreFailure, Submission, SubmitResponse } from './rpcs.js'
-import type { Row } from './row.js'
+import { noRow, type Row } from './row.js'
 import type { SystemCommand } from '../runtime/system-commands.js'
 
 /** The cached row and the request queue of one entity on this process. The row in the store is authoritative. */
@@ -7,8 +7,8 @@ export interface CacheEntry {
   readonly id: string
   /** The row as this process has last seen it. Another process may have changed it since. */
   row: Row | undefined
-  /** The last version of the row that this process has saved, or 0. Only that version is known to be durable. */
-  savedVersion: number
+  /** The row as this process has last saved it, or `noRow`. Only that version is known to be durable. */
+  savedRow: Pick<Row, 'version' | 'revision'>
   /** The requests for the next turn. */
   requests: TurnRequest[]
   /**
@@ -27,7 +27,7 @@ export interface CacheEntry {
 export const newCacheEntry = (id: string): CacheEntry => ({
   id,
   row: undefined,
-  savedVersion: 0,
+  savedRow: noRow,
   requests: [],
   suspectIn: undefined,
   hasHadCommand: false,

@@ -27,7 +27,7 @@ const deduplicationRecord = t.intersection([
 const meta = t.intersection([
   struct(
     { format: t.literal(rowFormat.version) },
-    { watermark: t.number, deduplicationRecords: t.readonlyArray(deduplicationRecord) },
+    { revision: t.number, watermark: t.number, deduplicationRecords: t.readonlyArray(deduplicationRecord) },
   ),
   encodedRecord,
 ])
@@ -36,6 +36,8 @@ export type RowDeduplicationRecord = t.TypeOf<typeof deduplicationRecord>
 
 /** A decoded row. */
 export interface Row extends Pick<StoreRow, 'version' | 'dueMs'> {
+  /** Rises with each change, so a lower one shows that the store has lost a commit. It is at least the time of that change in Unix ms. */
+  readonly revision: number
   readonly record: EntityRecord
   readonly deduplicationRecords: readonly RowDeduplicationRecord[]
   /** The highest batch number among the expired deduplication records. Any batch up to this number may have been applied. */
@@ -43,7 +45,14 @@ export interface Row extends Pick<StoreRow, 'version' | 'dueMs'> {
 }
 
 /** The row of an id that has never been written. */
-export const noRow: Row = { record: absent, version: 0, dueMs: null, deduplicationRecords: [], watermark: 0 }
+export const noRow: Row = {
+  record: absent,
+  version: 0,
+  revision: 0,
+  dueMs: null,
+  deduplicationRecords: [],
+  watermark: 0,
+}
 
 /**
  * A batch of this caller with a higher number has certainly not been applied. The caller's own record is newer than all
@@ -52,10 +61,14 @@ export const noRow: Row = { record: absent, version: 0, dueMs: null, deduplicati
 export const watermarkFor = (row: Pick<Row, 'deduplicationRecords' | 'watermark'>, caller: string): number =>
   row.deduplicationRecords.find((record) => record.caller === caller)?.number ?? row.watermark
 
-/** The empty parts are left out, so an old tombstone has nothing but its watermark. */
-export const encodeRow = (id: string, { version, dueMs, record, watermark, deduplicationRecords }: Row): StoreRow => {
+/** The empty parts are left out, so an old tombstone has nothing but its revision and its watermark. */
+export const encodeRow = (
+  id: string,
+  { version, revision, dueMs, record, watermark, deduplicationRecords }: Row,
+): StoreRow => {
   const fields: t.TypeOf<typeof meta> = {
     format: rowFormat.version,
+    revision,
     watermark,
     deduplicationRecords: deduplicationRecords.length > 0 ? deduplicationRecords : undefined,
     ...encodeRecord(record),
@@ -92,9 +105,9 @@ export const decodeRow = (stored: StoreRow | undefined): DecodedRow => {
   const hasValidColumns =
     Number.isSafeInteger(version) && version > 0 && (state === null || parsed(state) !== undefined)
   if (!hasValidColumns || !meta.is(json)) return { kind: 'unreadable', format: versionOf(json) }
-  const { watermark = 0, deduplicationRecords = noRow.deduplicationRecords } = json
+  const { revision = 0, watermark = 0, deduplicationRecords = noRow.deduplicationRecords } = json
   const record = { ...decodeRecord(json), state }
-  return { kind: 'row', row: { version, dueMs, record, watermark, deduplicationRecords } }
+  return { kind: 'row', row: { version, revision, dueMs, record, watermark, deduplicationRecords } }
 }
 
 /** `undefined` unless the value is a string with valid JSON. */

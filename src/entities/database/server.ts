@@ -147,9 +147,9 @@ export class Server implements TurnListener {
     if (!this.#canServe) return respond(refused)
     if (eventKind !== null && this.#queueEvent(id, eventKind)) return respond({ kind: 'done', response: 'queued' })
     const entry = this.#use(id)
-    const { savedVersion } = entry
+    const { savedRow } = entry
     this.#read(entry, ({ kind }) => {
-      const response = entry.savedVersion === savedVersion ? 'stuck' : 'served'
+      const response = entry.savedRow === savedRow ? 'stuck' : 'served'
       respond(kind === 'read' ? { kind: 'done', response } : refused)
     })
   }

@@ -101,7 +101,8 @@ export class Transaction {
       ...this.#deduplicationRecords.filter(isExpired).map(({ number }) => number),
     )
     const version = versionAfter(row.version, this.context)
-    return { version, record, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
+    const revision = Math.max(row.revision + 1, this.nowMs)
+    return { version, revision, record, deduplicationRecords, watermark, dueMs: dueMs < Infinity ? dueMs : null }
   }
 
   #noteDeletion(stateBefore: string | null): void {

@@ -1,4 +1,3 @@
-import { isDeepStrictEqual } from 'node:util'
 import { concat, defer, EMPTY, type Observable } from 'rxjs'
 import { perform } from '../../core/lib/operators.js'
 import { show } from '../../lib/show.js'
@@ -43,9 +42,6 @@ interface Work {
  * One group commit: it runs the waiting requests of several entities, with at most one load and one save. No request is
  * answered from the cache alone. A successful compare-and-set proves that the cached row was current, and a row that
  * needs no write is loaded.
- *
- * A failover may drop a row that this process has only loaded, and a clock that is ahead may then give its version to
- * another commit. So a turn compares the contents of such a row with the store before it replaces that row.
  */
 export class Turn {
   /** Whether a call of the store has failed. */
@@ -96,53 +92,44 @@ export class Turn {
         continue
       }
       const work = entry.row && this.#run(entry, entry.row)
-      if (work !== undefined && needsSave(work) && isDurable(work.transaction.row, entry)) this.#toSave.push(work)
+      if (work !== undefined && needsSave(work)) this.#toSave.push(work)
       else toLoad.set(entry, work)
     }
     if (toLoad.size === 0) return EMPTY
     const entries = [...toLoad.keys()]
     const ids = entries.map(({ id }) => id)
-    return this.database.load$(ids, knownVersionsOf([...toLoad.values()])).pipe(
-      perform((reply): void => {
-        if (reply.kind === 'store-failed') {
-          for (const work of toLoad.values()) work?.transaction.activation.end(false)
-          return this.#fail(entries, 'load', reply)
-        }
-        for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value, work)
+    return this.database.load$(ids, cachedVersionsOf(entries)).pipe(
+      perform((reply) => {
+        if (reply.kind === 'store-failed') this.#fail(entries, 'load', reply)
+        else for (const [entry, work] of toLoad) this.#handleLoaded(entry, reply.value, work)
       }),
     )
   }
 
-  /** @param cached The work on the cached row, if there is one. */
+  /** @param cached The work on the cached row, if there is one. It writes nothing. */
   #handleLoaded(entry: CacheEntry, { rows, unchanged }: LoadedRows, cached: Work | undefined): void {
     const stored = rows.get(entry.id)
     const isCurrent = unchanged.has(entry.id) || cached?.next.version === (stored ?? noRow).version
-    if (cached !== undefined && !needsSave(cached) && isCurrent) return this.#complete(cached)
+    if (cached !== undefined && isCurrent) return this.#complete(cached)
     const decoded = decodeRow(stored)
-    if (cached !== undefined && decoded.kind === 'row' && isDeepStrictEqual(decoded.row, cached.transaction.row))
-      return this.#saveOrComplete(cached)
-    cached?.transaction.activation.end(false)
     if (decoded.kind === 'unreadable') this.#refuseUnreadable(entry, decoded.format)
     else this.#runOnLoaded(entry, decoded.row)
   }
 
   #runOnLoaded(entry: CacheEntry, row: Row): void {
     const requests = this.#requestsOf(entry)
-    if (row.version < entry.savedVersion) this.#noteRollback(entry, row)
+    if (row.revision < entry.savedRow.revision) this.#noteRollback(entry, row)
     entry.row = row
     for (const request of requests) request.isInDoubt &&= mayInclude(row, request)
     if (!requests.every(hasConflictsLeft)) return this.#failAfterConflicts(entry)
     if (this.#isFull) return this.#endTurn(entry, requests)
-    this.#saveOrComplete(this.#run(entry, row))
-  }
-
-  #saveOrComplete(work: Work): void {
+    const work = this.#run(entry, row)
     if (needsSave(work)) this.#toSave.push(work)
     else this.#complete(work)
   }
 
   #noteRollback(entry: CacheEntry, row: Row): void {
-    entry.savedVersion = 0
+    entry.savedRow = noRow
     const isPurgedTombstone = row === noRow && entry.publishedState === null
     if (isPurgedTombstone) return
     const problem = `the store has lost a committed version of the row ${show(entry.id)}, and possibly of others`
@@ -195,7 +182,7 @@ export class Turn {
   #complete({ entry, requests, transaction, responses, next }: Work): void {
     entry.row = next
     const wasSaved = next !== transaction.row
-    if (wasSaved) entry.savedVersion = next.version
+    if (wasSaved) entry.savedRow = next
     if (entry.suspectIn === 'load' || wasSaved) entry.suspectIn = undefined
     this.listener.committed(entry, next, transaction.nowMs)
     transaction.activation.end(wasSaved)
@@ -259,10 +246,10 @@ export class Turn {
 const needsSave = ({ transaction, next }: Work): boolean => next !== transaction.row
 
 /** Whether this process knows that no failover can drop the row. */
-const isDurable = (row: Row, { savedVersion }: CacheEntry): boolean => row === noRow || row.version === savedVersion
+const isDurable = (row: Row, { savedRow }: CacheEntry): boolean => row === noRow || row.version === savedRow.version
 
-const knownVersionsOf = (works: readonly (Work | undefined)[]): ReadonlyMap<string, number> =>
-  new Map(works.flatMap((work) => (work === undefined || needsSave(work) ? [] : [[work.entry.id, work.next.version]])))
+const cachedVersionsOf = (entries: readonly CacheEntry[]): ReadonlyMap<string, number> =>
+  new Map(entries.flatMap(({ id, row }) => (row === undefined ? [] : [[id, row.version]])))
 
 const hasConflictsLeft = ({ conflicts }: TurnRequest): boolean => conflicts < maxConflicts
 

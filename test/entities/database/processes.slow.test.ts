@@ -133,9 +133,9 @@ test('while the database is down, commands fail with STORE_FAILED, and then serv
 })
 
 test('the statement of the guide purges only old tombstones that need no process', async () => {
-  const rows = `('old', 1, NULL, NULL), ('young', ${Date.now()}000, NULL, NULL), ('due', 1, NULL, ${2 * Date.now()}), ('live', 1, '1'::json, NULL)`
+  const rows = `('old', 'epoch', NULL, NULL), ('young', now(), NULL, NULL), ('due', 'epoch', NULL, ${2 * Date.now()}), ('live', 'epoch', '1'::json, NULL)`
   await query(
-    `INSERT INTO grapevine.rows (type, meta, id, version, state, due_ms) SELECT 'purged', '', * FROM (VALUES ${rows}) AS given`,
+    `INSERT INTO grapevine.rows (type, meta, version, id, saved_at, state, due_ms) SELECT 'purged', '', 1, * FROM (VALUES ${rows}) AS given`,
   )
   await query(/DELETE FROM[^`]+/.exec(read('docs/guides/database.md'))![0])
   const left = await query<{ id: string }>(`SELECT id FROM grapevine.rows WHERE type = 'purged' ORDER BY id`)

@@ -1,6 +1,7 @@
 // What happens to real databases and their clients: failovers, resent saves, restored backups, outages and wrong connection strings.
 import { memoryStore } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
+import { versionAfter } from '../../../src/storage/row-version.js'
 import { commands, type Game } from '../games.js'
 import { StoredGames } from './stored-games.js'
 
@@ -26,13 +27,17 @@ describe('a row that is visible, but not yet on the standby,', () => {
     expect([games.storedLogOf('x'), games.saves.length - savesBefore]).toEqual([['paid'], 1])
   })
 
-  test('does not overwrite a commit that has reused its version after a failover', async () => {
+  test('does not overwrite the commit that replaces it after a failover', async () => {
     const games = new StoredGames({}, ['a'])
-    const rowWith = (line: string) => ({ version: 2 ** 52, state: JSON.stringify({ log: [line], endsAtMs: null }) })
-    await games.settle(games.note('a', 'x', 'first'))
-    games.database.edit('game', 'x', rowWith('dropped'))
-    await games.settle(games.latest.read('x'))
-    games.database.edit('game', 'x', rowWith('committed'))
+    const write = (line: string, draw: number): void => {
+      const version = versionAfter(2 ** 51, { random: () => draw })
+      games.database.edit('game', 'x', { version, state: JSON.stringify({ log: [line], endsAtMs: null }) })
+    }
+    write('dropped', 0.5)
+    games.fateOf = ({ method }) => {
+      if (method === 'save' && games.saves.length === 1) write('committed', 0.5 + 2 ** -50)
+      return undefined
+    }
     await games.settle(games.note('a', 'x', 'next'))
     expect(games.storedLogOf('x')).toEqual(['committed', 'next'])
   })

@@ -198,7 +198,7 @@ test('a tombstone is written again after twice timeoutMs, with nothing but its c
   await games.settle(games.note('b', 'x', 'a secret'))
   await games.settle(games.on('c').dispatch('x', 'remove'))
   await games.cluster.advanceByAsync(3000)
-  const meta = expect.stringMatching(/^{"format":1,"watermark":\d+,"lastSequence":\d+}$/) as string
+  const meta = expect.stringMatching(/^{"format":1,"revision":\d+,"watermark":\d+,"lastSequence":\d+}$/) as string
   expect(games.database.rowOf('game', 'x')).toMatchObject({ state: null, dueMs: null, meta })
 })
 
