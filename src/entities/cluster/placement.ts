@@ -19,7 +19,7 @@ import { toolRole } from '../../api/members.js'
 import { written$ } from '../../api/own-values.js'
 import { perform } from '../../core/lib/operators.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
-import { scoresOf } from '../../lib/hash.js'
+import { scoresOf } from '../../core/lib/hash.js'
 import { MemberHistory } from './member-history.js'
 import {
   type RegistrationStatus,
