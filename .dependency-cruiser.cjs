@@ -29,7 +29,7 @@ const nodeInternals = [
   'core/lib',
   'core/state/(events|generation|tuning|messages/message|own/write-throttle|peers/forgotten-peers)',
   'network/(channels/channel|channels/multiplexer|security/keyring|wire/bytes|wire/combinators)',
-  'network/transport/tcp/(connection|inbound-limits|tcp-port)',
+  'network/transport/tcp/(connection|inbound-limits|port-probe|tcp-port)',
 ]
 
 /** The modules of a feature that other parts may import, beside its `index.ts`, and those parts. */

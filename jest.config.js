@@ -12,8 +12,9 @@ process.execArgv.push('--no-turbo-inlining')
 
 /** @type {import('jest').Config} */
 export default {
-  testEnvironment: 'node',
-  testMatch: ['<rootDir>/test/**/*.test.ts'],
+  testEnvironment: `${import.meta.dirname}/test/suites/environment.js`,
+  // On Windows, a pattern with `<rootDir>` matches nothing if the name of a folder above the repository starts with a dot.
+  testMatch: ['**/test/**/*.test.ts', '!**/site/test/*'],
   setupFiles: ['<rootDir>/test/support/quiet-diagnostics.cjs'],
   // One more than there are cores, because several tests mostly wait for real timers or downloads.
   maxWorkers: availableParallelism() + 1,
@@ -36,7 +37,8 @@ export default {
   },
   transformIgnorePatterns: [`/node_modules/(?!(.*/)?${patched})`],
   transform: {
-    [`/node_modules/${patched}`]: `${import.meta.dirname}/scripts/nssocket-patches.cjs`,
+    // Jest adapts the slashes of its other patterns to Windows, but not these.
+    [`/node_modules/${patched}`.replaceAll('/', '[/\\\\]')]: `${import.meta.dirname}/scripts/nssocket-patches.cjs`,
     // Types are checked apart, by `npm run typecheck`.
     '\\.ts$': [
       '@swc/jest',

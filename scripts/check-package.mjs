@@ -70,7 +70,7 @@ function install(tarball) {
 function link(name) {
   const path = join(project, 'node_modules', name)
   mkdirSync(dirname(path), { recursive: true })
-  symlinkSync(join(root, 'node_modules', name), path)
+  symlinkSync(join(root, 'node_modules', name), path, 'junction')
 }
 
 const namesOf = `(module) => Object.keys(module).filter((name) => !['default', 'module.exports', '__esModule'].includes(name)).sort()`
@@ -186,7 +186,7 @@ async function main() {
   await step('marble tests under Vitest', checkVitest)
   await step('import cost', importCost)
   await step('run the command', () => {
-    const said = run(process.execPath, [join(project, 'node_modules/.bin/grapevine-rx'), '--version'])
+    const said = run(join(project, 'node_modules/.bin/grapevine-rx'), ['--version'])
     if (said !== `${manifest.version}\n`) throw new Failed(`grapevine-rx --version says ${said}`)
   })
 

@@ -3,8 +3,17 @@
 // Each folder of extras/ is a group with a lock file of its own. Its packages are installed there, and linked into the
 // node_modules of the repository, where all code finds them. The commands that need a group run this script first.
 import { execSync } from 'node:child_process'
-import { existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join, relative } from 'node:path'
 
 const root = join(import.meta.dirname, '..')
 const modules = join(root, 'node_modules')
@@ -30,12 +39,19 @@ function link(target, path) {
   symlinkSync(target, path, 'junction')
 }
 
+/** On Windows a command is a batch file, and only an administrator may link a file. So a second batch file calls it. */
+function linkCommand(target, path) {
+  if (process.platform === 'win32')
+    writeFileSync(`${path}.cmd`, `@"%~dp0${relative(dirname(path), target)}.cmd" %*\r\n`)
+  else link(target, path)
+}
+
 /** Links a package of a group, and its commands. */
 function linkPackage(groupModules, name) {
   link(join(groupModules, name), join(modules, name))
   const { bin = {} } = manifestIn(join(groupModules, name))
   const commands = typeof bin === 'string' ? [name.split('/').at(-1)] : Object.keys(bin)
-  for (const command of commands) link(join(groupModules, '.bin', command), join(modules, '.bin', command))
+  for (const command of commands) linkCommand(join(groupModules, '.bin', command), join(modules, '.bin', command))
 }
 
 function install(group) {

@@ -1,8 +1,8 @@
 // What the parts of scripts/check-package.mjs share: temporary projects, and running programs in them.
-import { spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { execaSync } from 'execa'
 
 export const root = join(import.meta.dirname, '../..')
 export const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -26,12 +26,10 @@ export class Failed extends Error {}
 
 /** Runs a program and returns its output; the error of a failure contains the output. With `isSilent`, a warning is a failure. */
 export function run(command, args, { cwd = project, isSilent = false } = {}) {
-  const { status, error, stdout, stderr } = spawnSync(command, args, { cwd, encoding: 'utf8', timeout: 300_000 })
-  if (error || status !== 0 || (isSilent && stderr !== '')) {
-    throw new Failed(
-      `${command} ${args.join(' ')}: ${error?.message ?? `exit ${status}`}\n${stdout ?? ''}${stderr ?? ''}`,
-    )
-  }
+  const options = { cwd, timeout: 300_000, reject: false, stripFinalNewline: false }
+  const { failed, message, escapedCommand, stdout, stderr } = execaSync(command, args, options)
+  if (failed) throw new Failed(message)
+  if (isSilent && stderr !== '') throw new Failed(`${escapedCommand} has printed a warning:\n${stdout}${stderr}`)
   return stdout
 }
 

@@ -25,8 +25,11 @@ export const listenOnFirstFree = <T>(ports: readonly number[], listen: (port: nu
     throw error
   })
 
+/** Windows reports `EACCES` for a port that it has reserved, or that a program holds exclusively. */
+const inUseCodes: readonly unknown[] = ['EADDRINUSE', 'EACCES']
+
 const isInUse = (error: unknown): boolean =>
-  error instanceof BindError && (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EADDRINUSE'
+  error instanceof BindError && inUseCodes.includes((error.cause as NodeJS.ErrnoException | undefined)?.code)
 
 /** Says what to change so that listening on `bind` can succeed. */
 export const bindError = (bind: Address, cause: NodeJS.ErrnoException): BindError =>
@@ -37,7 +40,7 @@ const unresolved = 'the host name does not resolve; correct it, or give an addre
 const advice: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use; stop the process that uses it, choose another port, or port 0 for any free one',
   EADDRNOTAVAIL: "that is not an address of this machine; listen on one that is, or on '0.0.0.0' (IPv4) or '::' (all)",
-  EACCES: 'permission denied; choose a port above 1023 or run with the privilege to use this one',
+  EACCES: 'permission denied; choose a port above 1023 that the system has not reserved',
   ENOTFOUND: unresolved,
   EAI_AGAIN: unresolved,
 }

@@ -2,10 +2,12 @@ import type { Subscription } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { Encoded } from '../core/state/messages/codec.js'
 import type { Message } from '../core/state/messages/message.js'
-import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import { ReliableStream } from './reliable-stream.js'
+
+/** The default of the TCP transport on Linux. A simulation must take the same course on every system. */
+const connectTimeoutMs = 2000
 
 /** What a connection carries: bytes, or the message itself if the network does not encode messages. */
 export type Frame = Encoded | Message
@@ -75,7 +77,6 @@ export class SimulatedSocket {
       this.destroy()
       this.owner.time.whenRunning(() => failed(detail, refused))
     }
-    const { connectTimeoutMs } = nssocketDefaults
     this.#dialTimer = this.owner.links.later(() => fail(`no answer in ${connectTimeoutMs} ms`, false), connectTimeoutMs)
     const established = (): void => {
       if (this.#stage !== 'connecting') return

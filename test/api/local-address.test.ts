@@ -167,7 +167,7 @@ describe('a node with several addresses', () => {
     expect(await hostOf({ seeds })).toBe(expected)
   })
 
-  test('takes the one that routes to the members in its store', async () => {
+  test('takes the one that routes to the members in its store [needs Linux]', async () => {
     const eth0 = [...swarm, '127.0.0.1'].map((address) => ({ address, internal: false }))
     jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: eth0 as os.NetworkInterfaceInfo[] })
     const options = { cluster: 'shop', seeds: storeSeeds(memoryStore()) }

@@ -56,10 +56,7 @@ const notCode = (): void => undefined
 const checks: Readonly<Record<string, (block: Block) => void>> = {
   ts: compiledElsewhere,
   js: compiledElsewhere,
-  sh: ({ code }) => {
-    execaSync('sh', ['-n'], { input: code })
-    commandsIn(code).forEach(parseCommand)
-  },
+  sh: ({ code }) => commandsIn(code).forEach(parseCommand),
   yaml: ({ code }) => expect(parseAllDocuments(code).flatMap(({ errors }) => errors)).toEqual([]),
   json: ({ code }) => void JSON.parse(code),
   jsonl: ({ code }) => code.match(/.+/g)?.forEach((line) => void JSON.parse(line)),
@@ -76,6 +73,12 @@ const checks: Readonly<Record<string, (block: Block) => void>> = {
 test.each(pages.flatMap(blocksOf))('the block at $page:$line is valid $language', (block) => {
   expect(Object.keys(checks)).toContain(block.language)
   checks[block.language]!(block)
+})
+
+const shellBlocks = pages.flatMap(blocksOf).filter(({ language }) => language === 'sh')
+
+test('the shell parses each of its blocks [needs sh]', () => {
+  expect(shellBlocks.filter(({ code }) => execaSync('sh', ['-n'], { input: code, reject: false }).failed)).toEqual([])
 })
 
 const inSpans = pages.flatMap((page) => codeSpans(read(page)).flatMap(commandsIn))

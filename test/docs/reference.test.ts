@@ -36,7 +36,9 @@ describe('the doc comment of the option', () => {
   const transportValues = Object.entries(nssocketDefaults).filter(([, value]) => typeof value === 'number')
 
   it.each(transportValues)('%s of the transport has its default', (name, value) => {
-    expect(commentOf('src/network/transport/tcp/options.ts', `${name}:`)).toContain(`Default ${value}.`)
+    expect(commentOf('src/network/transport/tcp/options.ts', `${name}:`)).toMatch(
+      new RegExp(`(Default|On Windows) ${value}\\.`),
+    )
   })
 })
 

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join, posix, sep } from 'node:path'
 
 /** Jest and the scripts of the repository start there. */
 export const root = process.cwd()
@@ -18,7 +18,7 @@ export const pages: readonly string[] = [
   'CHANGELOG.md',
   'SECURITY.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .map((name) => `docs/${name}`)
+    .map((name) => `docs/${name.replaceAll(sep, '/')}`)
     .filter((path) => path.endsWith('.md') && !isGenerated(path)),
   'examples/README.md',
   ...readdirSync(join(root, 'examples'))
@@ -36,7 +36,7 @@ export const foldersIn = (path: string): readonly string[] =>
 export const target = (page: string, link: string): { path: string; anchor: string | undefined } | undefined => {
   if (/^[a-z]+:/.test(link)) return undefined
   const [path = '', anchor] = link.split('#')
-  return { path: path === '' ? page : join(dirname(page), path), anchor }
+  return { path: path === '' ? page : posix.join(posix.dirname(page), path), anchor }
 }
 
 const fenced = /^( *)```(.*)\n([^]*?)^ *```$/gm

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { TestEnvironment } from 'jest-environment-node'
 import { disableStorages } from './async-storages.js'
+import { skipIfUnsupported } from './needs-tag.js'
 import { keepSuite } from './slow-tag.js'
 
 /** A test file that replaces or reloads modules needs a sandbox of its own. */
@@ -38,8 +39,9 @@ export default class FastEnvironment {
     return this.#sandbox.setup()
   }
 
-  handleTestEvent(event, { rootDescribeBlock }) {
+  async handleTestEvent(event, { rootDescribeBlock }) {
     if (event.name === 'run_start') keepSuite('fast', rootDescribeBlock)
+    if (event.name === 'test_start') await skipIfUnsupported(event.test)
   }
 
   /** Jest itself restores the spies of the file. */

@@ -1,4 +1,4 @@
-import { dirname, join, resolve, sep } from 'node:path'
+import { dirname, isAbsolute, join, resolve, sep } from 'node:path'
 import jestRuntime from 'jest-runtime'
 
 const Runtime = jestRuntime.default ?? jestRuntime
@@ -7,7 +7,7 @@ const sources = join(import.meta.dirname, '../../src', sep)
 /** Holds the sources and the packages for all test files of this worker. Nothing tears it down. */
 let runtimeOfWorker
 
-const isPackage = (name) => !/^[./]/.test(name) && name !== '@jest/globals'
+const isPackage = (name) => !name.startsWith('.') && !isAbsolute(name) && name !== '@jest/globals'
 const isSource = (from, name) => resolve(dirname(from), name).startsWith(sources)
 
 /**

@@ -1,9 +1,9 @@
-import { TestEnvironment } from 'jest-environment-node'
 import { disableStorages } from './async-storages.js'
+import Environment from './environment.js'
 import { keepSuite } from './slow-tag.js'
 
-/** Jest's environment for Node, which runs only the slow tests of a file. */
-export default class SlowEnvironment extends TestEnvironment {
+/** Runs only the slow tests of a file. */
+export default class SlowEnvironment extends Environment {
   #isSlowFile
 
   constructor(config, context) {
@@ -13,6 +13,7 @@ export default class SlowEnvironment extends TestEnvironment {
 
   handleTestEvent(event, { rootDescribeBlock }) {
     if (event.name === 'run_start' && !this.#isSlowFile) keepSuite('slow', rootDescribeBlock)
+    return super.handleTestEvent(event)
   }
 
   teardown() {

@@ -90,6 +90,7 @@ class Gatekeeper {
     const { seeds, now, journal } = this.state
     if (kind === 'unknown-type') return
     const address = origin.from
+    if (kind === 'wrong-shape' && seeds.at(address)?.entry.isInRange === true) return this.#skipForeignPort(address)
     if (kind in mismatches) seeds.refused(address, false)
     if (versions !== undefined) {
       const expected = formatVersions(protocolVersions)
@@ -106,6 +107,15 @@ class Gatekeeper {
     const subject = kind === 'refused-key' ? `${address} cannot read the messages of this node` : address
     const { reported, advice } = mismatches[kind] ?? unknownProgram
     journal.report({ kind: reported, message: `${subject}: ${detail}; ${advice}`, address })
+  }
+
+  /** Another program in a range of ports is like another cluster there: it does not delay the bootstrap. */
+  #skipForeignPort(address: string): void {
+    const { seeds, now, journal } = this.state
+    seeds.refused(address, true)
+    if (!this.#once.tryAcquire(`foreign-port ${address}`, now.monotonicMs)) return
+    const message = `another program listens on ${address}, which is in the range of "seeds"; choose a range that it does not use`
+    journal.report({ kind: 'refused-message', message, address })
   }
 
   #refuseCluster(message: InnerMessage, origin: Origin): void {

@@ -101,6 +101,9 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
   const problem = (kind: CoreDiagnostic['kind'], text: string) => ({ kind, message: `${subject} ${text}`, address })
   const failed = (result: SeedFailure, detail: string): CoreDiagnostic | undefined => {
     seed.failed(result)
+    // Most ports of a node's own range are unused, so they do not explain why it waits.
+    const isInOwnRange = seed.entry.isInRange === true && seed.entry.isLocal === true && seeds.ownSinceMs < Infinity
+    if (result === 'closed' && isInOwnRange && seed.member === undefined) return undefined
     // Lists often name more addresses than there are nodes, so a member does not report those at which it never found one.
     if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
     const advice = 'or correct "seeds"'
@@ -113,7 +116,8 @@ const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcom
     if (seed.askedMs > -Infinity) seeds.contacted(seed.askedMs)
   } else if (outcome.kind === 'refused' && outcome.message.reason !== 'name') {
     seeds.refused(address, outcome.message.reason === 'cluster')
-  } else if (outcome.kind === 'unreachable' && outcome.after !== 'timed-out') {
+  } else if (outcome.kind === 'unreachable' && (outcome.after !== 'timed-out' || outcome.isClosed === true)) {
+    // Windows reports a closed port only after the exchange has timed out.
     return failed(outcome.isClosed === true ? 'closed' : 'unreachable', outcome.detail)
   } else if (outcome.kind === 'timed-out') {
     return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)

@@ -1,3 +1,4 @@
+import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -9,6 +10,7 @@ import type { Jobs } from '../../jobs/index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
+import { checkPortIsFree } from '../../network/transport/tcp/port-probe.js'
 import { checkMaps } from '../../feed/maps.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 import { accessOf, checkAccess } from './access.js'
@@ -140,6 +142,8 @@ const serverOf = (inspected: Inspected): Server => {
 
 const listen = async (server: Server, bind: Address): Promise<Address> => {
   try {
+    // The workers of node:cluster share the port on purpose.
+    if (!cluster.isWorker) await checkPortIsFree(bind)
     await once(server.listen(bind.port, bind.host), 'listening')
   } catch (cause) {
     throw bindError(bind, cause as NodeJS.ErrnoException)

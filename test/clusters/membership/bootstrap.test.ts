@@ -95,6 +95,16 @@ describe('a node that is one of its seeds', () => {
     cluster.advanceBy(40_000)
     expect(warnings).toEqual([])
   })
+
+  test('warns only of the silent port in its range while that port delays the bootstrap', () => {
+    const cluster = newCluster()
+    cluster.start('silent', { options: { host: '127.0.0.1', port: 7001 } })
+    cluster.pause('silent')
+    const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7003' } })
+    const warnings = warningsOf(a)
+    expect(joinOf(cluster, a).members).toBe(1)
+    expect(warnings).toEqual([expect.stringContaining('the seed 127.0.0.1:7001 does not answer')])
+  })
 })
 
 describe('a pod whose seed lists other pods', () => {

@@ -203,7 +203,7 @@ describe('a Gossiper with "legacy"', () => {
     await expect(start(await create({ legacy: true, encryptionKeys: [key, 'plain'] }))).resolves.toBeUndefined()
   })
 
-  test('gives "admit" the address from which a peer connects', async () => {
+  test('gives "admit" the address from which a peer connects [needs 127.0.0.2]', async () => {
     const addresses: string[] = []
     const admit = ({ address }: { address: string }): boolean => addresses.push(address) > 0
     const seed = await create({ legacy: true, encryptionKeys: ['plain'], admit })

@@ -300,7 +300,7 @@ test('a peer that takes 2.5 s for its TLS handshake is reached directly, and no 
   expect({ outcome, channel, listed }).toMatchObject({ outcome: 'opened', channel: { way: 'direct' }, listed: [] })
 })
 
-describe('if two members cannot dial each other', () => {
+describe('if two members cannot dial each other [needs 127.0.0.2]', () => {
   afterEach(() => jest.restoreAllMocks())
 
   /** For `a` and `b`, the advertised host leads to an address on which nobody listens. */

@@ -33,7 +33,11 @@ describe.each<[string, () => Transport, Keyring | undefined]>([
     return { transport, address: await transport.listen(sessions, bind) }
   }
 
-  test.each([host, '::1', 'localhost'])('carries a message, its reply and the answer to that at %s', async (at) => {
+  test.each([
+    ['an IPv4 address', host],
+    ['an IPv6 address [needs IPv6]', '::1'],
+    ['a host name', 'localhost'],
+  ])('carries a message, its reply and the answer to that at %s', async (_, at) => {
     const a = await listening({ host: at, port: 0 })
     const b = await listening({ host: at, port: 0 })
     let sent = 1

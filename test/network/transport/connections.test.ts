@@ -86,7 +86,7 @@ describe('connection reuse', () => {
     expect(await server.accepted[1]!.heard).toBe(lineOf(message(2)))
   })
 
-  test('a new route is a new lookup and a new connection, which takes no other messages', async () => {
+  test('a new route is a new lookup and a new connection, which takes no other messages [needs 127.0.0.2]', async () => {
     const hosts = ['127.0.0.1', '127.0.0.2']
     const one = await rawServer(await unusedAddress())
     const service = { host: 'service.test', port: one.address.port }

@@ -23,7 +23,7 @@ const silentPort = async (): Promise<number> => {
 }
 
 describe('dialling a host', () => {
-  test('resolves its name again for each new connection', async () => {
+  test('resolves its name again for each new connection [needs 127.0.0.2]', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
@@ -53,7 +53,7 @@ describe('dialling a host', () => {
     await server.connections(1)
   })
 
-  test('picks one of several addresses at random', async () => {
+  test('picks one of several addresses at random [needs 127.0.0.2]', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
@@ -65,7 +65,7 @@ describe('dialling a host', () => {
     await Promise.all([one.connections(1), two.connections(1)])
   })
 
-  test('tries the next address if one refuses', async () => {
+  test('tries the next address if one refuses [needs 127.0.0.2]', async () => {
     const server = await rawServer(await unusedAddress('127.0.0.2'))
     const node = await listening({ lookup: async () => ['127.0.0.3', '127.0.0.2'], random: () => 0 })
     node.transport.send({ host: 'peer.test', port: server.address.port }, message(1))
@@ -111,15 +111,14 @@ describe('an unreachable peer', () => {
   })
 
   // Linux drops a new handshake if the accept queue of the process is full.
-  const onLinux = process.platform === 'linux' ? test : test.skip
-  onLinux('is reported if the TCP handshake times out', async () => {
+  test('is reported if the TCP handshake times out [needs Linux]', async () => {
     const node = await listening({ connectTimeoutMs: 50 })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: await silentPort() }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'no answer in 50 ms' })
   })
 
-  onLinux('gets one connect timeout for all its addresses', async () => {
+  test('gets one connect timeout for all its addresses [needs Linux]', async () => {
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const node = await listening({ connectTimeoutMs: 60, lookup })
     const told = problem(node, 'unreachable')

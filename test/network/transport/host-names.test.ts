@@ -1,10 +1,12 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { Resolver } from 'node:dns/promises'
-import { expectResponse, HostNames, type Lookup } from '../../../src/network/transport/tcp/host-names.js'
+import fs from 'node:fs/promises'
+import { expectResponse, HostNames, lookUp, type Lookup } from '../../../src/network/transport/tcp/host-names.js'
 import { cleanUp, closeAll } from './sockets.js'
 
 afterEach(closeAll)
+afterEach(() => jest.restoreAllMocks())
 
 const make = (lookup: Lookup, options = {}) => {
   const names = new HostNames({ lookup, connectTimeoutMs: 10_000, ...options })
@@ -121,4 +123,10 @@ describe('lookups', () => {
     })
     await expectResponse('peer.test', never, resolver({ timeout: 10_000 }))
   })
+})
+
+test('localhost resolves without a name server, although the hosts file of Windows does not list it', async () => {
+  jest.spyOn(fs, 'readFile').mockResolvedValue('# 127.0.0.1 localhost')
+  jest.spyOn(Resolver.prototype, 'resolve4').mockRejectedValue(Object.assign(new Error(), { code: 'ETIMEOUT' }))
+  expect(await lookUp('localhost', new AbortController().signal)).toContain('127.0.0.1')
 })

@@ -30,7 +30,7 @@ test('silent connections at their limit neither keep a new member out nor displa
   await expectServed(node, connected)
 })
 
-test('a flood from one host does not displace the slow first message of another host', async () => {
+test('a flood from one host does not displace the slow first message of another host [needs 127.0.0.2]', async () => {
   const node = await listening({ maxUnprovenConnections: 3 })
   const slow = await rawClient(node.address)
   const flood: RawSocket[] = []

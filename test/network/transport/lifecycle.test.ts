@@ -36,7 +36,7 @@ describe('listening on TCP', () => {
   test('gives advice if permission is denied', () => {
     const error = bindError({ host: '::', port: 80 }, Object.assign(new Error('listen EACCES'), { code: 'EACCES' }))
     expect(error.message).toBe(
-      'cannot listen on [::]:80: permission denied; choose a port above 1023 or run with the privilege to use this one',
+      'cannot listen on [::]:80: permission denied; choose a port above 1023 that the system has not reserved',
     )
     expect(error.cause).toMatchObject({ code: 'EACCES' })
   })

@@ -16,8 +16,11 @@ const takeTheDialledPort = (): void => {
       connect({ ...options, localAddress: options.host!, localPort: options.port })) as typeof net.connect)
 }
 
-describe.each(['127.0.0.1', '::1'])('a connection of a socket at %s to itself', (host) => {
-  test('counts as a refusal, and leaves the port free', async () => {
+describe.each([
+  ['IPv4', '127.0.0.1'],
+  ['IPv6 [needs IPv6]', '::1'],
+])('a connection of a socket to itself over %s', (_, host) => {
+  test('counts as a refusal, and leaves the port free [needs Linux]', async () => {
     const unused = await unusedAddress(host)
     const node = await listening({}, undefined, { host, port: 0 })
     takeTheDialledPort()

@@ -64,8 +64,9 @@ const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): Dia
   detail: failures.map(({ message }) => message).join('; '),
 })
 
-const connectTo = async (to: Address, ms: number, signal: AbortSignal): Promise<Socket> => {
-  signal.throwIfAborted()
+/** Opens a TCP connection, or rejects after `ms`. */
+export const connectTo = async (to: Address, ms: number, signal?: AbortSignal): Promise<Socket> => {
+  signal?.throwIfAborted()
   const socket = connect({ ...to, noDelay: true, signal }).on('error', noop) // an unheard error would end the process
   await once(socket, 'connect').finally(setIoTimeout(ms, () => socket.destroy(new Error(`no answer in ${ms} ms`))))
   if (socket.localPort !== to.port || socket.localAddress !== socket.remoteAddress) return socket

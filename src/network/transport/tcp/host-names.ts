@@ -21,7 +21,9 @@ export type Lookup = (host: string, signal: AbortSignal) => Promise<readonly str
  * cancelled, and asks the system only if one of them responds.
  */
 export const lookUp: Lookup = async (host, signal) => {
-  if (!(await isInHostsFile(host))) await expectResponse(host, signal)
+  // Windows resolves `localhost` although its hosts file does not list it.
+  const isLocalName = host.toLowerCase() === 'localhost' || (await isInHostsFile(host))
+  if (!isLocalName) await expectResponse(host, signal)
   return (await systemLookup(host, { all: true, verbatim: true })).map(({ address }) => address)
 }
 

@@ -5,7 +5,10 @@ import { lookUp, type Lookup } from './host-names.js'
 
 /** The options of the TCP transport. Times are in milliseconds. */
 export interface NssocketTransportOptions {
-  /** The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. Default 2000. */
+  /**
+   * The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. Default 2000.
+   * On Windows 2500. That system takes just over 2 s to report that another machine has refused a connection.
+   */
   readonly connectTimeoutMs: number
   /**
    * How long a connection that this node opened waits for data before it closes. The eight connections used last stay open longer, unless
@@ -58,7 +61,7 @@ export interface NssocketTransportOptions {
 
 /** The defaults of {@link NssocketTransportOptions}. */
 export const nssocketDefaults: NssocketTransportOptions = {
-  connectTimeoutMs: 2_000,
+  connectTimeoutMs: process.platform === 'win32' ? 2_500 : 2_000,
   idleTimeoutMs: 6_000,
   inboundIdleTimeoutMs: 120_000,
   stallTimeoutMs: 10_000,

@@ -14,6 +14,7 @@ import { isBinary } from './frame.js'
 import { HostNames } from './host-names.js'
 import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
+import { checkPortIsFree } from './port-probe.js'
 import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
 import type { Tls } from './tls.js'
 
@@ -132,6 +133,7 @@ export class TcpPort implements ConnectionContext {
   async #bind({ host, port }: Address): Promise<Address> {
     const address = formatAddress({ host, port })
     try {
+      await checkPortIsFree({ host, port })
       // Without `exclusive`, the workers of node:cluster would share the port.
       if (this.#stage === 'open') await once(this.#server.listen({ host, port, exclusive: true }), 'listening')
     } catch (cause) {
