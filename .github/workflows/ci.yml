@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # The two jobs below run the steps `test` and `workflows`.
+        # The steps `test` and `workflows` have jobs of their own.
         steps: [format types, lint, api package, model, site, demo hosts, example chaos, slow]
     # The script installs Debian's packages, and makes network namespaces. Some tests use IPv6 on loopback.
     container:
@@ -51,6 +51,28 @@ jobs:
           cache: npm
       - run: npm ci --no-audit --no-fund
       - run: npm test
+
+  laptops:
+    name: Demo, fast tests and builds on ${{ matrix.os }}
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [windows-latest, macos-latest]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+          cache: npm
+      - run: npm ci --no-audit --no-fund
+      - run: npm run demo
+      - run: npm test
+      - run: npm run build
+      - run: npm run build:site
 
   workflows:
     name: actionlint
