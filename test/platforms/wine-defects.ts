@@ -5,4 +5,13 @@ export interface Defect {
   readonly tests: readonly string[]
 }
 
-export const wineDefects: readonly Defect[] = []
+export const wineDefects: readonly Defect[] = [
+  {
+    description:
+      'If both ends of a connection run under Wine, a reset can arrive as an orderly end, without ECONNRESET.',
+    tests: [
+      'bursts of errors connections reset in the middle of a message do not end the receive loop',
+      'bursts of errors answers to a connection that was reset do nothing',
+    ],
+  },
+]

@@ -14,7 +14,7 @@ import { ConfigError } from '../../../src/lib/errors.js'
 import { readCertificate } from '../../../src/network/transport/tcp/tls.js'
 import { testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
-import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
+import { cleanUp, closeAll, listening, next, rawClient } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
 
 type Tls = Parameters<typeof nssocketTransport>[0]
@@ -66,6 +66,18 @@ test('a paused process is not unreachable, although its TLS handshake times out'
   await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
   transport.send({ host: '127.0.0.1', port: (paused.address() as AddressInfo).port }, message(1))
   expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
+})
+
+test('a failed TLS handshake is reported, but the probe of a node that looks for a free port is not', async () => {
+  const transport = nssocketTransport({ tls: a })
+  cleanUp(() => transport.close())
+  const address = await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
+  const firstProblem = next(transport.problems$)
+  await expect(listening({}, undefined, address)).rejects.toThrow('the port is in use')
+  const { socket } = await rawClient(address)
+  const expected = { kind: 'socket-error', address: `127.0.0.1:${socket.localPort!}` }
+  socket.write('plain text\n')
+  expect(await firstProblem).toMatchObject(expected)
 })
 
 describe('is refused, and both sides say why:', () => {

@@ -16,6 +16,7 @@ const takeTheDialledPort = (): void => {
       connect({ ...options, localAddress: options.host!, localPort: options.port })) as typeof net.connect)
 }
 
+// Other systems may refuse such a connection themselves, with other errors.
 describe.each([
   ['IPv4', '127.0.0.1'],
   ['IPv6 [needs IPv6]', '::1'],

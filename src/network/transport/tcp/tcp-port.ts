@@ -163,7 +163,8 @@ export class TcpPort implements ConnectionContext {
     if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
     const refuse = (cause: unknown): void => {
       tcp.destroy()
-      this.#reportInbound(remote, 'socket-error', (cause as Error).message)
+      // A client that has sent nothing has only probed the port, as a node does that looks for a free one.
+      if (tcp.bytesRead > 0) this.#reportInbound(remote, 'socket-error', (cause as Error).message)
     }
     tls.accept(tcp).then((secured) => this.#accept({ tcp, remote, ...secured }), refuse)
     // A client that refuses this node's certificate only closes the connection.
