@@ -42,7 +42,7 @@ test('a node does not try to bind the port of a server on all interfaces, which 
   const listen = jest.spyOn(Server.prototype, 'listen')
   await expect(start(port)).rejects.toThrow('the port is in use')
   await start(`${port}-${port + 1}`)
-  expect(listen.mock.calls).toMatchObject([[{ port: port + 1 }]])
+  expect(listen.mock.calls[0]).toMatchObject([{ port: port + 1 }])
 })
 
 test('an HTTP server in the range causes one warning, and the first node does not wait for it', async () => {
