@@ -20,6 +20,11 @@ test('all families are generated, each with its own faults', () => {
   expect(kinds.get('general')).toContain('move')
 })
 
+test('a fifth of the simulations have more than 32 peers for each node', () => {
+  const simulations = Array.from({ length: 100 }, (_, i) => drawSimulation(1000 + i))
+  expect(simulations.filter(({ nodes }) => nodes.length > 33)).toHaveLength(20)
+})
+
 test('some simulations mix options, except for message limits and the peer limit of seeds', () => {
   const simulations = Array.from({ length: 200 }, (_, i) => drawSimulation(2 * (i + 1)))
   const mixed = simulations.filter(({ own }) => Object.keys(own ?? {}).length > 0)

@@ -10,7 +10,7 @@ import { messagesFit } from './messages.js'
 import { neverGoesBack } from './monotonic.js'
 import { noFalseNameConflicts } from './name-conflicts.js'
 import { nothingComesBack } from './resurrection.js'
-import type { Step } from './step.js'
+import type { Checker, Step } from './step.js'
 import { updatesInOrder } from './update-order.js'
 import { onlyWhatWasWritten } from './written-values.js'
 
@@ -31,15 +31,15 @@ export const safetyCheckers = (
 ): ((step: Step) => Violation[]) => {
   const ledger = new Ledger()
   const rules = Object.entries({
-    'never goes back': neverGoesBack(),
+    'never goes back': inScans(neverGoesBack()),
     'only what was written': onlyWhatWasWritten(ledger),
-    'nothing comes back': nothingComesBack(),
-    'the forgotten stay away': theForgottenStayAway((node) => settingsOf(node).maxPeers),
+    'nothing comes back': inScans(nothingComesBack()),
+    'the forgotten stay away': inScans(theForgottenStayAway((node) => settingsOf(node).maxPeers)),
     'updates in order': updatesInOrder(),
-    'events in order': eventsInOrder(),
-    'peers are real': peersAreReal(ledger),
-    'indexes match': indexesMatch(),
-    'memory is bounded': (step: Step) => memoryIsBounded(settingsOf(step.node))(step),
+    'events in order': inScans(eventsInOrder()),
+    'peers are real': inScans(peersAreReal(ledger)),
+    'indexes match': inScans(indexesMatch()),
+    'memory is bounded': inScans((step: Step) => memoryIsBounded(settingsOf(step.node))(step)),
     'messages fit': messagesFit(codec),
     'no false name conflicts': noFalseNameConflicts(),
   })
@@ -53,3 +53,9 @@ export const safetyCheckers = (
     return violations
   }
 }
+
+/** Wraps a checker that reads only replicas and membership events. A step with such an event always has a scan. */
+const inScans =
+  (check: Checker): Checker =>
+  (step) =>
+    step.skipsScan ? undefined : check(step)

@@ -9,6 +9,8 @@ export interface Step {
   readonly node: GossipNode
   readonly input: Input
   readonly effects: readonly Effect[]
+  /** Tells the checkers to read only the effects of this step, and not all replicas of the node. */
+  readonly skipsScan?: boolean
 }
 
 /** Describes the invariant that a step violated, or returns `undefined`. It may keep state between steps. */

@@ -31,6 +31,7 @@ export const updatesInOrder = (): Checker => {
         if (kind === 'restarted' || kind === 'forgotten') known.delete(peer)
       }
     }
+    if (step.skipsScan) return undefined
     for (const { replica, entries } of peersOf(step)) {
       const fault = differs(known.get(replica.name), replica.announced ? entries : []) // a hidden peer has no updates
       if (fault !== undefined) return `${node.own.name}: the updates of ${replica.name} do not add up: ${fault}`

@@ -36,7 +36,7 @@ type Claims = readonly [name: string, generation: number, claims: Iterable<Claim
 
 function* claimsOf(step: Step, checked: WeakSet<object>): Iterable<Claims> {
   const { node, effects } = step
-  for (const { replica, entries } of peersOf(step)) {
+  for (const { replica, entries } of step.skipsScan ? [] : peersOf(step)) {
     const { name, generation, resync } = replica
     if (!checked.has(entries)) yield [name, generation, entries]
     checked.add(entries)

@@ -65,7 +65,7 @@ export class Counter {
   step(step: Step): void {
     this.#count('steps')
     this.#effects(step)
-    this.#maps(step)
+    if (!step.skipsScan) this.#maps(step)
     const gcVersion = this.#own.of(step.node).get('')?.gcVersion ?? 0
     if (step.node.own.gcVersion > gcVersion) this.#count('collection')
     this.#own.of(step.node).set('', { gcVersion: step.node.own.gcVersion })

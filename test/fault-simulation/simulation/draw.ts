@@ -28,15 +28,25 @@ const spareHosts = ['s0', 's1']
 /** Every second simulation has the faults of its family, but sets no option. */
 export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
 
+/** Every fifth simulation has more than 32 peers for each node, so that the nodes relay news. The first 40, which CI runs, are small. */
+const isLarge = (seed: number): boolean => seed > 40 && seed % 5 === 3
+
+/**
+ * Large simulations are expensive, so they are shorter and have fewer steady writers.
+ * Crashes and partitions take the smaller of these clusters below 33 peers and back.
+ */
+const large = { minNodes: 34, maxNodes: 40, minDurationMs: 15_000, maxDurationMs: 30_000, maxWriters: 2 }
+
 /** The simulation of a seed: the same seed and configuration give the same list. */
 export const drawSimulation = (seed: number, config: SimulationConfig = defaultSimulationConfig): FaultSimulation => {
   const random = seededRandom(seed)
   for (let i = 0; i < 8; i++) random() // neighbouring seeds begin alike
   const dice = new Dice(random)
   const family = dice.one(families)
-  const size = family.crowd * dice.between(config.minNodes, config.maxNodes)
+  const limits = isLarge(seed) ? { ...large, crowd: 1 } : { ...config, crowd: family.crowd, maxWriters: Infinity }
+  const size = limits.crowd * dice.between(limits.minNodes, limits.maxNodes)
   const nodes = Array.from({ length: size }, (_, i) => `n${i}`)
-  const endsMs = dice.between(config.minDurationMs, config.maxDurationMs)
+  const endsMs = dice.between(limits.minDurationMs, limits.maxDurationMs)
   const options = { ...drawOptions(dice), ...family.options(dice, nodes.length) }
   const stableNames = family.stableNames(dice)
   const hosts = stableNames ? [...nodes, ...spareHosts] : nodes
@@ -45,7 +55,7 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
     atMs: dice.between(0, endsMs),
     ...dice.one(faults)(dice, hosts),
   }))
-  for (let busy = family.busy(dice, nodes.length); busy > 0; busy--) {
+  for (let busy = Math.min(family.busy(dice, nodes.length), limits.maxWriters); busy > 0; busy--) {
     actions.push(...steadyWork(dice, family, hosts, endsMs))
   }
   actions.sort((a, b) => a.atMs - b.atMs)

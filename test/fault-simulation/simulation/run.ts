@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import { GossipNode } from '../../../src/core/node.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
+import { maxDirectPeers } from '../../../src/core/state/tuning.js'
 import type { Generation } from '../../../src/core/state/generation.js'
 import type { PeerName } from '../../../src/core/state/messages/message.js'
 import type { Settings } from '../../../src/core/state/settings.js'
@@ -28,6 +29,8 @@ const sampleIntervalMs = 500
 const lastingMs = 15_000
 /** A suspicion that a fault has caused may still end in a failure for this many rounds. */
 const roundsToQuieten = 5
+/** In a large cluster, a scan of all replicas of a node costs far more than its step. */
+const stepsPerLargeScan = 50
 
 /** Injects the faults of a simulation, and then only observes the cluster until it has converged. `log` sees every step of every node. */
 export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, nowMs: number) => void): Outcome => {
@@ -43,6 +46,7 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     jsonCodec(configOn(simulation, '').settings.maxMessageBytes),
   )
   const checkQuiet = noFalseFailures((name, generation) => isRunning(cluster, name, generation))
+  const isScanDue = scanSchedule(simulation.nodes.length > maxDirectPeers ? stepsPerLargeScan : 1)
   const yielded = new Set<Step['node']>()
   let quietFromMs = Infinity
   const cluster: SimulatedCluster = new SimulatedCluster({
@@ -51,7 +55,7 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     encode: simulation.encode,
     watch: (node, input, effects) => {
       assert(node instanceof GossipNode)
-      const step = { node, input, effects }
+      const step = { node, input, effects, skipsScan: !isScanDue(node, effects) }
       log?.(step, cluster.scheduler.now())
       counter.step(step)
       if (effects.some(({ kind }) => kind === 'yielded')) yielded.add(step.node)
@@ -91,6 +95,20 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
   const remaining = runningNames(cluster)
   for (const name of names) if (!remaining.has(name)) report('each name keeps one process', `${name} has none`)
   return outcome(convergedMs)
+}
+
+/** A node is scanned whenever its members change, and at least once in `maxSteps` of its steps. */
+const scanSchedule = (maxSteps: number) => {
+  const lastScans = new WeakMap<GossipNode, { readonly peers: number; stepsAgo: number }>()
+  return (node: GossipNode, effects: Step['effects']): boolean => {
+    const last = lastScans.get(node)
+    if (last?.peers === node.peers.size && !effects.some(({ kind }) => kind === 'membership')) {
+      last.stepsAgo += 1
+      if (last.stepsAgo < maxSteps) return false
+    }
+    lastScans.set(node, { peers: node.peers.size, stepsAgo: 0 })
+    return true
+  }
 }
 
 /** Lets time pass, and returns when lasting convergence began. Returns `undefined` at the first miss after `boundMs`. */
