@@ -5,7 +5,7 @@ import { Command, Option } from 'commander'
 import { execaSync } from 'execa'
 import { integerIn } from '../src/cli/command.js'
 import { besideRedis } from './lib/beside-redis.js'
-import type { Run, RunOptions } from './lib/report.js'
+import { clusterKinds, type Run, type RunOptions } from './lib/report.js'
 
 interface Benchmark {
   readonly description: string
@@ -113,6 +113,18 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./scale/main.js'),
   },
+  growth: {
+    description:
+      'a cold start, a deploy and a lost machine with up to 1,000 nodes; fails on a false failure, a lost command or a reached limit',
+    page: 'docs/reference/at-scale.md',
+    load: () => import('./growth/main.js'),
+  },
+  serf: {
+    description: 'CPU by cluster size, at rest and with writes, beside Serf (Linux, needs serf)',
+    page: 'docs/reference/at-scale.md',
+    needsBuild: true,
+    load: () => import('./serf/main.js'),
+  },
   detection: {
     description: 'pauses, cut links, and partitions that heal (simulated)',
     page: 'docs/reference/at-scale.md',
@@ -162,10 +174,16 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
         'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host or --shared-map',
       ).conflicts('write'),
     )
-    .option('--nodes <list>', 'the cluster sizes of --scale, such as 10,100', (list) =>
+    .option('--nodes <list>', 'the cluster sizes of --scale, --growth and --serf, such as 10,100', (list) =>
       list.split(',').map(integerIn(2, 1000)),
     )
     .option('--keys', 'let the nodes of --scale encrypt')
+    .addOption(
+      new Option(
+        '--clusters <kinds...>',
+        'the clusters of --growth: the simulated core, every feature simulated, or real processes (Linux, needs postgresql)',
+      ).choices(clusterKinds),
+    )
   const flags = program.parse(argv, { from: 'user' }).opts<Flags>()
   const all = Object.keys(benchmarks)
   const named = all.filter((name) => argv.includes(`--${name}`))

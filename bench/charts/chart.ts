@@ -112,7 +112,7 @@ export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
 ]
 
 /** The legend below a chart. */
-export const legend = ({ left, bottom, right }: Box, series: readonly Series[]): Svg[] =>
+export const legend = ({ left, bottom, right }: Box, series: readonly Omit<Series, 'points'>[]): Svg[] =>
   series.flatMap(({ label, color, dashed = false }, i) => {
     const columns = 2
     const x = left + (i % columns) * ((right - left) / columns)

@@ -1,18 +1,9 @@
-import { startNode, startProcess, succeeds } from '../../test/support/processes.js'
+import { startNode, succeeds } from '../../test/support/processes.js'
 import { markdown, mean, megabytes, milliseconds, paragraphs, progress, type Run } from '../lib/report.js'
+import { serfGroup } from '../serf/agents.js'
 import { type Group, measureIdle, nodeGroup } from './processes.js'
 
 const floor: Group = { start: () => startNode(['bench/idle/floor.mjs'], { stdio: 'inherit' }) }
-
-const serf: Group = {
-  start: (index) => {
-    const host = `127.0.2.${index + 1}`
-    const identity = [`-node=n${index}`, `-bind=${host}:7200`, `-rpc-addr=${host}:7201`]
-    return startProcess('serf', ['agent', ...identity, '-retry-join=127.0.2.1:7200', '-retry-interval=1s'], {
-      stdio: 'ignore',
-    })
-  },
-}
 
 export const run: Run = async (options) => {
   const hasSerf = succeeds('serf', 'version')
@@ -20,7 +11,7 @@ export const run: Run = async (options) => {
   const groups = {
     'a node': nodeGroup({}),
     'only RxJS and one connection': floor,
-    ...(hasSerf && { 'a Serf agent': serf }),
+    ...(hasSerf && { 'a Serf agent': serfGroup }),
   }
   const { costs, method } = await measureIdle(Object.values(groups), options)
   const rows = Object.keys(groups).map((title, i) => {

@@ -1,4 +1,5 @@
 // A process with one node. It sends a report when it listens, and in answer to each message.
+// If the message is a number, it first writes that number.
 import type { GossipOptions } from '../../src/index.js'
 import { loadLibrary, type Variant } from '../lib/systems.js'
 
@@ -9,15 +10,26 @@ export interface NodeSetup extends Variant {
 export interface NodeReport {
   readonly port: number
   readonly livePeers: number
+  /** The highest number that a peer has written. */
+  readonly lastValue: number
 }
 
 const setup = JSON.parse(process.argv[2]!) as NodeSetup
 const gossip = loadLibrary(setup)({ cluster: 'bench', ...setup.options })
 await gossip.start()
 
+let lastValue = 0
+gossip.updates$.subscribe(({ value }) => {
+  lastValue = Math.max(lastValue, Number(value))
+})
+
 const report = (): void => {
   const livePeers = [...gossip.peers.values()].filter(({ status }) => status === 'alive').length
-  process.send!({ port: gossip.address.port, livePeers } satisfies NodeReport)
+  process.send!({ port: gossip.address.port, livePeers, lastValue } satisfies NodeReport)
 }
-process.on('message', report).on('disconnect', () => process.exit())
+process.on('message', (message) => {
+  if (typeof message === 'number') gossip.set('load', message)
+  report()
+})
+process.on('disconnect', () => process.exit())
 report()

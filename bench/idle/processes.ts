@@ -50,12 +50,13 @@ export const measureIdle = async (groups: readonly Group[], { quick, runs }: Run
   return { costs, method }
 }
 
-const costOf = async (children: readonly RunningProcess[], idleS: number) => {
+/** Measures the CPU of the processes for some time, and then their memory. */
+export const costOf = async (children: readonly RunningProcess[], durationS: number) => {
   const beforeMs = children.map(cpuMsOf)
-  await delay(idleS * 1000)
+  await delay(durationS * 1000)
   return {
     /** One sample for each process. */
-    cpuMsPerSecond: children.map((child, i) => (cpuMsOf(child) - beforeMs[i]!) / idleS),
+    cpuMsPerSecond: children.map((child, i) => (cpuMsOf(child) - beforeMs[i]!) / durationS),
     residentBytes: median(children.map((child) => memoryBytesOf(child, 'VmRSS'))),
     /** Excludes mapped files, such as the Node binary. */
     privateBytes: median(children.map((child) => memoryBytesOf(child, 'RssAnon'))),

@@ -1,5 +1,9 @@
 import { columns } from '../../src/cli/text.js'
 
+/** The clusters of `--growth`: the simulated core, a simulation with every feature, and real processes with every feature. */
+export const clusterKinds = ['core', 'features', 'processes'] as const
+export type ClusterKind = (typeof clusterKinds)[number]
+
 export interface RunOptions {
   /** Multiplies the number of samples, or the length of the measurement. */
   readonly runs: number
@@ -9,9 +13,11 @@ export interface RunOptions {
   readonly write: boolean
   /** The folder of another built checkout to compare with. */
   readonly baseline?: string
-  /** The cluster sizes of `--scale`, and whether its nodes encrypt. */
+  /** The cluster sizes of `--scale`, `--growth` and `--serf`. */
   readonly nodes?: readonly number[]
+  /** Whether the nodes of `--scale` encrypt. */
   readonly keys?: boolean
+  readonly clusters?: readonly ClusterKind[]
 }
 
 /** Runs a benchmark. Returns Markdown that states the parameters and the results. */

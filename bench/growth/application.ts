@@ -1,0 +1,126 @@
+import { exhaustMap, Subscription, timer } from 'rxjs'
+import type { Diagnostic, Gossip } from '../../src/index.js'
+import type { Store } from '../../src/storage/index.js'
+import { Features } from './features.js'
+
+/** Each process with features handles one request in this time. */
+const requestIntervalMs = 2000
+
+/** These warnings mean that a process has reached a limit. `transport` includes the limits on connections. */
+const limitKinds: readonly Diagnostic['kind'][] = ['limit-exceeded', 'write-pressure', 'entities-backlog', 'transport']
+
+/** What a process has seen and done since its start. */
+export interface Status {
+  readonly isReady: boolean
+  readonly livePeers: number
+  /** The number of the latest update that has arrived in gossip and in each feature. */
+  readonly update: number
+  /** The completed requests. Each has added 1 to both counters of this process. */
+  readonly requests: number
+  readonly sent: { readonly messages: number; readonly bytes: number }
+  readonly failedPeers: readonly string[]
+  readonly warningKinds: readonly string[]
+  /** Failed requests, errors and reached limits. */
+  readonly problems: readonly string[]
+}
+
+/** The program of one process, simulated or real. Create it before its node starts. */
+export class Application {
+  readonly #features: Features | undefined
+  readonly #livePeers = new Set<string>()
+  readonly #failedPeers: string[] = []
+  readonly #warningKinds = new Set<string>()
+  readonly #problems: string[] = []
+  #load = Subscription.EMPTY
+  #currentRequest = Promise.resolve()
+  #isReady = false
+  #update = 0
+  #requests = 0
+
+  /** @param store The database of the features. Without one, the process runs only the core. */
+  constructor(
+    private readonly gossip: Gossip,
+    store: Store | undefined,
+  ) {
+    this.#features = store && new Features(gossip, store)
+    gossip.membership$.subscribe(({ kind, peer }) => {
+      if (kind === 'failed') this.#failedPeers.push(peer)
+      if (kind === 'joined') this.#livePeers.add(peer)
+      else this.#livePeers.delete(peer)
+    })
+    gossip.updates$.subscribe(({ value }) => {
+      this.#update = Math.max(this.#update, Number(value))
+    })
+    gossip.diagnostics$.subscribe(({ kind, severity, message }) => {
+      if (severity === 'error' || limitKinds.includes(kind)) this.#problems.push(`${kind}: ${message}`)
+      else if (severity === 'warning') this.#warningKinds.add(kind)
+    })
+    this.#startLoad().catch((error: unknown) => this.#problems.push(`the start has failed: ${String(error)}`))
+  }
+
+  async status(): Promise<Status> {
+    const { messages, bytes } = this.gossip.traffic.sent
+    return {
+      isReady: this.#isReady,
+      livePeers: this.#livePeers.size,
+      update: Math.min(this.#update, this.#features?.update ?? Infinity),
+      requests: this.#requests,
+      sent: { messages, bytes },
+      failedPeers: this.#failedPeers,
+      warningKinds: [...this.#warningKinds],
+      problems: this.#problems,
+    }
+  }
+
+  /** Sends the number of an update to all processes. */
+  async publish(update: number): Promise<void> {
+    this.#update = update
+    this.gossip.set('update', update)
+    this.#features?.publish(update)
+  }
+
+  /** Reads the counters of any process. The core has none. */
+  async countersOf(name: string): Promise<readonly number[]> {
+    return this.#features?.countersOf(name) ?? []
+  }
+
+  /** Resolves when the last request has ended. */
+  async stopLoad(): Promise<void> {
+    this.#load.unsubscribe()
+    await this.#currentRequest
+  }
+
+  /** Resolves to the last status. */
+  async leave(): Promise<Status> {
+    await this.stopLoad()
+    await this.gossip.leave()
+    return this.status()
+  }
+
+  async #startLoad(): Promise<void> {
+    const features = this.#features
+    await Promise.all([this.gossip.ready(), features?.start()])
+    this.#isReady = true
+    if (features === undefined) return
+    const request = (): Promise<void> => {
+      this.#currentRequest = this.#request(features)
+      return this.#currentRequest
+    }
+    const { random, scheduler } = this.gossip.namespace('load')
+    this.#load = timer(random() * requestIntervalMs, requestIntervalMs, scheduler)
+      .pipe(exhaustMap(request))
+      .subscribe()
+  }
+
+  /** Only this process changes its counters, so each reply shows whether an earlier command was lost or repeated. */
+  async #request(features: Features): Promise<void> {
+    try {
+      const counters = await features.handleRequest()
+      this.#requests += 1
+      if (counters.some((count) => count !== this.#requests))
+        this.#problems.push(`its counters are ${counters.join(' and ')} after ${this.#requests} commands each`)
+    } catch (error) {
+      this.#problems.push(`a request has failed: ${String(error)}`)
+    }
+  }
+}

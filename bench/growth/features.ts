@@ -1,0 +1,91 @@
+import { firstValueFrom, retry } from 'rxjs'
+import { Server } from 'socket.io'
+import { createEntities, replicatedMemory } from '../../src/entities/index.js'
+import type { Gossip } from '../../src/index.js'
+import { createRateLimitStore } from '../../src/integrations/rate-limit/index.js'
+import { createAdapter } from '../../src/integrations/socket.io/index.js'
+import { createJobs } from '../../src/jobs/index.js'
+import { createMessages } from '../../src/messages/index.js'
+import { createPresence } from '../../src/presence/index.js'
+import { createSharedMap } from '../../src/shared-map/index.js'
+import type { Store } from '../../src/storage/index.js'
+
+const maxRetries = 2
+const usersPerProcess = 5
+const counter = { initial: 0, commands: { add: (count: number) => ({ state: count + 1, reply: count + 1 }) } }
+
+/** Every feature on one node, with default options. */
+export class Features {
+  readonly #messages
+  readonly #presence
+  readonly #flags
+  readonly #jobs
+  readonly #rateLimit
+  readonly #counters
+  readonly #adapter
+  readonly #io
+  /** The latest updates that have arrived as events. */
+  readonly #received = { broadcast: 0, socketIo: 0 }
+
+  constructor(
+    private readonly gossip: Gossip,
+    store: Store,
+  ) {
+    this.#messages = createMessages(gossip)
+    this.#presence = createPresence(gossip)
+    this.#flags = createSharedMap(gossip, 'flags')
+    this.#jobs = createJobs(gossip)
+    this.#rateLimit = createRateLimitStore(gossip, 'api')
+    this.#counters = [
+      createEntities(gossip, 'in-memory', { ...counter, store: replicatedMemory() }),
+      createEntities(gossip, 'in-database', { ...counter, store }),
+    ]
+    this.#adapter = createAdapter(gossip)
+    this.#io = new Server({ adapter: this.#adapter })
+
+    this.#jobs.schedule('report', '*/30 * * * * *', () => undefined)
+    this.#messages.answer('price', () => 1)
+    this.#messages.of$('update').subscribe(({ value }) => {
+      this.#received.broadcast = Number(value)
+    })
+    this.#io.on('update', (update: number) => {
+      this.#received.socketIo = update
+    })
+  }
+
+  /** The latest update that has arrived in all four ways of `publish`. */
+  get update(): number {
+    const { broadcast, socketIo } = this.#received
+    return Math.min(broadcast, socketIo, Number(this.#flags.get('update') ?? 0), this.#presence.list('updates').size)
+  }
+
+  /** Waits until all features are ready, and lets some users enter. */
+  async start(): Promise<void> {
+    const features = [this.#messages, this.#presence, this.#flags, this.#jobs, this.#adapter, ...this.#counters]
+    await Promise.all(features.map((feature) => feature.ready()))
+    for (let i = 0; i < usersPerProcess; i++) this.#presence.track('lobby', `${this.gossip.name}/${i}`, {})
+  }
+
+  /** The numbers of the updates must count up from 1. */
+  publish(update: number): void {
+    this.#received.broadcast = update
+    this.#received.socketIo = update
+    this.#messages.broadcast('update', update)
+    this.#io.serverSideEmit('update', update)
+    this.#flags.set('update', update)
+    this.#presence.track('updates', String(update), {})
+  }
+
+  /** Counts a hit, calls a peer, and adds 1 to both counters of this process. Resolves to their new values. */
+  async handleRequest(): Promise<number[]> {
+    const { name } = this.gossip
+    await this.#rateLimit.increment(name)
+    // A call to a process on a lost machine fails, and only the application knows that it may retry.
+    await firstValueFrom(this.#messages.requestAny('price', 'tea').pipe(retry(maxRetries)), { defaultValue: undefined })
+    return Promise.all(this.#counters.map((counters) => counters.dispatch(name, 'add')))
+  }
+
+  countersOf(name: string): Promise<number[]> {
+    return Promise.all(this.#counters.map(async (counters) => (await counters.read(name)) ?? 0))
+  }
+}

@@ -1,0 +1,42 @@
+import { readFileSync, writeFileSync } from 'node:fs'
+import { inChildProcess } from '../lib/child.js'
+import { type ClusterKind, clusterKinds, paragraphs, progress, type Run } from '../lib/report.js'
+import { runProcesses } from './processes.js'
+import { chartOf, chartTitle, type Results, tablesOf, titles } from './report.js'
+import type { Result } from './scenario.js'
+import { simulate } from './simulated.js'
+
+const resultsFile = 'bench/growth/results.json'
+const figure = 'images/growth.svg'
+
+const defaultSizes: Record<ClusterKind, readonly number[]> = {
+  core: [10, 30, 100, 300, 1000],
+  features: [10, 30, 100],
+  processes: [10, 40],
+}
+
+/** `--write` saves each result at once, and keeps those of other clusters and sizes. The long runs can therefore run separately. */
+export const run: Run = async ({ quick, write, nodes, clusters = clusterKinds }) => {
+  const results: Results = write
+    ? (JSON.parse(readFileSync(resultsFile, 'utf8')) as Results)
+    : { core: {}, features: {}, processes: {} }
+  for (const kind of clusters) {
+    for (const size of nodes ?? (quick ? [4] : defaultSizes[kind])) {
+      progress(`${titles[kind]}: ${size} processes`)
+      results[kind][size] = await measure(kind, size, quick ? 2000 : 15_000)
+      if (write) writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`)
+    }
+  }
+  if (!write) return tablesOf(results)
+  writeFileSync(`docs/${figure}`, chartOf(results))
+  return paragraphs(`![${chartTitle}](../${figure})`, tablesOf(results))
+}
+
+const measure = (kind: ClusterKind, size: number, steadyMs: number): Promise<Result> =>
+  kind === 'processes'
+    ? runProcesses(size, steadyMs)
+    : inChildProcess(import.meta.resolve('./simulated.js'), simulate, {
+        size,
+        steadyMs,
+        hasFeatures: kind === 'features',
+      })

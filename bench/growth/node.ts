@@ -1,0 +1,29 @@
+// A real process with every feature. `processes.ts` calls its commands.
+import pg from 'pg'
+import { createGossip, type GossipOptions } from '../../src/index.js'
+import { postgresStore } from '../../src/storage/index.js'
+import { serve } from '../lib/commands.js'
+import { Application } from './application.js'
+
+let application: Application
+
+const commands = {
+  /** Resolves to the port of the node. */
+  async start(options: GossipOptions, connectionString: string): Promise<number> {
+    // By default, PostgreSQL accepts 100 connections from all processes together.
+    const pool = new pg.Pool({ connectionString, max: 2 })
+    const gossip = createGossip(options)
+    application = new Application(gossip, postgresStore(pool))
+    await gossip.start()
+    return gossip.address.port
+  },
+  status: () => application.status(),
+  publish: (update: number) => application.publish(update),
+  countersOf: (name: string) => application.countersOf(name),
+  stopLoad: () => application.stopLoad(),
+  leave: () => application.leave(),
+}
+
+export type Commands = typeof commands
+
+serve(commands)

@@ -1,0 +1,62 @@
+import { readdirSync, rmSync, statSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { generateKey } from '../../src/network/security/keyring.js'
+import { PostgresServer } from '../../test/support/postgres-server.js'
+import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
+import { callerOf } from '../lib/commands.js'
+import type { Commands } from './node.js'
+import { type Platform, type Result, Scenario } from './scenario.js'
+
+const host = '127.0.0.1'
+const call = callerOf<Commands>()
+
+/** Runs the scenario with real processes on loopback, which encrypt and share one PostgreSQL. */
+export const runProcesses = async (size: number, steadyMs: number): Promise<Result> => {
+  const database = new PostgresServer()
+  // Ctrl-C skips `finally`.
+  process.on('exit', () => rmSync(database.folder, { recursive: true, force: true, maxRetries: 3 }))
+  try {
+    await database.start()
+    return await new Scenario(realPlatform(database.connectionString), size, steadyMs).run()
+  } finally {
+    await killProcesses()
+    await database.remove()
+  }
+}
+
+const realPlatform = (connectionString: string): Platform => {
+  const children = new Map<string, { readonly child: RunningProcess; readonly machine: string }>()
+  const encryptionKeys = [generateKey()]
+  const seeds: string[] = []
+  const startMs = performance.now()
+  return {
+    pollIntervalMs: 250,
+    nowMs: () => performance.now() - startMs,
+    wait: delay,
+    settle: (work) => work,
+    start: async (name, machine) => {
+      const child = forkNode(new URL('node.js', import.meta.url))
+      children.set(name, { child, machine })
+      const options = { cluster: 'bench', name, zone: machine, host, port: 0, seeds, encryptionKeys }
+      const port = await call(child, 'start', options, connectionString)
+      if (seeds.length === 0) seeds.push(`${host}:${port}`)
+      return {
+        status: () => call(child, 'status'),
+        publish: (update) => call(child, 'publish', update),
+        countersOf: (other) => call(child, 'countersOf', other),
+        stopLoad: () => call(child, 'stopLoad'),
+        leave: () => call(child, 'leave').finally(() => child.kill()),
+      }
+    },
+    loseMachine: (lost) => {
+      for (const { child, machine } of children.values()) if (machine === lost) child.kill('SIGSTOP')
+    },
+    socketsOf: (name) => socketsOf(children.get(name)!.child),
+  }
+}
+
+const socketsOf = ({ child: { pid } }: RunningProcess): number => {
+  const folder = `/proc/${pid}/fd`
+  return readdirSync(folder).filter((file) => statSync(`${folder}/${file}`, { throwIfNoEntry: false })?.isSocket())
+    .length
+}

@@ -1,0 +1,41 @@
+import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
+import type { Store } from '../../src/storage/index.js'
+import { memoryStore } from '../../src/testing/index.js'
+import { SimulatedDeployment } from '../../test/support/simulated-deployment.js'
+import { Application } from './application.js'
+import { type Platform, type Result, Scenario } from './scenario.js'
+
+interface Plan {
+  readonly size: number
+  readonly steadyMs: number
+  readonly hasFeatures: boolean
+}
+
+/** Runs the scenario in virtual time. */
+export const simulate = async ({ size, steadyMs, hasFeatures }: Plan): Promise<Result> => {
+  const result = await new Scenario(simulatedPlatform(hasFeatures ? memoryStore() : undefined), size, steadyMs).run()
+  // The simulated network does not enforce this limit.
+  if (result.maxSockets > nssocketDefaults.maxInboundConnections)
+    throw new Error(`a process had ${result.maxSockets} sockets, which is more than maxInboundConnections`)
+  return result
+}
+
+/** @param store The database of the features. Without one, the processes run only the core. */
+export const simulatedPlatform = (store: Store | undefined): Platform => {
+  const deployment = new SimulatedDeployment(({ gossip }) => new Application(gossip, store), {
+    createsAppFirst: true,
+    encode: true,
+    link: { latencyMs: 1, jitterMs: 1 },
+  })
+  const { cluster } = deployment
+  return {
+    pollIntervalMs: 50,
+    nowMs: () => deployment.nowMs,
+    wait: (ms) => cluster.advanceByAsync(ms),
+    settle: (work) => cluster.settle(work),
+    start: async (name, machine) =>
+      deployment.start(name, undefined, { machine, seeds: cluster.names.slice(0, 1), options: { name } }),
+    loseMachine: (machine) => deployment.switchOff(machine),
+    socketsOf: (name) => cluster.network.transportAt(cluster.gossip(name).address)!.listeners.gossip!.sockets.size,
+  }
+}
