@@ -8,6 +8,8 @@ import { simulate } from './simulated.js'
 
 const resultsFile = 'bench/growth/results.json'
 const figure = 'images/growth.svg'
+/** 1,000 nodes hold a million replicas. */
+const largeHeap = ['--max-old-space-size=8192', '--max-semi-space-size=128']
 
 const defaultSizes: Record<ClusterKind, readonly number[]> = {
   core: [10, 30, 100, 300, 1000],
@@ -35,8 +37,13 @@ export const run: Run = async ({ quick, write, nodes, clusters = clusterKinds })
 const measure = (kind: ClusterKind, size: number, steadyMs: number): Promise<Result> =>
   kind === 'processes'
     ? runProcesses(size, steadyMs)
-    : inChildProcess(import.meta.resolve('./simulated.js'), simulate, {
-        size,
-        steadyMs,
-        hasFeatures: kind === 'features',
-      })
+    : inChildProcess(
+        import.meta.resolve('./simulated.js'),
+        simulate,
+        {
+          size,
+          steadyMs,
+          hasFeatures: kind === 'features',
+        },
+        largeHeap,
+      )

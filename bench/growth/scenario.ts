@@ -17,6 +17,8 @@ export interface Platform {
   /** The processes of the machine stop answering, and their connections stay open. */
   loseMachine(machine: string): void
   socketsOf(name: string): number
+  /** The traffic of all processes so far, if they do not count it themselves. */
+  readonly sent?: Status['sent']
 }
 
 /** The duration of a phase, and the mean traffic that one process has sent in it. */
@@ -160,7 +162,7 @@ export class Scenario {
   /** Resolves to the cost of one of the `units` of which the work consists. */
   async #measure(title: string, work: () => Promise<void>, units = 1): Promise<Cost> {
     const totals = (): Cost => {
-      const sent = [...this.#statuses.values()].map((status) => status.sent)
+      const sent = this.platform.sent ? [this.platform.sent] : [...this.#statuses.values()].map((status) => status.sent)
       return {
         durationMs: this.platform.nowMs(),
         messages: sum(sent.map(({ messages }) => messages)) / this.size,

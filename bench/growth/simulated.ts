@@ -22,13 +22,16 @@ export const simulate = async ({ size, steadyMs, hasFeatures }: Plan): Promise<R
 
 /** @param store The database of the features. Without one, the processes run only the core. */
 export const simulatedPlatform = (store: Store | undefined): Platform => {
+  // Encoding takes much of the time and memory of 1,000 nodes. Without it the network counts the traffic, but only that of gossip.
+  const encode = store !== undefined
   const deployment = new SimulatedDeployment(({ gossip }) => new Application(gossip, store), {
     createsAppFirst: true,
-    encode: true,
+    encode,
     link: { latencyMs: 1, jitterMs: 1 },
   })
   const { cluster } = deployment
   return {
+    ...(!encode && { sent: cluster.network.traffic }),
     pollIntervalMs: 50,
     nowMs: () => deployment.nowMs,
     wait: (ms) => cluster.advanceByAsync(ms),

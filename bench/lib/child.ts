@@ -8,16 +8,18 @@ const thisFile = fileURLToPath(import.meta.url)
  *
  * @param moduleUrl The module that exports `measure` under its own name.
  * @param plan The argument of `measure`. It travels as JSON.
+ * @param nodeOptions Further flags for Node.
  */
 export const inChildProcess = async <Plan, Result extends object>(
   moduleUrl: string,
   measure: (plan: Plan) => Promise<Result>,
   plan: Plan,
+  nodeOptions: readonly string[] = [],
 ): Promise<Result> => {
   // The measured process also loads this module, and execa would add to its memory.
   const { forkNode } = await import('../../test/support/processes.js')
   const measured = forkNode(thisFile, [moduleUrl, measure.name, JSON.stringify(plan)], {
-    nodeOptions: [...process.execArgv, '--expose-gc', '--no-deprecation'], // grapevine 1.0.6 uses deprecated APIs
+    nodeOptions: [...process.execArgv, ...nodeOptions, '--expose-gc', '--no-deprecation'], // grapevine 1.0.6 uses deprecated APIs
     serialization: 'advanced', // keeps Infinity, which stands for a timeout
   })
   const result = await measured.nextMessage<Result>()

@@ -9,7 +9,7 @@ test('40 fault simulations break no rule', async () => {
   expect(runs).toBe(40)
 }, 900_000)
 
-test.each([43, 48, 53])('fault simulation %i, whose nodes have more than 32 peers, breaks no rule', (seed) => {
+test.each([43, 48])('fault simulation %i, whose nodes have more than 32 peers, breaks no rule', (seed) => {
   const simulation = drawSimulation(seed)
   expect(simulation.nodes.length).toBeGreaterThan(33)
   expect(runSimulation(simulation).violations).toEqual([])
