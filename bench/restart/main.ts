@@ -30,6 +30,10 @@ export const run: Run = async ({ quick, runs }) => {
   const count = quick ? 1 : 5 * runs
   const project = createWatchedProject()
   const postgres = new PostgresServer()
+  process.once('exit', () => {
+    void postgres.stop()
+    project.remove()
+  })
   const rows: string[][] = []
   try {
     for (const path of ['package.json', 'dist']) cpSync(path, join(project.libraryFolder, path), { recursive: true })
@@ -37,7 +41,6 @@ export const run: Run = async ({ quick, runs }) => {
     for (const watcher of watchers)
       rows.push(...(await rowsOf(project.folder, watcher, postgres.connectionString, count)))
   } finally {
-    project.remove()
     await postgres.remove()
   }
   return paragraphs(
