@@ -1,7 +1,6 @@
 import {
   defer,
   delay,
-  distinctUntilChanged,
   filter,
   map,
   merge,
@@ -13,21 +12,20 @@ import {
 } from 'rxjs'
 import { type Emit, handle, mapToMany, paced } from '../lib/operators.js'
 import { announcementOf, isCut, packDelta } from '../state/digests/scuttle-depth.js'
-import { mayAnnounce } from '../state/join-progress.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { PeerState } from '../state/maps/peer-state.js'
 import type { Delta, PeerName, RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { forwardPauses, manyNewPeers, packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
+import { forwardPauses, packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
-import { isBroadcast, reachesAllPeers, rumorBytes } from './rumors.js'
+import { reachesAllPeers, rumorBytes } from './rumors.js'
 
-type BroadcastState = State<'own' | 'peers' | 'joining' | 'claim'>
+type BroadcastState = State<'own' | 'peers' | 'joining'>
 
-/** A member has joined or has written. */
+/** A member has written. */
 interface News {
   readonly name: PeerName
   /** The writes after this version are new. */
@@ -35,7 +33,7 @@ interface News {
 }
 
 /**
- * Spreads the joins and writes of a large cluster, as Plumtree does (Leitão, Pereira and Rodrigues 2007): news travels once down a tree,
+ * Spreads the writes of a large cluster, as Plumtree does (Leitão, Pereira and Rodrigues 2007): a write travels once down a tree,
  * and later announcements repair the losses. `Ring` defines the trees, and `pushes` sends a write on its first hop.
  */
 export const broadcast = (
@@ -43,30 +41,26 @@ export const broadcast = (
   state: BroadcastState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing> => {
-  const { own, joining, settings } = state
-  // All state is new to a node that joins, but not to its peers.
-  const afterJoin$ = merged$.pipe(filter(() => settings.rumorFanout > 0 && joining.hasJoined && mayAnnounce(state)))
-  const ownJoins$ = afterJoin$.pipe(
-    map(() => own.generation),
-    distinctUntilChanged(),
-    filter(() => !reachesAllPeers(state)),
-    map((): News => ({ name: own.name, fromVersion: 0 })),
-  )
-  const news$ = afterJoin$.pipe(
-    mapToMany(freshChanges),
-    filter((change) => isBroadcast(state, change)),
-    map(({ peer, fromVersion = 0 }): News => ({ name: peer.name, fromVersion })),
+  const { joining, settings } = state
+  const news$ = merged$.pipe(
+    // All state is new to a node that joins, but not to its peers.
+    filter(() => !reachesAllPeers(state) && settings.rumorFanout > 0 && joining.hasJoined),
+    mapToMany(({ changes }) => newsIn(changes)),
     share(),
   )
-  return merge(forwards(merge(ownJoins$, news$), state, scheduler), repairs(news$, state, scheduler))
+  return merge(forwards(news$, state, scheduler), repairs(news$, state, scheduler))
 }
 
 /**
- * The changes from anti-entropy count as news, because a round may overtake the tree while the children wait for this node. An exchange
- * that introduces many peers is the exception: this node was behind, and not ahead.
+ * Writes from anti-entropy count as news, because a round may overtake the tree while the children wait for this node. The values that
+ * arrive with the introduction of a peer do not, because they spread with the rumor of its join.
  */
-const freshChanges = ({ changes, news }: Merged): readonly PeerChange[] =>
-  changes.filter(({ kind }) => kind === 'introduced').length < manyNewPeers ? changes : news
+const newsIn = (changes: readonly PeerChange[]): News[] => {
+  const introduced = new Set(changes.filter(({ kind }) => kind === 'introduced').map(({ peer }) => peer))
+  return changes
+    .filter(({ kind, peer }) => kind === 'written' && !introduced.has(peer))
+    .map(({ peer, fromVersion = 0 }) => ({ name: peer.name, fromVersion }))
+}
 
 /** The eager push: forwards the news of each member to this node's children in that member's tree. */
 const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
@@ -122,7 +116,7 @@ const takeBatch = (state: BroadcastState, queue: Map<PeerName, number>, deltaOf:
   const deltas: Delta[] = []
   let freeBytes = rumorBytes(state)
   for (const [name, fromVersion] of queue) {
-    const member = state.peers.stateOf(name)
+    const member = state.peers.get(name)
     if (member?.status === 'alive' && member.resync === undefined) {
       const delta = deltaOf(member, fromVersion)
       const bytes = state.sizes.deltaHeader(member) + entryBytesOf([delta])

@@ -11,6 +11,7 @@ import {
   maxDirectPeers,
   maxStatusPauses,
   minFanout,
+  newPeerPauses,
   pausesPerRumor,
   pushesWithoutRepetition,
   repeatedLastWrites,
@@ -24,11 +25,12 @@ import type { PeerChange } from './merge.js'
 export interface Rumor {
   readonly kind: 'rumor'
   /**
-   * - `urgent`: a departure, a refutation of this node, or a join in a small cluster.
+   * - `urgent`: a departure, a recovery, a refutation of this node, or a join in a small cluster.
+   * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so it needs no repetition.
    * - `spare`: writes in a small cluster. Their owner reaches all nodes itself, so the rumor only bridges a broken link.
    * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
    */
-  readonly topic: 'urgent' | 'spare' | 'status'
+  readonly topic: 'urgent' | 'join' | 'spare' | 'status'
   readonly peer: PeerState
   /** How many times to push the rumor; `rumorRepeats` by default. */
   readonly pushes?: number | undefined
@@ -37,26 +39,28 @@ export interface Rumor {
 /** Whether the cluster is so small that each writer pushes to all of its peers. */
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
-/**
- * Whether `broadcast` spreads a change. Departures and suspicions are rumors at any size, because they must arrive in time even when
- * many nodes of a tree are gone.
- */
-export const isBroadcast = (state: State<'peers'>, { kind, peer }: PeerChange): boolean =>
-  !reachesAllPeers(state) && peer.status === 'alive' && (kind === 'introduced' || kind === 'written')
-
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
     mapToMany(({ news }) => news),
-    filter((change) => !isBroadcast(state, change)),
     filterMap((change) => rumorOf(state, change)),
   )
 
-const rumorOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor | undefined => {
-  if (kind === 'refuted') return { kind: 'rumor', topic: 'status', peer }
+const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined => {
+  const topic = topicOf(state, change)
+  if (topic === undefined) return undefined
+  return { kind: 'rumor', topic, peer: change.peer, pushes: topic === 'spare' || topic === 'join' ? 1 : undefined }
+}
+
+const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topic'] | undefined => {
+  const { now, settings } = state
+  if (kind === 'refuted') return 'status'
   // Each node decides itself whether a peer has failed.
-  if (state.settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
-  const isSpare = kind === 'written' && reachesAllPeers(state)
-  return isSpare ? { kind: 'rumor', topic: 'spare', peer, pushes: 1 } : { kind: 'rumor', topic: 'urgent', peer }
+  if (settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
+  if (reachesAllPeers(state)) return kind === 'written' ? 'spare' : 'urgent'
+  if (peer.status === 'left' || kind === 'recovered') return 'urgent'
+  // `broadcast` spreads writes, but the tree of a new peer has gaps until all nodes know that peer.
+  const isNewPeer = now.monotonicMs - peer.statusSinceMs < newPeerPauses * settings.rumorDelayMs
+  return isNewPeer ? 'join' : undefined
 }
 
 /** How many pushes are left for each peer, in the order of their turns. */
@@ -88,7 +92,8 @@ export const rumorPushes = (
         handle((_, emit: Emit<Outgoing>) => {
           const message = takeMessage(state, queue, topic)
           if (message === undefined) return
-          for (const target of nextTargets()) {
+          const successors = topic === 'join' ? state.peers.ring.successors : []
+          for (const target of new Set([...nextTargets(), ...successors])) {
             // A writer knows its own writes.
             const isNews = topic !== 'spare' || message.deltas.some(({ name }) => name !== target.name)
             if (isNews) emit(sendTo(target, message))
@@ -98,6 +103,7 @@ export const rumorPushes = (
     }
     return merge(
       spread$('urgent', 0, () => 1),
+      spread$('join', 0, () => 1),
       spread$('spare', rumorDelayMs, () => repairPauses),
       spread$('status', rumorDelayMs, (waiting) => Math.max(1, Math.min(maxStatusPauses, pausesPerRumor * waiting))),
     )

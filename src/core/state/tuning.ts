@@ -140,6 +140,9 @@ export const maxStatusPauses = 10
  */
 export const repairPauses = 12
 
+/** A peer counts as new for this multiple of `rumorDelayMs`. By then, the rumor of its join has reached all nodes. */
+export const newPeerPauses = 12
+
 /** The base of the broadcast trees. With 4, a write reaches 1,000 nodes in five hops, and a node has at most 15 children. */
 export const treeRadix = 4
 

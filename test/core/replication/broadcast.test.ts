@@ -29,7 +29,7 @@ const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {})
     L: rumor('p0', write(1, 'large', 'x'.repeat(1000))),
     e: deltas('p0', write(1, 'a')),
     g: rumor('p0', { deltas: [delta({ name: writer, status: 'left' })] }),
-    j: rumor('new', { deltas: [delta({ name: 'new' })] }),
+    j: rumor('new', write(1, 'a', '', 'new')),
     p: pull(child.name, {}),
     m: rumor('p0', { deltas: names.flatMap((name) => write(1, 'm', '', name).deltas) }),
   }
@@ -40,12 +40,11 @@ const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {})
       map(({ message }) => message as RumorMessage),
     )
   }
-  /** The keys of peers that each message carries, or else the versions that it announces. */
+  /** The keys that each message carries, or else the versions that it announces. */
   const newsFor$ = (target: { name: string }, marbles: string) =>
     sentTo$(target, marbles).pipe(
-      map((message) => message.deltas.filter(({ name }) => name !== 'me')),
+      map((message) => message.deltas),
       map((news) => news.map(({ entries, toVersion }) => entries.map(({ key }) => key).join('') || toVersion).join('')),
-      filter((news) => news !== ''),
     )
   return { state, child, successor: ring.successors[0]!, sentTo$, newsFor$ }
 }
@@ -83,18 +82,17 @@ describe('a node forwards to its child', () => {
       time.expectObservable(newsFor$(child, heard)).toBe(sent)
     }))
 
-  it('nothing before it has joined, and then its own introduction with its first values', () =>
+  it('nothing before it has joined', () =>
     inVirtualTime((time) => {
-      const heard = ' -a---p---p'
-      const joined = '----j-----'
-      const sent = '  -----k----'
-      const { state, child, sentTo$ } = node(time)
-      state.writes.write({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 100 })
+      const heard = ' -a---b'
+      const joined = '---j--'
+      const sent = '  -----b'
+      const { state, child, newsFor$ } = node(time)
       state.joining.hasJoined = false
       time.hot(joined).subscribe(() => {
         state.joining.hasJoined = true
       })
-      time.expectObservable(sentTo$(child, heard).pipe(map((message) => message.deltas[0]?.entries[0]?.key))).toBe(sent)
+      time.expectObservable(newsFor$(child, heard)).toBe(sent)
     }))
 
   it('nothing if `rumorFanout` is 0', () =>
@@ -110,9 +108,9 @@ describe('a node announces to its successor', () => {
     ['the versions that it had five pauses ago, at most once in twelve pauses',
       '-a-b-c-------------',
       '------1-----------3'],
-    ['a member that has joined',
+    ['no values that arrive with the introduction of a peer',
       '-j-----',
-      '------0'],
+      '-------'],
   ])('%s', (_, heard, sent) =>
     inVirtualTime((time) => {
       const { successor, newsFor$ } = node(time)
@@ -125,7 +123,7 @@ describe('a node announces to its successor', () => {
       const { successor, sentTo$ } = node(time, { maxMessageBytes: 2048 })
       sentTo$(successor, 'm').subscribe((message) => messages.push(message))
     })
-    expect(messages.flatMap((message) => message.deltas).filter(({ name }) => name !== 'me')).toHaveLength(40)
+    expect(messages.flatMap((message) => message.deltas)).toHaveLength(40)
     expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(1024)
   })
 })

@@ -82,6 +82,16 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'spare', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
 
+  it('about a join in a large cluster goes to the two successors, too', () =>
+    inVirtualTime((time) => {
+      const heard = ' -a----'
+      const pushed = '-(r01)'
+      const { state, spread$ } = node(time, {}, 40)
+      const [first, second] = state.peers.ring.successors.map(({ name }) => name)
+      const targets$ = spread$(heard, { topic: 'join', pushes: 1 }).pipe(map(({ to }) => to))
+      time.expectObservable(targets$).toBe(pushed, { r: expect.any(String) as string, 0: first, 1: second })
+    }))
+
   it('tells the state of its peer at the time of each push, and values only after the peer has left', () =>
     inVirtualTime((time) => {
       const heard = '  a----'
@@ -132,7 +142,8 @@ test.each<[string, object, number, Partial<Settings>, string[]]>([
   ['a departure as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
   ['a write in a small cluster as spare', written, 0, {}, ['spare']],
   ['no write in a large cluster', written, 40, {}, []],
-  ['no join in a large cluster', { name: 'new' }, 40, {}, []],
+  ['the write of a new peer in a large cluster as a join', written, 40, { rumorDelayMs: 20 }, ['join']],
+  ['a join in a large cluster as a join', { name: 'new' }, 40, {}, ['join']],
   ['a departure in a large cluster as urgent', { name: 'a', status: 'left' }, 40, {}, ['urgent']],
   ['no write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
   ['a refutation even if `rumorFanout` is 0', { name: 'suspect', heartbeat: 51 }, 0, { rumorFanout: 0 }, ['status']],
@@ -141,11 +152,11 @@ test.each<[string, object, number, Partial<Settings>, string[]]>([
   inVirtualTime((time) => {
     const { state } = node(time, settings, others)
     suspect(meet(state, 'suspect'))
-    const merged$ = incomingDeltas(time.hot('-m|', { m: rumor('new', { deltas: [delta(parts)] }) }), state)
+    const merged$ = incomingDeltas(time.hot('24ms m|', { m: rumor('new', { deltas: [delta(parts)] }) }), state)
     const topics$ = rumorsOfNews(merged$, state).pipe(
       map(({ topic }) => topic),
       toArray(),
     )
-    time.expectObservable(topics$).toBe('--(t|)', { t: topics })
+    time.expectObservable(topics$).toBe('25ms (t|)', { t: topics })
   }),
 )
