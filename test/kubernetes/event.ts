@@ -1,4 +1,4 @@
-import type { SeedSource } from './guides.js'
+import type { Project } from './guides.js'
 import type { Pod } from './kubectl.js'
 import type { Line, Logs } from './logs.js'
 import type { Request } from './users.js'
@@ -20,8 +20,10 @@ export interface KubernetesEvent {
   /** The name for the command line. */
   readonly name: string
   readonly title: string
-  /** Default `'dns'`. */
-  readonly seeds?: SeedSource
+  /** The project from which the event builds its image. Default `'dns'`. */
+  readonly project?: Project
+  /** Whether `run` sends requests and judges them, so that only its result counts. */
+  readonly hasOwnUsers?: boolean
   /** Whether something is broken, so that pods may log warnings, alerts may fire, and a pod may count a rate limit alone. */
   readonly isFault?: boolean
   /** What pods may log although nothing is broken. */

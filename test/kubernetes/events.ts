@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { until, within } from '../chaos/deployment.js'
+import { apiAndWorker } from './api-and-worker.js'
 import { apiServerDeployment, grantRole } from './api-server.js'
 import { type KubernetesEvent, overloadWarnings } from './event.js'
 import { fromGuide, replace } from './guides.js'
@@ -116,7 +117,7 @@ const seedsFromApiServer: KubernetesEvent = {
   name: 'api-server',
   title: 'seeds from a silent API server',
   isFault: true,
-  seeds: 'api-server',
+  project: 'api-server',
   prepare: async (logs) => {
     await deleteWorkload()
     await apply(await apiServerDeployment())
@@ -141,6 +142,7 @@ const deployEvents: readonly KubernetesEvent[] = [
   rollout,
   scaling,
   keyRotation,
+  apiAndWorker,
   brokenRelease('hanging-release', 'release that never listens; rollback', 'silent', /not ready.*HTTP server/),
   brokenRelease('crashing-release', 'release that crashes; rollback', 'down', /the database is down/),
   newPodsBlocked,

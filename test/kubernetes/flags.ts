@@ -15,7 +15,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
   const groupNames = Object.keys(groups)
   program
     .description(
-      'Runs the files of the Docker and Kubernetes guides on a cluster of three machines, through deploys and faults.',
+      'Runs the files of the Docker, Kubernetes and deploys guides on a cluster of three machines, through deploys and faults.',
     )
     .addArgument(
       new Argument('[events...]', 'run only these events, or groups of events').choices([...groupNames, ...allNames]),

@@ -172,7 +172,7 @@ const toleration = '{ key: node.kubernetes.io/unreachable, operator: Exists, eff
 const lastMachineLost: KubernetesEvent = {
   name: 'last-machine',
   title: 'machine with all pods switched off',
-  seeds: 'api-server',
+  project: 'api-server',
   isFault: true,
   lostPods: 'all',
   prepare: async () => {

@@ -32,9 +32,8 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-kubernetes-'))
 try {
   progress('following the Docker guide')
   packPackages(folder)
-  createProject(folder, 'dns')
-  if (events.some(({ name, seeds }) => seeds === 'api-server' && names.includes(name)))
-    createProject(folder, 'api-server')
+  const projects = events.filter(({ name }) => names.includes(name)).flatMap(({ project }) => project ?? [])
+  for (const project of new Set(['dns', ...projects] as const)) createProject(folder, project)
   const command = [process.execPath, '--import=tsx', join(import.meta.dirname, 'chaos-test.ts'), folder, ...args]
   process.exitCode = await runInSandbox(
     { folder, variables: { DEBIAN_PACKAGES: tools.debian } },

@@ -51,7 +51,7 @@ export const observe = async (event: KubernetesEvent, logs: Logs): Promise<Outco
       problems.push(String(error))
       return 'FAILED'
     })
-  if (lostPods === 'all') return { row: rowWithoutFigures(event, await run()), problems }
+  if (lostPods === 'all' || event.hasOwnUsers === true) return { row: rowWithoutFigures(event, await run()), problems }
 
   const serviceIp = await shell('kubectl get service orders --output=jsonpath={.spec.clusterIP}')
   const pods = await listPods()
@@ -117,10 +117,10 @@ const failuresOf = (requests: readonly Request[], excuseOf: (request: Request) =
   return counts.length === 0 ? total : `${total} (${counts.join(', ')})`
 }
 
-/** The server of the guide prints each diagnostic to the standard error, with its severity first. Node's own warnings go there, too. */
+/** The servers of the guides print each diagnostic to the standard error, with its severity first. Node's own warnings go there, too. */
 export const warningsSince = (lines: readonly Line[], startMs: number): string[] =>
   lines
-    .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !text.startsWith('info '))
+    .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !/^info\b/.test(text))
     .map(({ pod, text }) => `${pod} has logged: ${text}`)
 
 /** Each command appends its id to the list of an entity, so each confirmed one must be there once. */
