@@ -11,6 +11,7 @@ import type { Deregistration } from '../cluster/registration.js'
 import { firstDueMs } from '../runtime/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
 import { placeShards$ } from './failover/place-shards.js'
+import { preconnect$ } from './failover/preconnect.js'
 import type { ReplicatedContext } from './context.js'
 import { LossReports } from './loss-reports.js'
 import { firstEventMs } from '../runtime/outbox/events.js'
@@ -92,7 +93,13 @@ export class ReplicatedBackend implements Backend {
       switchMap(() => written$(this.namespace, () => this.#publishCounts(this.#host.counts))),
     )
     // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
-    return merge(counts$, this.#context.losses.work$(), this.#host.evacuate$(), placeShards$(this.#host, this.#context))
+    return merge(
+      counts$,
+      this.#context.losses.work$(),
+      this.#host.evacuate$(),
+      preconnect$(this.#context),
+      placeShards$(this.#host, this.#context),
+    )
   }
 
   retire(): void {

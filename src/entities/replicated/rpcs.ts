@@ -109,6 +109,9 @@ const Vote = struct(
 )
 export type Vote = t.TypeOf<typeof Vote>
 
+/** Has no effect, except that it opens the connections between two processes. */
+export const pingRpc = { name: 'ping', request: t.null, response: t.undefined, maxDelayMs: Infinity } satisfies Rpc
+
 /** The receiver promises the epoch, unless it has already promised that epoch or a higher one. */
 export const prepareRpc = {
   name: 'prepare',

@@ -1,6 +1,7 @@
 import { done, refused } from '../../../src/entities/cluster/rpcs.js'
 import { rankBranches } from '../../../src/entities/replicated/failover/branch-ranking.js'
 import { placeShards$ } from '../../../src/entities/replicated/failover/place-shards.js'
+import { preconnect$ } from '../../../src/entities/replicated/failover/preconnect.js'
 import { PreparePhase } from '../../../src/entities/replicated/failover/prepare-phase.js'
 import type { Vote } from '../../../src/entities/replicated/rpcs.js'
 import { QuorumTimeout } from '../../../src/entities/replicated/shards/quorum-timeout.js'
@@ -236,6 +237,33 @@ describe('the placement', () => {
       prepares,
       false,
     ])
+  })
+
+  test.each([
+    { tookMs: 100, servesMs: 100 },
+    { tookMs: 5000, servesMs: 500 },
+  ])('lets an owner serve between two failovers: %j', ({ tookMs, servesMs }) => {
+    const network = ShardNetwork.serving()
+    network.delays = 'prepare'
+    placeShards$(hostOf(network.shard(a)), network.contextOf(a)).subscribe()
+    network.place([a, d])
+    network.cluster.advanceBy(tookMs)
+    network.deliver()
+    network.cluster.advanceBy(servesMs - 1)
+    expect(network.shard(a).owner?.backup).toBe(b)
+    network.cluster.advanceBy(2)
+    expect(network.shard(a).owner?.backup).toBe(d)
+  })
+
+  test('causes one ping to each new process, but only in a small cluster', () => {
+    const network = new ShardNetwork()
+    network.view.live = [a, b]
+    preconnect$(network.contextOf(a)).subscribe()
+    for (const live of [[a, b, c], Array.from({ length: 17 }, (_, i) => `1 host-${i}`)]) {
+      network.view.live = live
+      network.view.changed$.next()
+    }
+    expect(network.sent).toEqual(['ping b', 'ping c'])
   })
 
   test('lets only a voter that has missed a failover send catch-up requests, one at a time', () => {

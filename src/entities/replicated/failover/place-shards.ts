@@ -17,6 +17,7 @@ import {
   startWith,
   switchMap,
   tap,
+  timeInterval,
   timer,
 } from 'rxjs'
 import { perform } from '../../../core/lib/operators.js'
@@ -28,6 +29,8 @@ import { Failover, retryBackoff } from './failover.js'
 import { catchUpRpc } from '../rpcs.js'
 
 const tickMs = 2000
+/** The longest pause between two failovers of one owner. */
+const maxPauseMs = 500
 
 /** The first catch-up request is usually enough. If the owner is only slow, more requests would make it slower. */
 const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
@@ -60,15 +63,21 @@ export const placeShards$ = (
  */
 const own$ = (shard: Shard, context: ReplicatedContext): Observable<never> => {
   const { placement, scheduler } = context
-  const replaced$ = (replicaSet: ReplicaSet) =>
-    placement.replicaSetOf$(shard.number).pipe(first((next) => !isSameReplicaSet(next, replicaSet)))
+  // The owner first serves for as long as its failover took. Otherwise the commands that have waited for one failover
+  // would arrive during the next.
+  const replaced$ = (replicaSet: ReplicaSet, tookMs: number) =>
+    timer(Math.min(tookMs, maxPauseMs), scheduler).pipe(
+      switchMap(() => placement.replicaSetOf$(shard.number)),
+      first((next) => !isSameReplicaSet(next, replicaSet)),
+    )
   // The delay lets a competing proposer finish. Gossip soon makes the two agree on the owner.
   const resigned$ = shard.owner$.pipe(
     first((owner) => owner === undefined),
     switchMap(() => timer(retryBackoff.firstMs, scheduler)),
   )
   const failovers$ = defer(() => new Failover(shard, context).run$()).pipe(
-    switchMap((replicaSet) => race(replaced$(replicaSet), resigned$)),
+    timeInterval(scheduler),
+    switchMap(({ value: replicaSet, interval: tookMs }) => race(replaced$(replicaSet, tookMs), resigned$)),
     repeat(),
   )
   // A process that returns may bring another branch. A command that ran before the merge would change a stale state.

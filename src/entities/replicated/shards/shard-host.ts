@@ -4,7 +4,7 @@ import type { Deregistration } from '../../cluster/registration.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../../cluster/replica-set.js'
 import type { Owner } from './owner.js'
 import { Shard } from './shard.js'
-import { refused, type RequestOf } from '../../cluster/rpcs.js'
+import { done, refused, type RequestOf } from '../../cluster/rpcs.js'
 import {
   acceptRpc,
   appendRpc,
@@ -14,6 +14,7 @@ import {
   installRpc,
   learnRpc,
   pageTopic,
+  pingRpc,
   prepareRpc,
   runRpc,
   servingTopic,
@@ -41,6 +42,7 @@ export class ShardHost {
     this.changed$ = merge(...this.shards.map(({ changed$ }) => changed$)).pipe(share())
     rpcs.answer(runRpc, (batch, respond) => this.#run(batch, respond))
     rpcs.answer(appendRpc, (request, respond) => respond(this.#at(request.shard).append(request)))
+    rpcs.answer(pingRpc, (_, respond) => respond(done))
     rpcs.answer(prepareRpc, (request, respond) => respond(this.#at(request.shard).prepare(request)))
     rpcs.answer(installRpc, (request, respond) => this.#at(request.config.shard).install$(request).subscribe(respond))
     rpcs.answer(acceptRpc, (config, respond) => respond(this.#at(config.shard).accept(config)))
