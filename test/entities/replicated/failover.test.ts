@@ -241,7 +241,7 @@ describe('the placement', () => {
 
   test.each([
     { tookMs: 100, servesMs: 100 },
-    { tookMs: 5000, servesMs: 500 },
+    { tookMs: 5000, servesMs: 1000 },
   ])('lets an owner serve between two failovers: %j', ({ tookMs, servesMs }) => {
     const network = ShardNetwork.serving()
     network.delays = 'prepare'

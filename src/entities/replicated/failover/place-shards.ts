@@ -29,8 +29,8 @@ import { Failover, retryBackoff } from './failover.js'
 import { catchUpRpc } from '../rpcs.js'
 
 const tickMs = 2000
-/** The longest pause between two failovers of one owner. */
-const maxPauseMs = 500
+/** The longest pause between two failovers of one owner. It exceeds a round trip between any two regions. */
+const maxPauseMs = 1000
 
 /** The first catch-up request is usually enough. If the owner is only slow, more requests would make it slower. */
 const isCatchUpDue = (ticks: number): boolean => ticks === 1 || ticks % 4 === 0
