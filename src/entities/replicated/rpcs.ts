@@ -112,6 +112,9 @@ export type Vote = t.TypeOf<typeof Vote>
 /** Has no effect, except that it opens the connections between two processes. */
 export const pingRpc = { name: 'ping', request: t.null, response: t.undefined, maxDelayMs: Infinity } satisfies Rpc
 
+/** The `maxDelayMs` of RPCs for which commands wait. Without a bound, each of them could take two round trips on a slow link. */
+const failoverDelayMs = 100
+
 /** The receiver promises the epoch, unless it has already promised that epoch or a higher one. */
 export const prepareRpc = {
   name: 'prepare',
@@ -120,7 +123,7 @@ export const prepareRpc = {
     struct({ kind: t.literal('promised'), vote: Vote }),
     struct({ kind: t.literal('preempted'), epoch: t.number }),
   ]),
-  maxDelayMs: Infinity,
+  maxDelayMs: failoverDelayMs,
 } satisfies Rpc
 export type PrepareResponse = t.TypeOf<typeof prepareRpc.response>
 
@@ -141,7 +144,7 @@ export const acceptRpc = {
   name: 'accept',
   request: ShardConfig,
   response: t.undefined,
-  maxDelayMs: Infinity,
+  maxDelayMs: failoverDelayMs,
 } satisfies Rpc
 
 /** A configuration whose owner has begun to serve. Its replicas have all committed changes of the branch. */

@@ -12,9 +12,9 @@ import {
 
 /**
  * The most bytes that a multiplexed channel may have in flight. This bounds head-of-line blocking without flow control: a service
- * with more to send takes a connection of its own.
+ * with more to send takes a connection of its own. That costs a handshake, so the RPCs of a deploy must fit, even on slow links.
  */
-export const maxMultiplexedBytes = 32 * 1024
+export const maxMultiplexedBytes = 128 * 1024
 
 export const multiplexerService = 'grapevine-rx:multiplexer'
 
