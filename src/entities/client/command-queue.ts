@@ -29,7 +29,7 @@ export interface OpenBatch {
   /** Whether an earlier attempt may have been applied, or still may be. */
   isInDoubt: boolean
   /** The owners that have crashed or become unreachable during an attempt. */
-  readonly goneOwners: Set<Process>
+  readonly goneOwners: Process[]
 }
 
 /** `failure` is set if the route knows a lasting cause, such as an outage of the database. */
@@ -132,7 +132,7 @@ export class CommandQueue {
       if (commands.length === maxBatchCommands || length >= fullBatchLength) break
     }
     const isFull = commands.length < this.#commands.size
-    return { number: this.route.nextNumber(), commands, length, isFull, isInDoubt: false, goneOwners: new Set() }
+    return { number: this.route.nextNumber(), commands, length, isFull, isInDoubt: false, goneOwners: [] }
   }
 
   #handleAnswer(answer: BatchResponse, batch: OpenBatch, owner: Process, sentMs: number): void {
@@ -147,8 +147,8 @@ export class CommandQueue {
     batch.isInDoubt ||= answer.kind !== 'refused'
     if (batch.isInDoubt) this.#batchInDoubt = batch
     else for (const command of batch.commands) command.mayHaveRun = false
-    if (answer.kind === 'gone') batch.goneOwners.add(owner)
-    if (batch.goneOwners.size === maxGoneOwners) this.#giveUp(batch)
+    if (answer.kind === 'gone' && !batch.goneOwners.includes(owner)) batch.goneOwners.push(owner)
+    if (batch.goneOwners.length === maxGoneOwners) this.#giveUp(batch)
     if (answer.failure !== undefined) this.#failLongWaiting(answer.failure)
     this.#sendWhenServed()
   }
@@ -186,7 +186,7 @@ export class CommandQueue {
   }
 
   #giveUp({ commands, goneOwners }: OpenBatch): void {
-    const names = [...goneOwners].map(nameOf).join(' and ')
+    const names = goneOwners.map(nameOf).join(' and ')
     const cause = `${names} have each failed while they had it, so it is not tried again; it may have been applied`
     for (const command of commands) this.settle(command, { code: 'OUTCOME_UNKNOWN', cause })
   }

@@ -147,7 +147,7 @@ export class Dispatcher {
     const { timeoutMs } = command
     if (signal === undefined && timeoutMs === context.timeoutMs) {
       this.#withSharedTimer.add(command)
-      this.#needsSharedTimer.next()
+      if (this.#withSharedTimer.size === 1) this.#needsSharedTimer.next()
     } else {
       const timeout$ = timer(timeoutMs, context.scheduler).pipe(
         map(() => this.backend.outage ?? unavailable(context, timeoutMs)),

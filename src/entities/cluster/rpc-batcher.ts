@@ -1,17 +1,5 @@
 import * as t from 'io-ts'
-import {
-  AsyncSubject,
-  bindCallback,
-  catchError,
-  Observable,
-  of,
-  race,
-  type SchedulerLike,
-  Subscription,
-  switchMap,
-  type TeardownLogic,
-  timer,
-} from 'rxjs'
+import { bindCallback, Observable, type SchedulerLike, Subscription, type TeardownLogic } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
 import { nameOf, type Process } from './replica-set.js'
@@ -55,7 +43,9 @@ interface RpcBatch {
   readonly requests: unknown[]
   readonly callbacks: Respond<Rpc>[]
   length: number
-  sendTimer: Subscription
+  readonly collectMs: number
+  /** The first of these timers sends the batch. */
+  readonly sendTimers: Subscription
 }
 
 export const batchTopic = {
@@ -70,8 +60,8 @@ const maxResultsLength = 2 * 1024 * 1024
 /** Sends the RPCs of one turn of the event loop in one request for each receiver, because a request costs more than an RPC. */
 export class RpcBatcher {
   readonly #open = new Map<string, RpcBatch>()
-  /** The response to the last batch with each key, while that batch is in flight. */
-  readonly #inFlight = new Map<string, Observable<unknown>>()
+  /** The last batch with each key, while it is in flight. */
+  readonly #inFlight = new Map<string, RpcBatch>()
   readonly #handlers = new Map<string, { readonly rpc: Rpc; readonly handler: RpcHandler<Rpc> }>()
 
   /** @param timeoutMs An RPC without an answer is `inDoubt` after this time. */
@@ -119,36 +109,41 @@ export class RpcBatcher {
     return requests.map(() => refused)
   }
 
+  /** As in Nagle's algorithm, a batch first waits for the response to the previous one, for at most `maxDelayMs`. */
   #openBatch(key: string, to: Process, rpc: Rpc, collectMs: number): RpcBatch {
-    const batch: RpcBatch = { key, to, rpc, requests: [], callbacks: [], length: 0, sendTimer: Subscription.EMPTY }
-    batch.sendTimer = this.#due$(batch, collectMs).subscribe(() => this.#send(batch))
+    const batch = { key, to, rpc, requests: [], callbacks: [], length: 0, collectMs, sendTimers: new Subscription() }
+    const delayMs = rpc.maxDelayMs > 0 && this.#inFlight.has(key) ? rpc.maxDelayMs : collectMs
+    if (delayMs < Infinity) this.#sendAfter(delayMs, batch)
     this.#open.set(key, batch)
     return batch
   }
 
-  /** Emits when a batch should be sent. As in Nagle's algorithm, it first waits for the response to the previous batch. */
-  #due$({ key, rpc: { maxDelayMs } }: RpcBatch, collectMs: number): Observable<unknown> {
-    const collected$ = timer(collectMs, this.scheduler)
-    const previous$ = this.#inFlight.get(key)
-    if (previous$ === undefined || maxDelayMs === 0) return collected$
-    const answered$ = previous$.pipe(switchMap(() => collected$))
-    return maxDelayMs === Infinity ? answered$ : race(answered$, timer(maxDelayMs, this.scheduler))
+  #sendAfter(delayMs: number, batch: RpcBatch): void {
+    batch.sendTimers.add(this.scheduler.schedule(() => this.#send(batch), delayMs))
   }
 
   #send(batch: RpcBatch): void {
-    const { key, to, rpc, requests, callbacks } = batch
-    const answered = new AsyncSubject<ResponseOf<typeof batchTopic>>()
-    batch.sendTimer.unsubscribe()
+    const { key, to, rpc, requests } = batch
+    batch.sendTimers.unsubscribe()
     this.#open.delete(key)
-    this.#inFlight.set(key, answered)
-    answered.subscribe((answers) => {
-      if (this.#inFlight.get(key) === answered) this.#inFlight.delete(key)
-      callbacks.forEach((respond, i) => respond(this.#checked((answers[i] ?? inDoubt) as Answer<unknown>, batch)))
+    this.#inFlight.set(key, batch)
+    this.messages.request$(nameOf(to), batchTopic, { to, kind: rpc.name, requests }, this.timeoutMs).subscribe({
+      next: (answers) => this.#handleAnswers(batch, answers),
+      error: (error: unknown) =>
+        this.#handleAnswers(
+          batch,
+          requests.map(() => answerFor(error)),
+        ),
     })
-    this.messages
-      .request$(nameOf(to), batchTopic, { to, kind: rpc.name, requests }, this.timeoutMs)
-      .pipe(catchError((error: unknown) => of(requests.map(() => answerFor(error)))))
-      .subscribe(answered)
+  }
+
+  #handleAnswers(batch: RpcBatch, answers: ResponseOf<typeof batchTopic>): void {
+    const { key, rpc, callbacks } = batch
+    const isLast = this.#inFlight.get(key) === batch
+    const waiting = isLast && rpc.maxDelayMs > 0 ? this.#open.get(key) : undefined
+    if (isLast) this.#inFlight.delete(key)
+    callbacks.forEach((respond, i) => respond(this.#checked((answers[i] ?? inDoubt) as Answer<unknown>, batch)))
+    if (waiting !== undefined) this.#sendAfter(waiting.collectMs, waiting)
   }
 
   #checked(answer: Answer<unknown>, { to, rpc }: RpcBatch): Answer<unknown> {

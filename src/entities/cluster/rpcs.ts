@@ -45,13 +45,25 @@ export const done: Answer = { kind: 'done', response: undefined }
 export const refused: Answer<never> = { kind: 'refused' }
 export const inDoubt: Answer<never> = { kind: 'inDoubt' }
 
+/** Like `t.partial`, but its guard visits only the properties that are present. Most are absent, and looking those up is slow. */
+export const partial = (props: t.Props): t.Mixed => {
+  const codecs = new Map(Object.entries(props))
+  const is = (json: unknown): json is object => {
+    if (!t.UnknownRecord.is(json)) return false
+    for (const key in json) if (json[key] !== undefined && codecs.get(key)?.is(json[key]) === false) return false
+    return true
+  }
+  const { name, validate, encode } = t.partial(props)
+  return new t.Type(name, is, validate, encode)
+}
+
 /** The codec of a read-only object with required and optional properties. */
 // eslint-disable-next-line @typescript-eslint/no-generated-empty-object-type -- by default, no property is optional
 export const struct = <Required extends t.Props, Optional extends t.Props = Record<never, never>>(
   required: Required,
   optional?: Optional,
 ) => {
-  const codec: unknown = optional ? t.intersection([t.type(required), t.partial(optional)]) : t.type(required)
+  const codec: unknown = optional ? t.intersection([t.type(required), partial(optional)]) : t.type(required)
   return codec as t.Type<
     { readonly [K in keyof Required]: t.TypeOf<Required[K]> } & {
       readonly [K in keyof Optional]?: t.TypeOf<Optional[K]> | undefined

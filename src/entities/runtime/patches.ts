@@ -30,15 +30,20 @@ const probeLength = 48
 /** Each miss scans the whole previous string. After this many misses, the rest of the new string is sent as a literal. */
 const maxMisses = 64
 
+export const isWorthPatching = (state: string | null | undefined): boolean => (state?.length ?? 0) >= minPatchedLength
+
+export const isPatch = (update: StateUpdate | undefined): update is Patch =>
+  typeof update === 'object' && update !== null
+
 export const updateBetween = (before: string | null, after: string | null): StateUpdate => {
-  if (before === null || after === null || after.length < minPatchedLength) return after
+  if (before === null || after === null || !isWorthPatching(after)) return after
   const parts = partsOf(before, after)
   return parts.length === 1 ? after : { parts, digest: digestOf(after) }
 }
 
 /** Returns the new state, or `undefined` if the update is a patch that does not fit `before`. */
 export const applyUpdate = (before: string | null, update: StateUpdate): string | null | undefined => {
-  if (typeof update === 'string' || update === null) return update
+  if (!isPatch(update)) return update
   const contentOf = (part: string | Span): string =>
     typeof part === 'string' ? part : (before ?? '').slice(part[0], part[0] + part[1])
   const after = update.parts.map(contentOf).join('')

@@ -3,6 +3,7 @@
  * compare records. Each function lists all fields, so the compiler names every place that must handle a new one.
  */
 import * as t from 'io-ts'
+import { partial } from '../cluster/rpcs.js'
 import { applyKeysDiff, diffKeys, keysDiff, type KeysDiff, lastExpiryMs, usedKey, type UsedKey } from './idempotency.js'
 import { WaitingEvent, DeliveryState, noDelivery, SuspectTimer } from './record-parts.js'
 
@@ -48,7 +49,7 @@ const fieldCodecs = {
 
 /** A record in a row of the store, or on its way to a new replica. Empty fields are left out. */
 export type EncodedRecord = Optional<EntityRecord>
-export const encodedRecord = t.partial(fieldCodecs) as t.Type<EncodedRecord>
+export const encodedRecord = partial(fieldCodecs) as t.Type<EncodedRecord>
 
 export const encodeRecord = (record: EntityRecord): EncodedRecord =>
   ({
@@ -80,7 +81,7 @@ export type RecordDiff<State = EntityRecord['state']> = Optional<
   Omit<EntityRecord, 'state' | 'events' | 'usedKeys'> & { state: State; events: EventsDiff; usedKeys: KeysDiff }
 >
 export const recordDiff = <State>(state: t.Type<State>) =>
-  t.partial({ ...fieldCodecs, state, events: eventsDiff, usedKeys: keysDiff }) as t.Type<RecordDiff<State>>
+  partial({ ...fieldCodecs, state, events: eventsDiff, usedKeys: keysDiff }) as t.Type<RecordDiff<State>>
 
 export const diffRecords = (before: EntityRecord, after: EntityRecord): RecordDiff =>
   ({

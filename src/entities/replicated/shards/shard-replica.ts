@@ -1,6 +1,6 @@
 import { absent, applyDiff, encodeRecord, type EntityRecord, hasEffect, hasTimers } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
-import { applyUpdate, type StateUpdate, updateBetween } from '../../runtime/patches.js'
+import { applyUpdate, isPatch, isWorthPatching, type StateUpdate, updateBetween } from '../../runtime/patches.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { IdsPage } from '../../cluster/rpcs.js'
 import type { Branch, DeduplicationRecord, EntityRow, Page, ShardChange, Written } from '../shard-data.js'
@@ -100,17 +100,19 @@ export class ShardReplica {
 
   /** Prepares a change for the backup, by replacing each large state with a patch of the current state. */
   asPatches(change: ShardChange): ShardChange<StateUpdate> {
+    if (!change.written?.some(({ state }) => isWorthPatching(state))) return change
     const asPatch = (one: Written): Written<StateUpdate> => {
       const state = one.state === undefined ? undefined : updateBetween(this.recordOf(one.id).state, one.state)
       return state === one.state ? one : { ...one, state }
     }
-    return { ...change, written: change.written?.map(asPatch) }
+    return { ...change, written: change.written.map(asPatch) }
   }
 
   /** The reverse of `asPatches`. Returns `undefined` if a patch does not fit this replica. */
   fromPatches(change: ShardChange<StateUpdate>): ShardChange | undefined {
+    if (!change.written?.some(({ state }) => isPatch(state))) return change as ShardChange
     const written: Written[] = []
-    for (const one of change.written ?? []) {
+    for (const one of change.written) {
       const state = one.state === undefined ? undefined : applyUpdate(this.recordOf(one.id).state, one.state)
       if (state === undefined && one.state !== undefined) return undefined
       written.push(state === one.state ? (one as Written) : { ...one, state })
