@@ -12,7 +12,7 @@ const slugify = (heading: string): string =>
 
 const replacePictureWithPlayground = (md: MarkdownRenderer): void =>
   md.core.ruler.before('block', 'playground', (state) => {
-    state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<Playground />')
+    state.src = state.src.replace(/<!-- playground -->[^]*?<!-- end -->/, '<ClusterPlayground />')
   })
 
 const adjustLinks = (md: MarkdownRenderer): void =>

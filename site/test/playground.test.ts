@@ -9,18 +9,20 @@ import { phone, useSite } from './visitor.js'
 const visit = useSite()
 
 const playground = '/docs/playground.html'
-const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true })
+const button = (page: Page, name: string | RegExp) => page.getByRole('button', { name, exact: true })
 const shows = (page: Page, stream: string, text: string) =>
   page.locator(`[data-stream="${stream}"] .marble[title*="${text}"]`).first().waitFor()
 const events = (page: Page) => page.locator('.diagrams li').allTextContents()
 
 /** Opens a cluster of ten nodes, lets bob write and crash, and waits until ada has noticed. */
-const crashBob = async (press: (name: string) => Promise<void>, page: Page): Promise<void> => {
+const crashBob = async (press: (name: string | RegExp) => Promise<void>, page: Page): Promise<void> => {
   await press('New cluster')
   await page.getByRole('button', { name: /^jon/ }).waitFor()
+  await press(/^bob/)
   await press('write')
-  await shows(page, 'updates$', 'bob set counter to 1')
+  await page.getByRole('button', { name: /^ada holds the value 1/ }).waitFor()
   await press('crash')
+  await shows(page, 'updates$', 'bob set counter to 1')
   await shows(page, 'failures$', 'bob has failed')
 }
 
@@ -65,6 +67,23 @@ test('a run that is made with the keyboard repeats from its link, and passes as 
   } finally {
     rmSync(project, { recursive: true })
   }
+})
+
+test('the buttons act on the selected node, which the first scene does not crash', async () => {
+  const page = await visit('/')
+  const enabled = page.getByRole('group', { name: 'Act on the selected node' }).getByRole('button', { disabled: false })
+  await shows(page, 'failures$', 'bob has failed')
+  expect(await enabled.allInnerTexts()).toEqual(['write', 'crash', 'pause', 'drain', 'leave'])
+  await button(page, /^bob/).click()
+  expect(await enabled.allInnerTexts()).toEqual(['restart'])
+})
+
+test('a job and an entity survive a crash, and the visitor buys the next seat', async () => {
+  const page = await visit(`${playground}#a-job-and-an-entity-survive-a-crash`)
+  await shows(page, 'job', 'attempt 2 completed')
+  await shows(page, 'entity', 'dan got seat 5')
+  await button(page, 'buy').click()
+  await shows(page, 'entity', 'ada got seat 6')
 })
 
 test('ten nodes keep up with real time', async () => {
@@ -133,7 +152,7 @@ test('a click on the picture of the cluster before does not damage the run of a 
   await page.getByLabel('Size of the new cluster').selectOption('3')
   await page.getByLabel('Other end of the link').selectOption('eve')
   await page.locator('.playground button').evaluateAll((buttons: HTMLElement[]) => {
-    for (const name of ['New cluster', 'eve', 'cut bob'])
+    for (const name of ['New cluster', 'eve', 'cut ada'])
       buttons.find(({ innerText }) => innerText.startsWith(name))!.click()
   })
   await button(page, 'Link to this run').click()

@@ -18,12 +18,14 @@ const commandsFor = (names: readonly string[]): fc.Arbitrary<Command> => {
 export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: limits.maxNodes }).chain((nodeCount) => {
   const names = namesOf({ nodeCount })
   const step = fc.record({ command: commandsFor(names), restMs: fc.oneof(fc.nat(100), fc.nat(5000)) })
+  // A run with a shop takes several times as long to simulate.
+  const hasShop = nodeCount <= 5 ? fc.boolean() : fc.constant(false)
   const steps = fc.array(step, { maxLength: 40, size: 'max' })
   return fc
-    .record({ seed: fc.nat(limits.maxSeed), watched: fc.constantFrom(...names), steps })
-    .map(({ seed, watched, steps }) => {
+    .record({ seed: fc.nat(limits.maxSeed), hasShop, watched: fc.constantFrom(...names), steps })
+    .map(({ seed, hasShop, watched, steps }) => {
       const actions: Action[] = []
-      let situation = firstSituation({ nodeCount })
+      let situation = firstSituation({ nodeCount, hasShop })
       let atMs = 0
       for (const { command, restMs } of steps) {
         if (!isPossible(situation, command)) continue
@@ -31,6 +33,6 @@ export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: l
         actions.push({ ...command, atMs })
         atMs += restMs
       }
-      return { seed, nodeCount, watched, actions, endMs: atMs }
+      return { seed, nodeCount, hasShop, watched, actions, endMs: atMs }
     })
 })

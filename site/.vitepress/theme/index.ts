@@ -1,11 +1,12 @@
 import type { Theme } from 'vitepress'
 import DefaultTheme from 'vitepress/theme'
-import Playground from '../../playground/view/Playground.vue'
+import ClusterPlayground from '../../playground/view/ClusterPlayground.vue'
 import './style.css'
 
 export default {
   extends: DefaultTheme,
   enhanceApp: ({ app }) => {
-    app.component('Playground', Playground)
+    // In playground.md, Vue would take a component named `Playground` for the page itself.
+    app.component('ClusterPlayground', ClusterPlayground)
   },
 } satisfies Theme

@@ -16,7 +16,7 @@ export const warmUpMs = 5000
 /** The latency of each link until an action changes it. */
 export const firstLatencyMs = 10
 
-export const nodeCommands = ['write', 'crash', 'pause', 'resume', 'drain', 'leave', 'restart'] as const
+export const nodeCommands = ['write', 'buy', 'crash', 'pause', 'resume', 'drain', 'leave', 'restart'] as const
 
 export type NodeCommand = (typeof nodeCommands)[number]
 
@@ -35,10 +35,12 @@ export type Action = Command & { readonly atMs: number }
 export interface Run {
   readonly seed: number
   readonly nodeCount: number
+  /** Whether the nodes run a job and an entity. The command `buy` needs that entity. */
+  readonly hasShop: boolean
   /** In the order of their times. */
   readonly actions: readonly Action[]
   readonly endMs: number
-  /** The node whose streams the page shows. */
+  /** The selected node. The page shows its streams, and the buttons act on it. */
   readonly watched: string
 }
 
@@ -58,6 +60,8 @@ export const describe = (command: Command): string => {
   switch (command.kind) {
     case 'write':
       return `${command.node} writes a value`
+    case 'buy':
+      return `${command.node} buys a seat`
     case 'crash':
       return `${command.node} crashes`
     case 'cut':

@@ -1,8 +1,8 @@
 import { parseRun } from './link.js'
 import type { Run } from './run.js'
 
-const scene = (endMs: number, watched: string, actions: string): Run =>
-  parseRun(`seed=1&nodes=5&end=${endMs}&do=${actions.trim().split(/\s+/).join(',')}&watch=${watched}`)
+const scene = (endMs: number, watched: string, actions: string, cluster = 'nodes=5'): Run =>
+  parseRun(`seed=1&${cluster}&end=${endMs}&do=${actions.trim().split(/\s+/).join(',')}&watch=${watched}`)
 
 /** The runs of the scenes, by the anchors of their headings in docs/playground.md, which has their texts. */
 export const scenes = {
@@ -24,6 +24,12 @@ export const scenes = {
     `1000-drain-bob 2000-write-bob 2000-leave-bob 4000-restart-bob
      7000-drain-cem 8000-write-cem 8000-leave-cem 10000-restart-cem
      13000-drain-dan 14000-write-dan 14000-leave-dan 16000-restart-dan`,
+  ),
+  'a-job-and-an-entity-survive-a-crash': scene(
+    14_000,
+    'ada',
+    '1000-buy-ada 2500-buy-cem 4000-buy-bob 6500-crash-eve 7000-buy-ada 12000-buy-dan',
+    'nodes=5&shop',
   ),
 } satisfies Record<string, Run>
 

@@ -4,22 +4,20 @@ import { type Command, limits, type NodeCommand } from '../run/run.js'
 import { isPossible, type Situation } from '../run/situation.js'
 import Slider from './Slider.vue'
 
-const { situation } = defineProps<{ situation: Situation }>()
+const { situation, node } = defineProps<{ situation: Situation; node: string }>()
 const emit = defineEmits<{ command: [command: Command] }>()
 
 const names = computed(() => Object.keys(situation.states))
 
-/** The faults hit a peer at first, because a node that has crashed has no streams to watch. */
-const chosenNode = ref('bob')
 const chosenOther = ref('ada')
-const node = computed(() => (names.value.includes(chosenNode.value) ? chosenNode.value : 'bob'))
-const others = computed(() => names.value.filter((name) => name !== node.value))
+const others = computed(() => names.value.filter((name) => name !== node))
 const other = computed(() => others.value.find((name) => name === chosenOther.value) ?? others.value[0] ?? '')
 
 const nodeCommands = computed(() => {
-  const isPaused = situation.states[node.value] === 'paused'
+  const isPaused = situation.states[node] === 'paused'
   const kinds: NodeCommand[] = ['write', 'crash', isPaused ? 'resume' : 'pause', 'drain', 'leave', 'restart']
-  return kinds.map((kind) => ({ kind, node: node.value }))
+  if (situation.hasShop) kinds.unshift('buy')
+  return kinds.map((kind) => ({ kind, node }))
 })
 
 /** A button that is `disabled` loses the focus of the keyboard, so these are only marked. */
@@ -33,10 +31,8 @@ const textOf = (event: Event) => (event.target as HTMLInputElement).value
 
 <template>
   <div class="controls">
-    <div class="row" role="group" aria-label="Act on a node">
-      <select aria-label="Node" :value="node" @change="chosenNode = textOf($event)">
-        <option v-for="name in names" :key="name">{{ name }}</option>
-      </select>
+    <div class="row" role="group" aria-label="Act on the selected node">
+      <b>{{ node }}</b>
       <button v-for="(command, index) in nodeCommands" :key="index" v-bind="buttonFor(command)">
         {{ command.kind }}
       </button>

@@ -9,6 +9,12 @@ const { frame, piped } = defineProps<{ frame: Frame; piped: readonly Marble[] }>
 
 const rows = computed(() => [
   { title: 'actions', marbles: frame.actions },
+  ...(frame.shop === undefined
+    ? []
+    : [
+        { title: 'job', marbles: frame.shop.jobEvents },
+        { title: 'entity', marbles: frame.shop.replies },
+      ]),
   { title: 'updates$', marbles: frame.updates },
   { title: 'peers$', marbles: frame.peers },
   { title: 'failures$', marbles: frame.failures },
@@ -34,7 +40,7 @@ const styleOf = ({ atMs }: Marble, index: number, marbles: readonly Marble[]) =>
   <div class="diagrams">
     <p class="heading">
       The streams of <b>{{ frame.watched }}</b>{{ isDown(frame.situation, frame.watched) ? ' have ended' : '' }}. Click
-      another node to see its streams.
+      another node to select it.
     </p>
     <div v-for="{ title, marbles } in rows" :key="title" class="stream" :data-stream="title">
       <code>{{ title }}</code>

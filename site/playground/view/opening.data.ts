@@ -17,13 +17,13 @@ export declare const data: Opening
 
 export default {
   async load(): Promise<Opening> {
-    const { frame } = createRequire(import.meta.url)(join(cacheDir, 'opening-frame.cjs')) as typeof OpeningFrame
+    const { openingFrame } = createRequire(import.meta.url)(join(cacheDir, 'opening-frame.cjs')) as typeof OpeningFrame
     const markdown = await createMarkdownRenderer(root)
     const sections = readFileSync(join(root, 'docs/playground.md'), 'utf8').matchAll(/^## (.+)\n\n(.+)/gm)
     const scenes = [...sections].flatMap(([, title = '', text = '']) => {
       const id = title.toLowerCase().replaceAll(/\W+/g, '-')
       return isSceneId(id) ? { id, title, html: markdown.renderInline(text) } : []
     })
-    return { frame, scenes }
+    return { frame: await openingFrame(), scenes }
   },
 }

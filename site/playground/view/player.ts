@@ -100,7 +100,7 @@ export class Player {
 
   startOver(nodeCount: number, seed: number): void {
     const [watched = ''] = namesOf({ nodeCount })
-    this.#load({ seed, nodeCount, actions: [], endMs: limits.maxEndMs, watched }, undefined)
+    this.#load({ seed, nodeCount, hasShop: false, actions: [], endMs: limits.maxEndMs, watched }, undefined)
   }
 
   /** A run that has no end yet gets one, which is now, unless an action is still to come. */
@@ -124,7 +124,7 @@ export class Player {
       return this.#stopWith(`A run has at most ${limits.maxActions} actions. Start a new cluster to go on.`)
     }
     const actions = [...played.actions, { ...command, atMs: played.endMs }]
-    const run = { ...played, actions, endMs: limits.maxEndMs }
+    const run = { ...played, actions, endMs: limits.maxEndMs, watched: this.#watchedAfter(command) }
     this.#change({ run, sceneId: undefined, isPlaying: true, problem: undefined })
   }
 
@@ -146,6 +146,14 @@ export class Player {
   writeTest(): void {
     this.#wantsTest = true
     this.#change({ isPlaying: false, test: undefined })
+  }
+
+  /** The streams of a node end with its process, so the selection moves to a peer, whose streams show the effect. */
+  #watchedAfter(command: Command): string {
+    const { run } = this.state
+    if (command.kind !== 'crash' && command.kind !== 'leave') return run.watched
+    const { states } = after(this.situation, command)
+    return namesOf(run).find((name) => states[name] === 'running') ?? run.watched
   }
 
   #load(run: Run, sceneId: SceneId | undefined): void {

@@ -13,18 +13,22 @@ let pipe: Pipe | undefined
 
 const answer = (message: Answer): void => postMessage(message)
 
-addEventListener('message', ({ data: { run, code, wantsTest } }: MessageEvent<Request>) => {
-  const simulation = current !== undefined && continues(run, current.run) ? current.simulation : new Simulation(run)
+// The page sends the next request only after both answers. It learns of an uncaught error, but not of a rejected promise.
+addEventListener('message', ({ data }: MessageEvent<Request>) => void serve(data).catch(reportError))
+
+const serve = async ({ run, code, wantsTest }: Request): Promise<void> => {
+  const simulation =
+    current !== undefined && continues(run, current.run) ? current.simulation : await Simulation.start(run)
   current = { run, simulation }
-  simulation.play(run)
+  await simulation.play(run)
   const recording = simulation.recordingOf(run.watched)
   answer({
     kind: 'frame',
     frame: simulation.frame(run.watched),
-    test: wantsTest ? testSource(run, recording) : undefined,
+    test: wantsTest ? testSource(run, simulation) : undefined,
   })
   answer({ kind: 'pipe', output: code === undefined ? { marbles: [] } : pipeFor(code, recording).outputAt(run.endMs) })
-})
+}
 
 /** Whether a run begins with all that has been played. It may watch another node. */
 const continues = (run: Run, played: Run): boolean => {

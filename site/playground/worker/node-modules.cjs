@@ -1,4 +1,5 @@
 // Stands in for the modules of Node that the library imports. A simulated cluster opens no socket and no file, so it calls only these.
+/* global Buffer, crypto, MessageChannel */
 const isObject = (value) => typeof value === 'object' && value !== null
 
 const entriesOf = (value) => (value instanceof Map ? [...value] : Object.entries(value))
@@ -18,7 +19,25 @@ class AsyncResource {
   }
 }
 
+/** Only event handlers of entities set a store, and the playground has none. */
+class AsyncLocalStorage {
+  getStore() {
+    return undefined
+  }
+}
+
+/** Resolves in a new task, after all pending promise callbacks. A browser would delay each `setTimeout` by 4 ms. */
+const nextTask = () =>
+  new Promise((resolve) => {
+    tasks.port1.addEventListener('message', resolve, { once: true })
+    tasks.port2.postMessage(undefined)
+  })
+
+const tasks = new MessageChannel()
+tasks.port1.start()
+
 module.exports = {
+  AsyncLocalStorage,
   AsyncResource,
   Duplex: class {},
   inspect: String,
@@ -27,7 +46,10 @@ module.exports = {
   isIP: () => 0,
   isIPv4: () => false,
   isIPv6: () => false,
+  randomBytes: (size) => crypto.getRandomValues(Buffer.alloc(size)),
+  scheduler: { yield: nextTask },
   types: {
+    isArrayBuffer: (value) => value instanceof ArrayBuffer,
     isDate: (value) => value instanceof Date,
     isNativeError: (value) => value instanceof Error,
     isPromise: (value) => value instanceof Promise,

@@ -1,9 +1,11 @@
+import type { Frame } from '../run/frame.js'
 import { until } from '../run/run.js'
 import { opening, scenes } from '../run/scenes.js'
 import { Simulation } from './simulation.js'
 
-const run = until(scenes[opening.sceneId], opening.atMs)
-const simulation = new Simulation(run)
-simulation.play(run)
-
-export const frame = simulation.frame(run.watched)
+export const openingFrame = async (): Promise<Frame> => {
+  const run = until(scenes[opening.sceneId], opening.atMs)
+  const simulation = await Simulation.start(run)
+  await simulation.play(run)
+  return simulation.frame(run.watched)
+}

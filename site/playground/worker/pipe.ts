@@ -47,7 +47,7 @@ export class Pipe {
 
   #subscribe(): void {
     try {
-      const result = evaluate(this.code, { ...rxjs, ...this.#inputs })
+      const result = evaluate(this.code, { ...rxjs, ...this.#inputs, gossip: { ...this.#inputs } })
       if (!rxjs.isObservable(result)) {
         this.#problem = 'The code must result in an Observable, such as updates$.pipe(take(3)). Do not subscribe to it.'
         return

@@ -13,12 +13,14 @@ import {
   updateMarbles,
   type Values,
 } from './recording.js'
+import { Shop } from './shop.js'
 
 /** The eye cannot follow a faster dot. */
 const minTravelMs = 300
 
 const symbols: Record<Action['kind'], string> = {
   write: '+',
+  buy: '$',
   crash: '×',
   pause: '‖',
   resume: '›',
@@ -34,6 +36,7 @@ const symbols: Record<Action['kind'], string> = {
 
 /** Plays a run on a simulated cluster of real nodes, and records what their streams emit. */
 export class Simulation {
+  readonly shop: Shop | undefined
   readonly #cluster: SimulatedCluster<Values>
   readonly #names: readonly string[]
   readonly #recordings = new Map<string, Recording[number][]>()
@@ -41,12 +44,24 @@ export class Simulation {
   #situation: Situation
   #packets: Packet[] = []
 
-  constructor({ seed, nodeCount }: Run) {
+  /** Starts the nodes of a run, and lets them find each other. */
+  static async start(run: Run): Promise<Simulation> {
+    const simulation = new Simulation(run)
+    await simulation.#warmUp()
+    return simulation
+  }
+
+  private constructor({ seed, nodeCount, hasShop }: Run) {
     this.#cluster = new SimulatedCluster({ seed, link: { latencyMs: firstLatencyMs } })
     this.#names = namesOf({ nodeCount })
-    this.#situation = firstSituation({ nodeCount })
+    this.#situation = firstSituation({ nodeCount, hasShop })
+    this.shop = hasShop ? new Shop(this.#cluster, () => this.nowMs) : undefined
+  }
+
+  async #warmUp(): Promise<void> {
     for (const name of this.#names) this.#cluster.start(name, { seeds: this.#names, options: { name } })
-    this.#cluster.advanceBy(warmUpMs)
+    for (const name of this.#names) this.shop?.startOn(name)
+    await this.#cluster.advanceByAsync(warmUpMs)
 
     for (const name of this.#names) this.#record(name)
     this.#cluster.network.tap((message, { host: from }, { host: to }) => {
@@ -66,14 +81,14 @@ export class Simulation {
   }
 
   /** Plays on to the end of `run`, which must begin with the actions that this simulation has played. */
-  play({ actions, endMs }: Run): void {
+  async play({ actions, endMs }: Run): Promise<void> {
     for (const action of actions.slice(this.#done.length)) {
-      this.#advanceTo(action.atMs)
+      await this.#advanceTo(action.atMs)
       this.#situation = after(this.#situation, action)
       this.#perform(action)
       this.#done.push(action)
     }
-    this.#advanceTo(endMs)
+    await this.#advanceTo(endMs)
   }
 
   frame(watched: string): Frame {
@@ -98,13 +113,19 @@ export class Simulation {
       updates: updateMarbles(recent),
       peers: peerMarbles(recording).filter(isShown),
       failures: failureMarbles(recent),
+      shop: this.shop && {
+        jobEvents: this.shop.jobEvents.filter(isShown),
+        replies: this.shop.replies.filter(isShown),
+        owner: isDown(this.#situation, watched) ? undefined : this.shop.ownerSeenBy(watched),
+      },
       phi: phiLines(recent, this.#names).filter(({ peer }) => peer !== watched),
       suspectPhi: defaults.tuning.suspectPhi,
     }
   }
 
-  #advanceTo(ms: number): void {
-    if (ms > this.nowMs) this.#cluster.scheduler.advanceTo(warmUpMs + ms)
+  /** Also a step of 0 ms lets promises settle, so it makes no difference whether a frame ends between two actions. */
+  async #advanceTo(ms: number): Promise<void> {
+    await this.#cluster.advanceByAsync(ms - this.nowMs)
     this.#packets = this.#packets.filter(({ sentMs, travelMs }) => sentMs + travelMs > ms)
   }
 
@@ -114,11 +135,14 @@ export class Simulation {
     switch (action.kind) {
       case 'write':
         return cluster.gossip(action.node).set('counter', this.#situation.writeCount)
+      case 'buy':
+        return this.shop?.buy(action.node)
       case 'drain':
         return void cluster.gossip(action.node).drain()
       case 'restart':
         cluster.restart(action.node)
-        return this.#record(action.node)
+        this.#record(action.node)
+        return this.shop?.startOn(action.node)
       case 'cut':
         return cluster.network.cut(action.node, action.other)
       case 'split':

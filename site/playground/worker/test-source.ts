@@ -1,22 +1,28 @@
+import type { Marble } from '../run/frame.js'
 import { type Action, firstLatencyMs, namesOf, type Run, warmUpMs } from '../run/run.js'
-import type { Recording } from './recording.js'
+import { report, showId } from './shop.js'
+import type { Simulation } from './simulation.js'
 
-/** Writes a run as a test for jest. It expects the updates and the failures that the watched node has emitted, and their times. */
-export const testSource = (run: Run, recording: Recording): string => {
-  const seen = recording.flatMap(({ atMs, stream, value }) => {
+/**
+ * Writes a run as a test for jest. It expects the updates and the failures that the watched node has emitted, and their times. With a
+ * shop, it also expects the events of the job and the replies of the entity.
+ */
+export const testSource = (run: Run, simulation: Simulation): string => {
+  const { shop } = simulation
+  const seen = simulation.recordingOf(run.watched).flatMap(({ atMs, stream, value }) => {
     const at = `${Math.round(atMs)} ms`
     if (stream === 'updates$') return `'${at}: ${value.peer} has ${value.value ?? 'no value'}',`
     return stream === 'failures$' ? `'${at}: ${value.peer} has failed',` : []
   })
   return `// playground.test.cjs
 // npm install --save-dev grapevine-rx rxjs jest && npx jest --testMatch '**/playground.test.cjs'
-const { SimulatedCluster } = require('grapevine-rx/testing')
+const { SimulatedCluster } = require('grapevine-rx/testing')${run.hasShop ? shopImports : ''}
 
-test('${run.watched} sees what it saw in the playground', () => {
+test('${run.watched} sees what it saw in the playground', async () => {
   const names = ${listOf(namesOf(run))}
   const cluster = new SimulatedCluster({ seed: ${run.seed}, link: { latencyMs: ${firstLatencyMs} } })
-  for (const name of names) cluster.start(name, { seeds: names, options: { name } })
-  cluster.advanceBy(${warmUpMs})
+  for (const name of names) cluster.start(name, { seeds: names, options: { name } })${run.hasShop ? shopSource : ''}
+  await cluster.advanceByAsync(${warmUpMs})
   // The playground samples phi on each node. A sample wakes the node, which can shift later events.
   for (const name of names) cluster.gossip(name).phi$.subscribe()
 
@@ -30,9 +36,42 @@ test('${run.watched} sees what it saw in the playground', () => {
 ${indented(stepsOf(run), '  ')}
 
   expect(seen).toEqual([${indented(seen, '    ')}
-  ])
-})
+  ])${shop === undefined ? '' : expectation('jobEvents', shop.jobEvents) + expectation('replies', shop.replies)}
+}, 60_000)
 `
+}
+
+const shopImports = `
+const { createEntities, replicatedMemory } = require('grapevine-rx/entities')
+const { createJobs } = require('grapevine-rx/jobs')
+const { timer } = require('rxjs')`
+
+const shopSource = `
+
+  const shows = {}
+  const jobEvents = []
+  const replies = []
+  const startShop = (name) => {
+    shows[name] = createEntities(cluster.gossip(name), 'show', {
+      store: replicatedMemory(),
+      initial: 0,
+      commands: { buy: (sold) => ({ state: sold + 1, reply: sold + 1 }) },
+    })
+    const jobs = createJobs(cluster.gossip(name))
+    jobs.schedule('${report.name}', '${report.schedule}', () => timer(${report.durationMs}, cluster.time(name)))
+    jobs.runs$.subscribe(({ kind, attempt }) => jobEvents.push(\`attempt \${attempt} \${kind} on \${name}\`))
+  }
+  const buy = (name) =>
+    shows[name].dispatch('${showId}', 'buy').then(
+      (seat) => replies.push(\`\${name} got seat \${seat}\`),
+      (error) => replies.push(\`\${name} got \${error.code}\`),
+    )
+  for (const name of names) startShop(name)
+`
+
+const expectation = (variable: string, marbles: readonly Marble[]): string => {
+  const texts = marbles.map(({ text }) => `'${text}',`)
+  return `\n  expect(${variable}).toEqual([${indented(texts, '    ')}\n  ])`
 }
 
 const stepsOf = (run: Run): string[] => {
@@ -40,13 +79,14 @@ const stepsOf = (run: Run): string[] => {
   let nowMs = 0
   let writeCount = 0
   for (const action of run.actions) {
-    if (action.atMs > nowMs) steps.push(`cluster.advanceBy(${action.atMs - nowMs})`)
+    steps.push(`await cluster.advanceByAsync(${action.atMs - nowMs})`)
     nowMs = action.atMs
     if (action.kind === 'write') writeCount += 1
     steps.push(statementOf(action, run, writeCount))
     if (action.kind === 'restart' && action.node === run.watched) steps.push(`watch(cluster.gossip('${action.node}'))`)
+    if (action.kind === 'restart' && run.hasShop) steps.push(`startShop('${action.node}')`)
   }
-  if (run.endMs > nowMs) steps.push(`cluster.advanceBy(${run.endMs - nowMs})`)
+  steps.push(`await cluster.advanceByAsync(${run.endMs - nowMs})`)
   return steps
 }
 
@@ -54,6 +94,8 @@ const statementOf = (action: Action, run: Run, writeCount: number): string => {
   switch (action.kind) {
     case 'write':
       return `cluster.gossip('${action.node}').set('counter', ${writeCount})`
+    case 'buy':
+      return `buy('${action.node}')`
     case 'drain':
       return `cluster.gossip('${action.node}').drain()`
     case 'restart':

@@ -58,7 +58,7 @@ onUnmounted(() => {
     <div class="stage">
       <Ring :frame="state.frame" @choose="player.watch($event)" />
       <Diagrams :frame="state.frame" :piped="state.output.marbles" />
-      <Controls :situation="player.situation" @command="player.perform($event)" />
+      <Controls :situation="player.situation" :node="state.run.watched" @command="player.perform($event)" />
       <PipeEditor :code="state.code" :problem="state.output.problem" @change="player.setCode($event)" />
     </div>
 
