@@ -1,5 +1,5 @@
 /** Turns common mistakes in the options of entities into type errors. A check that passes is `unknown`, which an intersection ignores. */
-import type { Commands, BaseEntitiesOptions, EventOf, NoSchema, Outcome, OutcomeOf } from './types.js'
+import type { Commands, BaseEntitiesOptions, EventOf, NoSchema, CommandOutcome, OutcomeOf } from './types.js'
 
 /**
  * The options of `createEntities`; {@link BaseEntitiesOptions} describes each one. The compiler also checks that the state is
@@ -36,10 +36,10 @@ type OutcomeCheck<O> = [UnknownKeyOf<O>] extends [never]
   : Mistake<`an outcome has no property ${UnknownKeyOf<O>}`>
 
 type UnknownKeyOf<O> =
-  O extends Outcome<unknown>
+  O extends CommandOutcome<unknown>
     ? string extends keyof O
       ? never
-      : Exclude<keyof O & string, keyof Outcome<unknown>>
+      : Exclude<keyof O & string, keyof CommandOutcome<unknown>>
     : never
 
 type HandlersCheck<Kind> = [Kind] extends [never]

@@ -11,6 +11,7 @@ export type { SchemaIssue } from '../api/schema.js'
 export type { EntitiesOptions } from './checked-options.js'
 export type {
   CommandContext,
+  CommandOutcome,
   Commands,
   Dispatch,
   DispatchOptions,
@@ -20,7 +21,7 @@ export type {
   EventContext,
   EventHandlers,
   EventOf,
-  Outcome,
+  ReplyOf,
 } from './types.js'
 export type { DeadLetter, DeadLetters } from './dead-letter-types.js'
 export type { RetryOptions } from '../lib/retry.js'

@@ -19,7 +19,7 @@ export interface EntityEvent {
  * each. An entity is created when a command returns `state`, or changes the state that it got. A command that does nothing returns
  * `{}`.
  */
-export interface Outcome<S> {
+export interface CommandOutcome<S> {
   /** The new state. Without it, the entity keeps the state that the command got, with any changes that the command has made to it. */
   readonly state?: S | undefined
   /** Deletes the entity and its timers. Its events are still delivered. It excludes `state`. */
@@ -63,9 +63,9 @@ export interface EventContext<C = Commands<unknown>, V = NoSchema> {
 export type Commands<S, V = NoSchema> = Record<
   string,
   // A method, so that each command may narrow the type of its input.
-  { run(state: S, input: unknown, context: CommandContext): Outcome<S> }['run']
+  { run(state: S, input: unknown, context: CommandContext): CommandOutcome<S> }['run']
 > & {
-  readonly [Name in keyof V]: (state: S, input: TypeOf<V[Name], 'output'>, context: CommandContext) => Outcome<S>
+  readonly [Name in keyof V]: (state: S, input: TypeOf<V[Name], 'output'>, context: CommandContext) => CommandOutcome<S>
 }
 
 /** A type without keys: no command has a schema. */
@@ -104,8 +104,12 @@ export type Dispatch<C, V = NoSchema> = <Name extends keyof C & string>(
 export type OutcomeOf<Command> = Command extends (...all: never) => infer O ? O : never
 type PartOf<O, Key> = O extends unknown ? (Key extends keyof O ? O[Key] : undefined) : never
 
-/** What `dispatch` resolves with. */
-type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
+/**
+ * What `dispatch` resolves with for a command.
+ *
+ * @example type Seat = ReplyOf<typeof commands.buy>
+ */
+export type ReplyOf<Command> = PartOf<OutcomeOf<Command>, 'reply'>
 
 /** The events that the commands can emit. */
 export type EventOf<C> = Extract<PartOf<OutcomeOf<C[keyof C]>, 'events'>, readonly EntityEvent[]>[number]

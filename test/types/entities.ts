@@ -1,6 +1,13 @@
 // Compiled by `npm run typecheck`, never run: the commands of entities type their inputs, replies, timers and events.
 import { createGossip, type Json } from 'grapevine-rx'
-import { type Commands, createEntities, type Entities, replicatedMemory } from 'grapevine-rx/entities'
+import {
+  type CommandOutcome,
+  type Commands,
+  createEntities,
+  type Entities,
+  replicatedMemory,
+  type ReplyOf,
+} from 'grapevine-rx/entities'
 import * as t from 'io-ts'
 import type { Observable } from 'rxjs'
 import { z } from 'zod'
@@ -159,3 +166,7 @@ export const payments = createEntities(gossip, 'order', {
   },
 })
 export const unpaid: AsyncIterable<{ event: { cents: number } | undefined }> = payments.deadLetters.list()
+
+// A user can name the result of a command, and its reply.
+export const buy = (sold: number) => ({ state: sold + 1, reply: { seat: sold + 1 } }) satisfies CommandOutcome<number>
+export type NamedReply = Expect<Equal<ReplyOf<typeof buy>, { seat: number }>>

@@ -11,7 +11,7 @@ import { Refusal } from '../errors.js'
 import { type FailureDetails, invalidInput } from './commands.js'
 import { toJsonString } from './json-string.js'
 import type { EntitySettings } from '../settings.js'
-import type { CommandContext, EntityEvent, Outcome } from '../types.js'
+import type { CommandContext, EntityEvent, CommandOutcome } from '../types.js'
 
 /** Thrown to end a command with a failure. If user code has thrown an error, that error is the `cause`. */
 export class CommandFailure extends Error {
@@ -110,7 +110,7 @@ const requireSynchronous = <T>(result: T): T => {
 const outcomeKeys = new Set(['state', 'delete', 'reply', 'events'])
 
 /** Without this check, a command that returns `state` instead of `{ state }` would silently do nothing. */
-const checkOutcome = (outcome: Outcome<unknown>): Outcome<unknown> => {
+const checkOutcome = (outcome: CommandOutcome<unknown>): CommandOutcome<unknown> => {
   const isObject = Object.prototype.toString.call(outcome) === '[object Object]'
   const hasKnownKeys = isObject && Object.keys(outcome).every((key) => outcomeKeys.has(key))
   if (!hasKnownKeys || typeof (outcome.delete ?? false) !== 'boolean')
@@ -136,7 +136,7 @@ const validKind = /^[^\0\p{Surrogate}]{1,200}$/u
 
 const noEvents: CommandEffect['events'] = []
 
-const encodeEvents = ({ events }: Outcome<unknown>): CommandEffect['events'] => {
+const encodeEvents = ({ events }: CommandOutcome<unknown>): CommandEffect['events'] => {
   if (events === undefined) return noEvents
   const hasKind = (event: unknown): boolean => {
     const { kind } = Object(event) as { kind?: unknown }

@@ -14,7 +14,7 @@ import {
   isEmptyDiff,
 } from '../../../src/entities/runtime/record.js'
 import { Alarms } from '../../../src/entities/runtime/timers/alarms.js'
-import type { Outcome } from '../../../src/entities/types.js'
+import type { CommandOutcome } from '../../../src/entities/types.js'
 import { callOf, self, TestRuntime } from './test-runtime.js'
 
 type Times = { readonly a?: number; readonly b?: number }
@@ -23,7 +23,7 @@ type Times = { readonly a?: number; readonly b?: number }
 const withTimers = (
   state: Times,
   nowMs: number,
-  runA = ({ b }: Times): Outcome<Times> => ({ state: b === undefined ? {} : { b } }),
+  runA = ({ b }: Times): CommandOutcome<Times> => ({ state: b === undefined ? {} : { b } }),
 ) => {
   const fired: string[] = []
   const logged = (name: string, run: typeof runA) => (times: unknown) => {
@@ -201,7 +201,7 @@ describe('in a record that another release has written,', () => {
 
 describe('a timer that was due before its owner changed', () => {
   const processes = ['p2 a', 'p3 b', 'p4 c']
-  const inherited = (attemptCount: number, runA?: () => Outcome<Times>) => {
+  const inherited = (attemptCount: number, runA?: () => CommandOutcome<Times>) => {
     const { runtime, fired } = withTimers({ a: 10, b: 100_000 }, 10, runA)
     const attempts = processes.slice(0, attemptCount).map((process) => ({ process, atMs: 10 }))
     runtime.placement.changedMs = 10

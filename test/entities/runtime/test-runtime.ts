@@ -14,12 +14,12 @@ import { Semaphore } from '../../../src/entities/runtime/semaphore.js'
 import { systemCommandName } from '../../../src/entities/runtime/system-commands.js'
 import { TimerGuard } from '../../../src/entities/runtime/timers/timer-guard.js'
 import { type AnyOptions, settingsOf } from '../../../src/entities/settings.js'
-import type { Outcome } from '../../../src/entities/types.js'
+import type { CommandOutcome } from '../../../src/entities/types.js'
 
 export const self = 'p1 self'
 
 /** The command `apply` returns its input as its outcome. */
-export const callOf = (outcome: Outcome<unknown>, fields: Partial<CommandCall> = {}): CommandCall => ({
+export const callOf = (outcome: CommandOutcome<unknown>, fields: Partial<CommandCall> = {}): CommandCall => ({
   id: 'x',
   name: 'apply',
   mayExceedEventLimit: false,
@@ -41,7 +41,7 @@ export class TestRuntime {
 
   constructor(options: Partial<AnyOptions> = {}) {
     const { scheduler } = this
-    const commands = { apply: (_: unknown, outcome: Outcome<unknown>) => outcome, ...options.commands }
+    const commands = { apply: (_: unknown, outcome: CommandOutcome<unknown>) => outcome, ...options.commands }
     let lastKey = 0
     const runtime: RuntimeContext = {
       ...settingsOf({ initial: 0, store: replicatedMemory(), ...options, commands }),
@@ -82,7 +82,7 @@ export class TestRuntime {
   }
 
   /** Commits a turn with one command. Returns its reply, the code of its failure, `'deferred'` or `'ok'`. */
-  run(outcome: Outcome<unknown> = {}, fields: Partial<CommandCall> = {}): unknown {
+  run(outcome: CommandOutcome<unknown> = {}, fields: Partial<CommandCall> = {}): unknown {
     const call = callOf(outcome, fields)
     const activation = this.activate(call.id)
     const result = activation.run(call)
