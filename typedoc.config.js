@@ -1,6 +1,6 @@
 // The API reference, from the doc comments: `npm run reference` writes one page for each entry point to docs/api.
 import { readFileSync } from 'node:fs'
-import { Converter } from 'typedoc'
+import { CommentTag, Converter } from 'typedoc'
 import { MarkdownPageEvent } from 'typedoc-plugin-markdown'
 
 const { name, exports } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'))
@@ -13,11 +13,32 @@ const nameModulesAsImported = ({ converter }) =>
     }
   })
 
+const firstGroup = 'Start here'
+
+/** A page begins with a function such as `createJobs`, its `JobsOptions` and its result `Jobs`. */
+const putMainTypesFirst = ({ converter }) =>
+  converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    for (const { children } of project.children) {
+      const subjects = children.flatMap((child) => /^create(\w+)/.exec(child.name)?.[1] ?? [])
+      const mainNames = subjects.flatMap((type) => [`create${type}`, `${type}Options`, `Base${type}Options`, type])
+      for (const main of children.filter((child) => mainNames.includes(child.name))) {
+        const { comment } = main.signatures?.[0] ?? main
+        comment?.blockTags.push(new CommentTag('@group', [{ kind: 'text', text: firstGroup }]))
+      }
+    }
+  })
+
+/** TypeScript expands `GossipOptions` to its private parts: `AllOptions`, and a condition that requires the schema. */
+const expandedGossipOptions = /`AllOptions`(?:(\\<`S`\\>) & \(`string` \*extends\* keyof [^)]*\))?/g
+
 /** Whether a section says only what the signature above it shows. */
 const repeatsSignature = (section) =>
   /^#+ (Extended by|Inherited from|Overrides|Implementation of)\n/.test(section) ||
   (/^#+ (Type )?Parameters\n/.test(section) && !section.includes('| Description |')) ||
   /^#+ Returns\n\n.*\n+(\*\*\*\n+)?$/.test(section)
+
+/** TypeDoc joins the items of a list in a table row into one line. */
+const withLineForEachItem = (row) => row.replace(/(?<=\|) - (?=`)/g, ' • ').replace(/(?<=[.:]) - (?=`)/g, '<br>• ')
 
 const tidyPages = ({ renderer }) =>
   renderer.on(MarkdownPageEvent.END, (page) => {
@@ -26,6 +47,8 @@ const tidyPages = ({ renderer }) =>
       .filter((section) => !repeatsSignature(section))
       .join('')
       .replace(/^\*\*\*\n\n|<a id="[^"]*"><\/a> /gm, '') // rules, and an anchor in each row of a table
+      .replace(/^\|.*/gm, withLineForEachItem)
+      .replace(expandedGossipOptions, `[\`GossipOptions\`](${name}.md#gossipoptions)$1`)
       .replace(/(?<=\s)docs\/([\w/.-]+\.md)/g, '[$&](../$1)')
   })
 
@@ -38,7 +61,7 @@ export default {
   out: 'docs/api',
   name: 'API reference',
   readme: 'none',
-  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, tidyPages],
+  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, putMainTypesFirst, tidyPages],
   jsDocCompatibility: { defaultTag: false }, // a default may be a sentence
   excludeInternal: true,
   excludeExternals: true,
@@ -50,9 +73,10 @@ export default {
 
   router: 'module',
   flattenOutputFiles: true,
-  groupOrder: ['Functions', 'Classes', 'Interfaces', '*'],
+  groupOrder: [firstGroup, 'Functions', 'Classes', 'Interfaces', '*'],
   sortEntryPoints: false,
-  sort: ['source-order'],
+  sort: ['kind', 'source-order'],
+  kindSortOrder: ['Function'],
   expandParameters: true,
   expandObjects: true,
   hidePageHeader: true,
@@ -60,7 +84,7 @@ export default {
   indexFormat: 'table',
   parametersFormat: 'table',
   interfacePropertiesFormat: 'table',
-  classPropertiesFormat: 'table',
+  classPropertiesFormat: 'list', // a cell of a table cannot hold the list of an error's codes
   typeAliasPropertiesFormat: 'table',
   typeDeclarationFormat: 'table',
   propertyMembersFormat: 'table',

@@ -40,6 +40,39 @@ test.each([
   expect(page.url()).toContain(path)
 })
 
+test('the search shows excerpts, also if it finds the playground', async () => {
+  const page = await visit('/docs/')
+  await page.keyboard.press('Control+k')
+  await page.getByRole('searchbox').fill('updates$ pipe')
+  const excerpt = page.locator('.result[href*="playground.html#write-a-pipe"] .excerpt')
+  expect(await excerpt.textContent()).toContain('The pipe is one JavaScript expression')
+})
+
+test('the sidebar has room for its text on the screens of laptops', async () => {
+  const page = await visit('/docs/')
+  for (const width of [1280, 1440, 1470, 1512, 1728]) {
+    await page.setViewportSize({ width, height: 900 })
+    const box = await page.locator('#VPSidebarNav').boundingBox()
+    expect(box?.width).toBeGreaterThanOrEqual(200)
+  }
+})
+
+test('the reference begins with the main types, and createGossip links to its options', async () => {
+  const page = await visit('/docs/api/grapevine-rx.html')
+  const ids = await page.locator('main h3').evaluateAll((headings) => headings.map(({ id }) => id))
+  expect(ids.slice(0, 3)).toEqual(['creategossip', 'gossipoptions', 'gossip'])
+  expect(await page.locator('main').textContent()).not.toContain('AllOptions')
+  const link = page.locator('main blockquote').first().getByRole('link', { name: 'GossipOptions' })
+  expect(await link.getAttribute('href')).toMatch(/#gossipoptions$/)
+})
+
+test('the reference gives each error code an item of a list', async () => {
+  const page = await visit('/docs/api/grapevine-rx.entities.html')
+  expect(await page.locator('main li > code:first-child').allTextContents()).toEqual(
+    expect.arrayContaining(['INVALID_INPUT', 'OUTCOME_UNKNOWN', 'CLOSED']),
+  )
+})
+
 describe.each([
   ['a wide, light screen', { colorScheme: 'light' }],
   ['a dark phone', { ...phone, colorScheme: 'dark' }],
