@@ -34,6 +34,13 @@ test('two processes of the README see each other and their values, its command l
   await ada.prints(blockWith('README.md', 'bob: failed'))
 })
 
+test('the entity of the README sells its first seat', async () => {
+  const port = await reservePorts()
+  const node = blockWith('README.md', 'failures$.subscribe').replace('await gossip.start()', '')
+  const code = node.replaceAll('7820-7829', `${port}-${port + 9}`) + blockWith('README.md', 'createEntities(')
+  await start(code, ['ada']).prints('you have seat 1')
+})
+
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
