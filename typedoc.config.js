@@ -1,6 +1,7 @@
 // The API reference, from the doc comments: `npm run reference` writes one page for each entry point to docs/api.
-import { readFileSync } from 'node:fs'
-import { CommentTag, Converter } from 'typedoc'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CommentTag, Converter, RendererEvent } from 'typedoc'
 import { MarkdownPageEvent } from 'typedoc-plugin-markdown'
 
 const { name, exports } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'))
@@ -52,6 +53,33 @@ const tidyPages = ({ renderer }) =>
       .replace(/(?<=\s)docs\/([\w/.-]+\.md)/g, '[$&](../$1)')
   })
 
+/** The anchors of a page's exports, by their headings. Markdown numbers the headings that would have the same anchor. */
+const anchorsOfExports = (page) => {
+  const anchors = new Map()
+  const counts = new Map()
+  for (const [, level, heading] of page.matchAll(/^(#+) (\w+)[()?]*$/gm)) {
+    const slug = heading.toLowerCase()
+    const count = counts.get(slug) ?? 0
+    counts.set(slug, count + 1)
+    if (level === '###') anchors.set(heading, count === 0 ? slug : `${slug}-${count}`)
+  }
+  return anchors
+}
+
+/** TypeDoc does not number anchors in the order of the page, so its link to the type `Sink` would lead to the method `sink`. */
+const repairLinks = ({ renderer }) =>
+  renderer.on(RendererEvent.END, ({ outputDirectory }) => {
+    const read = (file) => readFileSync(join(outputDirectory, file), 'utf8')
+    const anchors = new Map(readdirSync(outputDirectory).map((file) => [file, anchorsOfExports(read(file))]))
+    for (const file of anchors.keys()) {
+      const repaired = read(file).replace(/\[`(\w+)`\]\(([\w.-]*)#[\w-]+\)/g, (link, type, target) => {
+        const anchor = anchors.get(target || file).get(type)
+        return anchor === undefined ? link : `[\`${type}\`](${target}#${anchor})`
+      })
+      writeFileSync(join(outputDirectory, file), repaired)
+    }
+  })
+
 /** @type {import('typedoc').TypeDocOptions & import('typedoc-plugin-markdown').PluginOptions} */
 export default {
   entryPoints: Object.values(exports).flatMap(
@@ -61,7 +89,7 @@ export default {
   out: 'docs/api',
   name: 'API reference',
   readme: 'none',
-  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, putMainTypesFirst, tidyPages],
+  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, putMainTypesFirst, tidyPages, repairLinks],
   jsDocCompatibility: { defaultTag: false }, // a default may be a sentence
   excludeInternal: true,
   excludeExternals: true,

@@ -59,6 +59,7 @@ describe('the scenes show what their texts say', () => {
     const { jobEvents, replies } = simulation.frame('ada').shop!
     expect(texts(jobEvents)).toEqual([
       'attempt 1 started on eve',
+      'attempt 1 aborted on eve',
       expect.stringContaining('attempt 2 started'),
       expect.stringContaining('attempt 2 completed'),
     ])
