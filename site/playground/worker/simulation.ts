@@ -61,7 +61,7 @@ export class Simulation {
   async #warmUp(): Promise<void> {
     for (const name of this.#names) this.#cluster.start(name, { seeds: this.#names, options: { name } })
     for (const name of this.#names) this.shop?.startOn(name)
-    await this.#cluster.advanceByAsync(warmUpMs)
+    await this.#advanceTo(0)
 
     for (const name of this.#names) this.#record(name)
     this.#cluster.network.tap((message, { host: from }, { host: to }) => {
@@ -123,9 +123,11 @@ export class Simulation {
     }
   }
 
-  /** Also a step of 0 ms lets promises settle, so it makes no difference whether a frame ends between two actions. */
+  /** Even a step of 0 ms runs the work that is due, so it makes no difference whether a frame ends between two actions. */
   async #advanceTo(ms: number): Promise<void> {
-    await this.#cluster.advanceByAsync(ms - this.nowMs)
+    // Only the shop uses promises. Letting them settle costs a task of the browser for each timer.
+    if (this.shop === undefined) this.#cluster.advanceBy(ms - this.nowMs)
+    else await this.#cluster.advanceByAsync(ms - this.nowMs)
     this.#packets = this.#packets.filter(({ sentMs, travelMs }) => sentMs + travelMs > ms)
   }
 

@@ -22,7 +22,7 @@ test('${run.watched} sees what it saw in the playground', async () => {
   const names = ${listOf(namesOf(run))}
   const cluster = new SimulatedCluster({ seed: ${run.seed}, link: { latencyMs: ${firstLatencyMs} } })
   for (const name of names) cluster.start(name, { seeds: names, options: { name } })${run.hasShop ? shopSource : ''}
-  await cluster.advanceByAsync(${warmUpMs})
+  ${advanceStatement(run, warmUpMs)}
   // The playground samples phi on each node. A sample wakes the node, which can shift later events.
   for (const name of names) cluster.gossip(name).phi$.subscribe()
 
@@ -79,16 +79,19 @@ const stepsOf = (run: Run): string[] => {
   let nowMs = 0
   let writeCount = 0
   for (const action of run.actions) {
-    steps.push(`await cluster.advanceByAsync(${action.atMs - nowMs})`)
+    steps.push(advanceStatement(run, action.atMs - nowMs))
     nowMs = action.atMs
     if (action.kind === 'write') writeCount += 1
     steps.push(statementOf(action, run, writeCount))
     if (action.kind === 'restart' && action.node === run.watched) steps.push(`watch(cluster.gossip('${action.node}'))`)
     if (action.kind === 'restart' && run.hasShop) steps.push(`startShop('${action.node}')`)
   }
-  steps.push(`await cluster.advanceByAsync(${run.endMs - nowMs})`)
+  steps.push(advanceStatement(run, run.endMs - nowMs))
   return steps
 }
+
+const advanceStatement = ({ hasShop }: Run, ms: number): string =>
+  hasShop ? `await cluster.advanceByAsync(${ms})` : `cluster.advanceBy(${ms})`
 
 const statementOf = (action: Action, run: Run, writeCount: number): string => {
   switch (action.kind) {
