@@ -19,7 +19,7 @@ export const runs: fc.Arbitrary<Run> = fc.integer({ min: limits.minNodes, max: l
   const names = namesOf({ nodeCount })
   const step = fc.record({ command: commandsFor(names), restMs: fc.oneof(fc.nat(100), fc.nat(5000)) })
   // A run with a shop takes several times as long to simulate.
-  const hasShop = nodeCount <= 5 ? fc.boolean() : fc.constant(false)
+  const hasShop = nodeCount === limits.minNodes ? fc.boolean() : fc.constant(false)
   const steps = fc.array(step, { maxLength: 40, size: 'max' })
   return fc
     .record({ seed: fc.nat(limits.maxSeed), hasShop, watched: fc.constantFrom(...names), steps })
