@@ -40,7 +40,7 @@ import { indirectReportChecks, missedGoodbyeChecks, requestedExchanges } from '.
 import { goodbyes, pushes, throttling } from './replication/pushes.js'
 import type { Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
-import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
+import { roundAfterJoin, rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { heartbeatTicks, resyncMerges, upkeep } from './replication/upkeep.js'
 import {
   askThrough,
@@ -202,11 +202,12 @@ const membership = (
   const { inputs, steps$, admitted$, newSeeds$, heartbeats$, merged$, control$, outcomes$, ask } = streams
   const addresses$ = inputs('moved').pipe(map(({ address }) => address))
   const firstRound$ = timer(state.settings.roundJitterMs, scheduler)
+  const joined$ = joining(control$, steps$, state, scheduler).pipe(share())
   const misses$ = outcomes$.pipe(ofKind('late', 'unreachable'))
   const outputs$ = merge(
     seedSearch(merge(firstRound$, misses$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
     reports(seedResults(outcomes$, state), state),
-    joining(control$, steps$, state, scheduler),
+    joined$,
     membersOfSoleSeed(steps$, state, scheduler),
     selfChecks(outcomes$, ask, state),
     nameRefusals(outcomes$, state),
@@ -217,7 +218,12 @@ const membership = (
     rivalChecks(admitted$, state),
     moves(addresses$, outcomes$, state, scheduler),
   )
-  return { outputs$, requests$, prompts$: merge(addresses$, incumbentChecks(merged$, ask, state, scheduler)) }
+  const prompts$ = merge(
+    addresses$,
+    incumbentChecks(merged$, ask, state, scheduler),
+    roundAfterJoin(joined$, state, scheduler),
+  )
+  return { outputs$, requests$, prompts$ }
 }
 
 /** The protocol of a node that only watches the cluster. */

@@ -1,4 +1,4 @@
-import { defer, filter, merge, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { defer, delay, filter, merge, type Observable, type SchedulerLike, tap } from 'rxjs'
 import { type Emit, filterMap, handle, mapToMany, paced } from '../lib/operators.js'
 import { announcementOf, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
@@ -62,6 +62,20 @@ const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topi
   const isNewPeer = now.monotonicMs - peer.statusSinceMs < newPeerPauses * settings.rumorDelayMs
   return isNewPeer ? 'join' : undefined
 }
+
+/**
+ * Prompts one additional round after this node has joined a large cluster. Until its peers knew it, the node got no rumors, so it may
+ * have missed the peers that joined at the same time.
+ */
+export const roundAfterJoin = (
+  joined$: Observable<unknown>,
+  state: State<'peers'>,
+  scheduler: SchedulerLike,
+): Observable<unknown> =>
+  joined$.pipe(
+    delay(newPeerPauses * state.settings.rumorDelayMs, scheduler),
+    filter(() => !reachesAllPeers(state)),
+  )
 
 /** How many pushes are left for each peer, in the order of their turns. */
 type RumorQueue = Map<PeerName, number>

@@ -1,6 +1,6 @@
 import { map, mergeMap, toArray } from 'rxjs'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
-import { type Rumor, rumorPushes, rumorsOfNews } from '../../../src/core/replication/rumors.js'
+import { roundAfterJoin, type Rumor, rumorPushes, rumorsOfNews } from '../../../src/core/replication/rumors.js'
 import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
 import type { RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { Replica } from '../../../src/core/state/peers/replica.js'
@@ -134,6 +134,15 @@ describe('suspicions in rumors', () => {
 
   it('go to three peers even if `rumorFanout` is 0', () => expect(messagesFor(1, 5, 0)).toHaveLength(3))
 })
+
+test.each([
+  ['a large cluster starts an additional round after twelve delays', 40, '24ms j'],
+  ['a small cluster starts no additional round', 0, ''],
+])('a node that joins %s', (_, others, rounds) =>
+  inVirtualTime((time) => {
+    time.expectObservable(roundAfterJoin(time.hot('j'), node(time, {}, others).state, time.scheduler)).toBe(rounds)
+  }),
+)
 
 const written = { name: 'a', entries: [set(1, 'k')] }
 
