@@ -66,7 +66,8 @@ export class Scenario {
   #started = 0
   #updates = 0
   #maxSockets = 0
-  #progressAtMs = 0
+  /** What the scenario is waiting for. */
+  #activity = 'starting the processes'
 
   /** @param steadyMs For how long it watches the cluster between the events, and after the last one. */
   constructor(
@@ -77,6 +78,11 @@ export class Scenario {
 
   /** Rejects at the first false failure, lost command, reached limit or timeout. */
   async run(): Promise<Result> {
+    const timer = setInterval(() => this.#showProgress(`  ${this.#activity}`), progressIntervalMs)
+    return this.#runPhases().finally(() => clearInterval(timer))
+  }
+
+  async #runPhases(): Promise<Result> {
     const coldStart = await this.#measure('cold start', () => this.#startAll())
     await this.#publish()
     await this.#watch()
@@ -119,6 +125,7 @@ export class Scenario {
 
   async #replace(members: readonly Member[]): Promise<void> {
     for (const old of members) {
+      this.#activity = `replacing ${old.name}`
       await this.#start(old.machine)
       await this.#untilMembersAgree()
       this.#record(old.name, await this.platform.settle(old.process.leave()))
@@ -145,6 +152,7 @@ export class Scenario {
 
   /** Reads the counters of all processes, also of those that have ended. Resolves to the number of committed commands. */
   async #checkCounters(): Promise<number> {
+    this.#activity = 'reading the counters'
     await this.platform.settle(Promise.all([...this.#running].map(({ process }) => process.stopLoad())))
     await this.#poll()
     let commands = 0
@@ -178,10 +186,10 @@ export class Scenario {
   }
 
   async #watch(): Promise<void> {
+    this.#activity = `watching the cluster for ${this.steadyMs / 1000} s`
     for (let passedMs = 0; passedMs < this.steadyMs; passedMs += 1000) {
       await this.platform.wait(1000)
       await this.#poll()
-      this.#showSlowProgress(`watching the cluster, second ${passedMs / 1000 + 1} of ${this.steadyMs / 1000}`)
     }
   }
 
@@ -199,9 +207,8 @@ export class Scenario {
     while (true) {
       const count = (await this.#poll()).filter(isReached).length
       if (count === this.#running.size) return
-      const state = `${count} of ${this.#running.size} processes ${goal}`
-      if (platform.nowMs() > deadlineMs) throw new Error(`after ${phaseTimeoutMs / 1000} s, only ${state}`)
-      this.#showSlowProgress(state)
+      this.#activity = `${count} of ${this.#running.size} processes ${goal}`
+      if (platform.nowMs() > deadlineMs) throw new Error(`after ${phaseTimeoutMs / 1000} s, only ${this.#activity}`)
       await platform.wait(platform.pollIntervalMs)
     }
   }
@@ -222,11 +229,6 @@ export class Scenario {
   }
 
   #showProgress(text: string): void {
-    this.#progressAtMs = performance.now()
-    progress(`  ${(this.platform.nowMs() / 1000).toFixed(1).padStart(5)} s  ${text}`)
-  }
-
-  #showSlowProgress(text: string): void {
-    if (performance.now() - this.#progressAtMs > progressIntervalMs) this.#showProgress(`  ${text}`)
+    progress(`  ${(this.platform.nowMs() / 1000).toFixed(2).padStart(6)} s  ${text}`)
   }
 }
