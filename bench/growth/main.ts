@@ -19,19 +19,26 @@ const defaultSizes: Record<ClusterKind, readonly number[]> = {
 
 /** `--write` saves each result at once, and keeps those of other clusters and sizes. The long runs can therefore run separately. */
 export const run: Run = async ({ quick, write, nodes, clusters = clusterKinds }) => {
-  const results: Results = write
-    ? (JSON.parse(readFileSync(resultsFile, 'utf8')) as Results)
-    : { core: {}, features: {}, processes: {} }
+  const results: Results = { core: {}, features: {}, processes: {} }
   for (const kind of clusters) {
     for (const size of nodes ?? (quick ? [4] : defaultSizes[kind])) {
       progress(`${titles[kind]}: ${size} processes`)
       results[kind][size] = await measure(kind, size, quick ? 2000 : 15_000)
-      if (write) writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`)
+      if (write) save(kind, results[kind][size])
     }
   }
   if (!write) return tablesOf(results)
-  writeFileSync(`docs/${figure}`, chartOf(results))
-  return paragraphs(`![${chartTitle}](../${figure})`, tablesOf(results))
+  const saved = savedResults()
+  writeFileSync(`docs/${figure}`, chartOf(saved))
+  return paragraphs(`![${chartTitle}](../${figure})`, tablesOf(saved))
+}
+
+const savedResults = (): Results => JSON.parse(readFileSync(resultsFile, 'utf8')) as Results
+
+const save = (kind: ClusterKind, result: Result): void => {
+  const results = savedResults()
+  results[kind][result.size] = result
+  writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`)
 }
 
 const measure = (kind: ClusterKind, size: number, steadyMs: number): Promise<Result> =>
