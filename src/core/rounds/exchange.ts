@@ -134,6 +134,7 @@ const digestMessage = (state: State<'own' | 'peers' | 'requests'>, { to, peer, d
     to: formatAddress(to),
     ...digest,
     complete: digest.complete && asksForUnknownPeers,
+    rangeRows: asksForUnknownPeers ? digest.rangeRows : undefined,
   }
 }
 

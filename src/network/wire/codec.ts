@@ -25,21 +25,49 @@ const envelope = { v: t.number, c: name, t: t.string, s: sender }
 
 const exchange = integer('the number of an exchange')
 const pullNumber = integer('the number of a pull')
+const rowCount = optional(integer('a number of rows'))
 const flag = optional(t.literal(true))
 const observerText = optional(line(0, wireLimits.maxMessageBytes))
 
 const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
 
-const digest = converted(object({ ...exchangeProps, to: addressText, full: t.boolean, from: observerText }), {
-  decode: (wire): MessageOf<'digest'> => {
-    const { c: cluster, s: sender, x: exchange, to, full: complete, from, why, n: declined } = wire
-    return { type: 'digest', cluster, sender, exchange, to, complete, from, why, declined, rows: decodeRows(wire) }
+const digest = converted(
+  object({ ...exchangeProps, to: addressText, full: t.boolean, r: rowCount, from: observerText }),
+  {
+    decode: (wire): MessageOf<'digest'> => {
+      const { c: cluster, s: sender, x: exchange, to, full: complete, r: rangeRows, from, why, n: declined } = wire
+      return {
+        type: 'digest',
+        cluster,
+        sender,
+        exchange,
+        to,
+        complete,
+        rangeRows,
+        from,
+        why,
+        declined,
+        rows: decodeRows(wire),
+      }
+    },
+    encode: (message) => {
+      const {
+        type,
+        cluster: c,
+        sender: s,
+        exchange: x,
+        to,
+        complete: full,
+        rangeRows: r,
+        from,
+        why,
+        declined: n,
+        rows,
+      } = message
+      return { v, c, t: type, s, x, to, full, r, from, why, n, ...encodeRows(rows, s) }
+    },
   },
-  encode: (message) => {
-    const { type, cluster: c, sender: s, exchange: x, to, complete: full, from, why, declined: n, rows } = message
-    return { v, c, t: type, s, x, to, full, from, why, n, ...encodeRows(rows, s) }
-  },
-})
+)
 
 const reply = converted(object({ ...exchangeProps, j: flag, next: observerText, deltas: list(delta) }), {
   decode: (wire): MessageOf<'reply'> => {

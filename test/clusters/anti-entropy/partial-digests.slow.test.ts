@@ -1,3 +1,4 @@
+import { SimulatedCluster } from '../../../src/testing/index.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
@@ -40,4 +41,14 @@ test('a newcomer learns of more peers than a digest has rows for, with their map
   expect(settlesWithin(boundMs)).toBeDefined()
   expect(complete).toContain(false)
   expect(of('failed')).toEqual([])
+})
+
+test('a newcomer knows all peers when it has joined, although they do not fit into its largest digest', async () => {
+  // With the default limits, a digest overflows in the same way at 1,000 nodes.
+  const cluster = new SimulatedCluster({ encode: true, settings: { maxMessageBytes: 6500, maxEntryBytes: 512 } })
+  cluster.startMany(hosts(100))
+  cluster.runUntilSettled()
+  const newcomer = cluster.start('newcomer')
+  await cluster.settle(newcomer.joined())
+  expect(newcomer.peers.size).toBe(100)
 })

@@ -1,6 +1,6 @@
 import { isSameAddress } from '../../lib/address.js'
 import { ageMs, digestGcVersion, digestMaxVersion, digestRowOf, type PeerState } from '../maps/peer-state.js'
-import type { Delta, DigestMessage, DigestRow, Status } from '../messages/message.js'
+import type { Delta, DigestMessage, DigestRow, PeerName, Status } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import type { PeerTable } from '../peers/peer-table.js'
 import { type Digest, requestRow } from './digest.js'
@@ -19,7 +19,12 @@ export interface MissingDelta {
 /** Compares the rows of another node with the state of this one. A complete digest lacks all peers that it does not list. */
 export const compare = (
   { own, peers, now }: State<'own' | 'peers'>,
-  { rows, declined = [], complete = false }: Pick<Digest, 'rows' | 'declined'> & { readonly complete?: boolean },
+  {
+    rows,
+    declined = [],
+    complete = false,
+    rangeRows = 0,
+  }: Pick<Digest, 'rows' | 'declined' | 'rangeRows'> & { readonly complete?: boolean },
 ) => {
   /** Rows that request what this node lacks. */
   const requests: DigestRow[] = []
@@ -39,12 +44,22 @@ export const compare = (
     if (isBehind(peer, row)) requests.push(digestRowOf(peer, now.monotonicMs))
     else if (isStatusNewer(peer, row) || (isDeclined && peer === own)) newer.push(digestRowOf(peer, now.monotonicMs))
   }
-  if (complete) {
+  if (complete || rangeRows > 0) {
+    const range = rows.slice(-rangeRows)
     const listed = new Set(rows.map(({ name }) => name))
-    const absent = [own, ...peers.gossiped].filter(({ name }) => !listed.has(name))
+    const absent = [own, ...peers.gossiped].filter(
+      ({ name }) => !listed.has(name) && (complete || isInRange(name, range)),
+    )
     missing.push(...absent.flatMap((peer) => missingDelta(peer, undefined) ?? []))
   }
   return { requests, newer, missing }
+}
+
+/** Whether a name lies between the first and the last of these rows. The range may wrap around after the highest name. */
+const isInRange = (name: PeerName, rows: readonly DigestRow[]): boolean => {
+  const first = rows[0]?.name ?? ''
+  const last = rows.at(-1)?.name ?? ''
+  return first <= last ? first < name && name < last : first < name || name < last
 }
 
 /** What the sender of a digest row lacks of `peer`; `undefined` if a delta would tell it nothing. Without a row it lacks everything. */

@@ -7,7 +7,7 @@ import type { Replica } from '../peers/replica.js'
 import { recentRounds, restingDigestBytes } from '../tuning.js'
 
 /** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
-export type Digest = Pick<DigestMessage, 'complete' | 'rows' | 'declined' | 'from'>
+export type Digest = Pick<DigestMessage, 'complete' | 'rangeRows' | 'rows' | 'declined' | 'from'>
 
 export type DigestState = State<'own' | 'peers' | 'offers' | 'budget'>
 
@@ -24,7 +24,8 @@ export const roundDigest = (state: DigestState): Digest => {
  * 1. this node,
  * 2. in half of the bytes: requests for peers that this node knows by name only, the peers that changed lately, and the live peers
  *    whose heartbeats are oldest. The reply renews those heartbeats, which saves the probes of silent peers.
- * 3. a random subset of the others, so that each peer is listed before long.
+ * 3. a random subset of the others, so that each peer is listed before long. A digest that is larger than at rest lists
+ *    the next range of names instead, and so asks for the unknown peers in that range.
  *
  * If names are so long that only one row may fit, every other digest leaves out this node.
  */
@@ -47,11 +48,34 @@ export const takeLargestDigest = (state: DigestState, maxBytes = Infinity): Dige
     if (!listed.has(peer) && !add(peer, bytes / 2)) break
     listed.add(peer)
   }
+  const priorityRows = list.rows.length
   for (const i of shuffled(random, gossiped.length)) {
     const peer = gossiped[i] as Replica
-    if (!listed.has(peer) && !add(peer, bytes)) return { complete: false, rows: list.rows, declined: declined.names }
+    if (listed.has(peer) || add(peer, bytes)) continue
+    if (bytes <= restingDigestBytes) return { complete: false, rows: list.rows, declined: declined.names }
+    const others = gossiped.filter((other) => !listed.has(other))
+    return { ...takeNextRange(state, list.rows.slice(0, priorityRows), others, bytes), declined: declined.names }
   }
   return { complete: hasOwn, rows: list.rows, declined: declined.names }
+}
+
+/** An upper bound of the encoded bytes of `rangeRows`. */
+const rangeRowsBytes = 16
+
+/** Fills a digest with peers in the order of their names. The range overlaps with the previous one, so that no name falls between them. */
+const takeNextRange = (
+  { peers, now, sizes }: DigestState,
+  firstRows: readonly DigestRow[],
+  others: readonly Replica[],
+  maxBytes: number,
+): Digest => {
+  const sorted = others.map((peer) => digestRowOf(peer, now.monotonicMs)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const start = sorted.findLastIndex(({ name }) => name <= peers.rangeEnd) // -1 wraps around to the last row
+  const { rows } = new RowList(sizes)
+    .addAll(firstRows, Infinity)
+    .addAll([...sorted.slice(start), ...sorted.slice(0, start)], maxBytes - rangeRowsBytes)
+  peers.rangeEnd = rows.at(-1)?.name ?? ''
+  return { complete: false, rows, rangeRows: rows.length - firstRows.length }
 }
 
 /** A digest with these rows, as far as they fit. It asks for no other peers. */

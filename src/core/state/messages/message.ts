@@ -71,6 +71,11 @@ export interface DigestMessage extends Envelope {
   readonly to: string
   /** Whether the responder is to send the peers that are not listed. */
   readonly complete: boolean
+  /**
+   * Makes a partial digest complete for a range of names. Its last `rangeRows` rows span that range, which wraps around after the
+   * highest name.
+   */
+  readonly rangeRows?: number | undefined
   /** Set by observers only: the name at which the requested page begins. */
   readonly from?: string | undefined
   /** An observer asks for the last failure of this peer. */

@@ -34,6 +34,8 @@ export class PeerTable {
   regroupedMs = -Infinity
   /** When a peer last refuted a suspicion, in awake time. */
   refutedMs = -Infinity
+  /** The name at which the range of the last partial digest has ended. */
+  rangeEnd: PeerName = ''
   readonly #replicas = new Map<PeerName, Replica>()
   readonly #requested = new Set<PeerName>()
   /** Until this time, any node may still gossip a peer that this node forgot early to free capacity. */

@@ -1,4 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
+import { compare } from '../../../../src/core/state/digests/comparison.js'
 import {
   declinedNames,
   type Digest,
@@ -55,6 +56,17 @@ describe('the digest of a round', () => {
   it('stays within `maxDigestBytes` while peers come and go', () => {
     const digest = roundDigest(withPeers(300, { maxDigestBytes: 4096 }).state)
     expect([digest.complete, Math.ceil(bytesOf(digest) / 1024)]).toEqual([false, 4])
+  })
+
+  it('asks for each unknown peer in turn if it overflows, and for no known one', () => {
+    const { state } = withPeers(120, { maxDigestBytes: 3000 })
+    const responder = withPeers(120).state
+    const unknown = ['a', ...Array.from({ length: 120 }, (_, i) => `p${i}+`), 'z']
+    for (const name of unknown) meet(responder, name)
+    const digests = Array.from({ length: 3 }, () => roundDigest(state))
+    const sent = digests.flatMap((digest) => compare(responder, digest).missing.map(({ peer }) => peer.name))
+    expect(digests.filter(({ complete }) => complete)).toEqual([])
+    expect(new Set(sent)).toEqual(new Set(unknown))
   })
 
   it('is a random subset at rest, which lists no peer twice and each of 300 within 100 rounds', () => {
