@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
-export const previousRelease = '2b3b4e2ecd77f4d3bb69436bd07ec7bc4bccf2d8'
+export const previousRelease = 'f3a7bbed521079d60404672c1500f62ceb9ae105'
 
 export const root = join(__dirname, '../..')
 
