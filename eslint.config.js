@@ -134,6 +134,7 @@ export default defineConfig(
       'test/integrations/nestjs/**/*.ts',
       'test/integrations/opentelemetry/traced-process.ts',
       'bench/messages/nestjs-peer.ts',
+      'bench/restart/programs/nest-*.ts',
     ],
     rules: { '@typescript-eslint/no-unsafe-class-instance-assignment': 'off' },
   },

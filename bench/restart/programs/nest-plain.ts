@@ -1,7 +1,11 @@
+import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { reportStart } from './report-start.js'
 
-const app = await NestFactory.create({ module: class AppModule {} }, { logger: ['warn', 'error'] })
+@Module({})
+class AppModule {}
+
+const app = await NestFactory.create(AppModule, { logger: ['warn', 'error'] })
 app.enableShutdownHooks([], { useProcessExit: true })
 await app.listen(0, '127.0.0.1')
 reportStart()

@@ -5,7 +5,7 @@ const runs = { numRuns: 15 }
 
 const clusters = fc
   .record({ prefix: fc.string(), size: fc.integer({ min: 4, max: 70 }) })
-  .map(({ prefix, size }) => Array.from({ length: size }, (_, i) => prefix + i))
+  .map(({ prefix, size }) => Array.from({ length: size }, (_, i) => `${prefix}${i}`))
 
 const ringOf = (own: string, members: readonly string[]) =>
   new Ring(
