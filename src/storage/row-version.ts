@@ -1,7 +1,7 @@
 import { randomBelow } from '../core/lib/random.js'
 import type { Namespace } from '../index.js'
 
-/** The sum of two versions is still an exact number. */
+/** Small enough that the sum in `versionAfter` stays a safe integer. */
 export const maxRowVersion = 2 ** 52
 
 /**

@@ -172,6 +172,13 @@ const rules: Record<string, (table: Table, other: Table) => Promise<void>> = {
     assert.deepEqual(await table.load(...expected.map(({ id }) => id)), expected.map(fieldsOf))
   },
 
+  'save may replace a version with a lower one': async (table) => {
+    const lower = write('a', { expectedVersion: 5, version: 3 })
+    await table.save(write('a', { version: 5 }))
+    assert.deepEqual(await table.save(lower), ['a'])
+    assert.deepEqual(await table.load('a'), [fieldsOf(lower)])
+  },
+
   'save creates no row that is expected to exist': async (table) => {
     assert.deepEqual(await table.save(write('a', { expectedVersion: 1, version: 2 })), [])
     assert.deepEqual(await table.load('a'), [])

@@ -40,6 +40,16 @@ describe('checkStore names the rule that is broken by a store that', () => {
           ),
       }),
     },
+    'accepts only rising versions': {
+      rule: 'save may replace a version with a lower one',
+      change: (store) => ({
+        save: (type, writes) =>
+          store.save(
+            type,
+            writes.filter(({ version, expectedVersion }) => version > expectedVersion),
+          ),
+      }),
+    },
     'gives a bigint as a string': {
       rule: 'versions and times are numbers of up to 53 bits: the column "version" must be a number',
       change: (store) => ({
