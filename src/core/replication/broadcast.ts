@@ -14,7 +14,7 @@ import { type Emit, handle, mapToMany, paced } from '../lib/operators.js'
 import { announcementOf, isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { PeerState } from '../state/maps/peer-state.js'
-import type { Delta, PeerName, RumorMessage } from '../state/messages/message.js'
+import type { Delta, RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
@@ -27,7 +27,7 @@ type BroadcastState = State<'own' | 'peers' | 'joining'>
 
 /** A member has written. */
 interface News {
-  readonly name: PeerName
+  readonly member: Replica
   /** The writes after this version are new. */
   readonly fromVersion: number
 }
@@ -59,13 +59,13 @@ const newsIn = (changes: readonly PeerChange[]): News[] => {
   const introduced = new Set(changes.filter(({ kind }) => kind === 'introduced').map(({ peer }) => peer))
   return changes
     .filter(({ kind, peer }) => kind === 'written' && !introduced.has(peer))
-    .map(({ peer, fromVersion = 0 }) => ({ name: peer.name, fromVersion }))
+    .map(({ peer, fromVersion = 0 }) => ({ member: peer, fromVersion }))
 }
 
 /** The eager push: forwards the news of each member to this node's children in that member's tree. */
 const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
   news$.pipe(
-    filter(({ name }) => state.peers.ring.childrenFor(name).length > 0),
+    filter(({ member }) => state.peers.ring.childrenFor(member.name).length > 0),
     inBatches(
       { pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) },
       state,
@@ -78,8 +78,8 @@ const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: Sch
   )
 
 /**
- * The lazy push: announces all news to this node's successors, which pull what they lack and forward it. The announcements wait until
- * the tree has had its time, because a successor would otherwise pull writes that are on their way.
+ * The lazy push: announces all news to this node's successors, which pull what they lack and forward it. The announcements are
+ * delayed, because a successor would otherwise pull writes that are on their way.
  */
 const repairs = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> => {
   const { peers, now, settings } = state
@@ -102,22 +102,22 @@ const inBatches =
   ({ pauses, deltaOf }: Batching, state: BroadcastState, scheduler: SchedulerLike): OperatorFunction<News, Delta[]> =>
   (news$) =>
     defer(() => {
-      const queue = new Map<PeerName, number>()
+      const queue = new Map<Replica, number>()
       const pauseMs = () => pauses * state.settings.rumorDelayMs
       return news$.pipe(
-        tap(({ name, fromVersion }) => queue.set(name, Math.min(fromVersion, queue.get(name) ?? Infinity))),
+        tap(({ member, fromVersion }) => queue.set(member, Math.min(fromVersion, queue.get(member) ?? Infinity))),
         paced({ delayMs: 0, pauseMs, hasWork: () => queue.size > 0 }, scheduler),
         handle((_, emit: Emit<Delta[]>) => emit(takeBatch(state, queue, deltaOf))),
         filter((deltas) => deltas.length > 0),
       )
     })
 
-const takeBatch = (state: BroadcastState, queue: Map<PeerName, number>, deltaOf: Batching['deltaOf']): Delta[] => {
+const takeBatch = (state: BroadcastState, queue: Map<Replica, number>, deltaOf: Batching['deltaOf']): Delta[] => {
   const deltas: Delta[] = []
   let freeBytes = rumorBytes(state)
-  for (const [name, fromVersion] of queue) {
-    const member = state.peers.get(name)
-    if (member?.status === 'alive' && member.resync === undefined) {
+  for (const [member, fromVersion] of queue) {
+    // A member that has restarted meanwhile has a new replica, to which the queued version does not apply.
+    if (state.peers.live.has(member) && member.resync === undefined) {
       const delta = deltaOf(member, fromVersion)
       const bytes = state.sizes.deltaHeader(member) + entryBytesOf([delta])
       if (bytes <= freeBytes) {
@@ -125,7 +125,7 @@ const takeBatch = (state: BroadcastState, queue: Map<PeerName, number>, deltaOf:
         freeBytes -= bytes
       } else if (deltas.length > 0) break
     }
-    queue.delete(name)
+    queue.delete(member)
   }
   return deltas
 }

@@ -149,7 +149,10 @@ export const treeRadix = 4
 /** After a node has forwarded news, it collects further news for this multiple of `rumorDelayMs`. */
 export const forwardPauses = 2
 
-/** A node announces news to this many successors on the ring. One repair then bypasses as many faulty nodes. It is below `treeRadix`. */
+/**
+ * A node announces news to this many successors on the ring, so one repair bypasses as many faulty nodes. The number must be below
+ * `treeRadix`, so that these neighbors are in different branches.
+ */
 export const repairSuccessors = 2
 
 /** Those announcements wait for this multiple of `rumorDelayMs`. By then, news has usually passed the whole tree. */

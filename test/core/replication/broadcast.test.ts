@@ -8,6 +8,7 @@ import { messageBytes } from '../../../src/network/wire/codec.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { delta, set } from '../support/make.js'
 import { deltas, pull, rumor } from '../support/scene.js'
+import { generationAt } from '../support/settings.js'
 import { meet, stateWith } from '../support/state.js'
 
 /** A member of a large cluster. It forwards news every 2 ms, and announces it every 12 ms with a delay of 5 ms. */
@@ -29,6 +30,7 @@ const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {})
     L: rumor('p0', write(1, 'large', 'x'.repeat(1000))),
     e: deltas('p0', write(1, 'a')),
     g: rumor('p0', { deltas: [delta({ name: writer, status: 'left' })] }),
+    r: rumor('p0', { deltas: [delta({ name: writer, generation: generationAt(1) })] }),
     j: rumor('new', write(1, 'a', '', 'new')),
     p: pull(child.name, {}),
     m: rumor('p0', { deltas: names.flatMap((name) => write(1, 'm', '', name).deltas) }),
@@ -66,6 +68,9 @@ describe('a node forwards to its child', () => {
       '-1'],
     ['no write of a member that has left meanwhile',
       '-a(bg)',
+      '-a----'],
+    ['no versions of a member that has restarted meanwhile',
+      '-a(br)',
       '-a----'],
   ])('%s', (_, heard, sent) =>
     inVirtualTime((time) => {

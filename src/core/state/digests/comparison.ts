@@ -16,7 +16,10 @@ export interface MissingDelta {
   readonly isUnknownPeer?: true
 }
 
-/** Compares the rows of another node with the state of this one. A complete digest lacks all peers that it does not list. */
+/**
+ * Compares the rows of another node with the state of this one. The sender of a complete digest lacks all peers that it does not list.
+ * The sender of a partial digest lacks the unlisted peers in its range of names, if it has one.
+ */
 export const compare = (
   { own, peers, now }: State<'own' | 'peers'>,
   {
