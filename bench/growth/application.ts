@@ -3,9 +3,6 @@ import type { Diagnostic, Gossip } from '../../src/index.js'
 import type { Store } from '../../src/storage/index.js'
 import { Features } from './features.js'
 
-/** Each process with features handles one request in this time. */
-const requestIntervalMs = 2000
-
 /** These warnings mean that a process has reached a limit. `transport` includes the limits on connections. */
 const limitKinds: readonly Diagnostic['kind'][] = ['limit-exceeded', 'write-pressure', 'entities-backlog', 'transport']
 
@@ -37,10 +34,14 @@ export class Application {
   #update = 0
   #requests = 0
 
-  /** @param store The database of the features. Without one, the process runs only the core. */
+  /**
+   * @param store The database of the features. Without one, the process runs only the core.
+   * @param requestIntervalMs A process with features handles one request in this time.
+   */
   constructor(
     private readonly gossip: Gossip,
     store: Store | undefined,
+    private readonly requestIntervalMs = 2000,
   ) {
     this.#features = store && new Features(gossip, store)
     gossip.membership$.subscribe(({ kind, peer }) => {
@@ -107,7 +108,7 @@ export class Application {
       return this.#currentRequest
     }
     const { random, scheduler } = this.gossip.namespace('load')
-    this.#load = timer(random() * requestIntervalMs, requestIntervalMs, scheduler)
+    this.#load = timer(random() * this.requestIntervalMs, this.requestIntervalMs, scheduler)
       .pipe(exhaustMap(request))
       .subscribe()
   }

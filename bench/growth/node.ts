@@ -9,11 +9,11 @@ let application: Application
 
 const commands = {
   /** Resolves to the port of the node. */
-  async start(options: GossipOptions, connectionString: string): Promise<number> {
+  async start(options: GossipOptions, connectionString: string, requestIntervalMs: number): Promise<number> {
     // By default, PostgreSQL accepts 100 connections from all processes together.
     const pool = new pg.Pool({ connectionString, max: 2 })
     const gossip = createGossip(options)
-    application = new Application(gossip, postgresStore(pool))
+    application = new Application(gossip, postgresStore(pool), requestIntervalMs)
     await gossip.start()
     return gossip.address.port
   },

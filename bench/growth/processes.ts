@@ -1,4 +1,5 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { generateKey } from '../../src/network/security/keyring.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
@@ -8,6 +9,8 @@ import type { Commands } from './node.js'
 import { type Platform, type Result, Scenario } from './scenario.js'
 
 const host = '127.0.0.1'
+/** The processes share the cores of one machine, so their total load does not grow with their number. */
+const clusterRequestIntervalMs = 500
 const call = callerOf<Commands>()
 
 /** Runs the scenario with real processes on loopback, which encrypt and share one PostgreSQL. */
@@ -17,20 +20,22 @@ export const runProcesses = async (size: number, steadyMs: number): Promise<Resu
   process.on('exit', () => rmSync(database.folder, { recursive: true, force: true, maxRetries: 3 }))
   try {
     await database.start()
-    return await new Scenario(realPlatform(database.connectionString), size, steadyMs).run()
+    return await new Scenario(realPlatform(database.connectionString, size), size, steadyMs).run()
   } finally {
     await killProcesses()
     await database.remove()
   }
 }
 
-const realPlatform = (connectionString: string): Platform => {
+const realPlatform = (connectionString: string, size: number): Platform => {
   const children = new Map<string, { readonly child: RunningProcess; readonly machine: string }>()
   const encryptionKeys = [generateKey()]
   const seeds: string[] = []
   const startMs = performance.now()
   return {
-    pollIntervalMs: 250,
+    pollIntervalMs: 1000,
+    // A starting process keeps a core busy. With twenty on each core, queries and exchanges time out.
+    maxConcurrentStarts: availableParallelism(),
     nowMs: () => performance.now() - startMs,
     wait: delay,
     settle: (work) => work,
@@ -38,7 +43,7 @@ const realPlatform = (connectionString: string): Platform => {
       const child = forkNode(new URL('node.js', import.meta.url))
       children.set(name, { child, machine })
       const options = { cluster: 'bench', name, zone: machine, host, port: 0, seeds, encryptionKeys }
-      const port = await call(child, 'start', options, connectionString)
+      const port = await call(child, 'start', options, connectionString, size * clusterRequestIntervalMs)
       if (seeds.length === 0) seeds.push(`${host}:${port}`)
       return {
         status: () => call(child, 'status'),

@@ -8,6 +8,8 @@ export type Process = Pick<Application, keyof Application>
 export interface Platform {
   /** How often the scenario asks all processes for their status. */
   readonly pollIntervalMs: number
+  /** How many processes may start at once. By default, all do. */
+  readonly maxConcurrentStarts?: number
   nowMs(): number
   wait(ms: number): Promise<void>
   /** Lets time pass until the work has ended. */
@@ -114,8 +116,12 @@ export class Scenario {
   async #startAll(): Promise<void> {
     const machines = Math.max(minMachines, Math.ceil(this.size / processesPerMachine))
     await this.#start('machine-0')
-    await Promise.all(Array.from({ length: this.size - 1 }, (_, i) => this.#start(`machine-${(i + 1) % machines}`)))
-    await this.#untilMembersAgree()
+    while (this.#started < this.size) {
+      const length = Math.min(this.size - this.#started, this.platform.maxConcurrentStarts ?? Infinity)
+      const batch = Array.from({ length }, (_, i) => `machine-${(this.#started + i) % machines}`)
+      await Promise.all(batch.map((machine) => this.#start(machine)))
+      await this.#untilMembersAgree()
+    }
   }
 
   async #start(machine: string): Promise<void> {
