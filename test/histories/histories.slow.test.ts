@@ -106,6 +106,11 @@ test.each([910196, 910294, 920010].map(drawPlan))(
   },
 )
 
+test('an isolated owner of a rate limit reports its missing quorum before the majority replaces it', async () => {
+  const history = await runHistory(rateLimits, 920065)
+  expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
+})
+
 test('a seed always gives the same history', async () => {
   // The key of an event must be unique across runs, so its prefix does not come from the seed.
   const keyPrefixes = /\b[0-9a-f]{16}(?=-\d)/g

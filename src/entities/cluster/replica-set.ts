@@ -35,6 +35,8 @@ export const ownerIn = (replicaSet: ReplicaSet): Process | undefined => replicaS
 
 export const backupIn = (replicaSet: ReplicaSet): Process | undefined => replicaSet[1]
 
+export const witnessIn = (replicaSet: ReplicaSet): Process | undefined => replicaSet[2]
+
 /** The voters that store the shard's data: the owner and the backup. */
 export const replicasIn = (replicaSet: ReplicaSet): ReplicaSet => replicaSet.slice(0, 2)
 

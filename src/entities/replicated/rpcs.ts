@@ -109,7 +109,7 @@ const Vote = struct(
 )
 export type Vote = t.TypeOf<typeof Vote>
 
-/** Has no effect, except that it opens the connections between two processes. */
+/** Opens the connections between two processes, and shows that the receiver is reachable. */
 export const pingRpc = { name: 'ping', request: t.null, response: t.undefined, maxDelayMs: Infinity } satisfies Rpc
 
 /** The `maxDelayMs` of RPCs for which commands wait. Without a bound, each of them could take two round trips on a slow link. */

@@ -416,6 +416,43 @@ describe('a merge', () => {
   })
 })
 
+describe('an owner of lossy entities', () => {
+  test.each([
+    { replicaSet: [a, b, c], unreachable: [], isReported: false },
+    { replicaSet: [a, b, c], unreachable: [c], isReported: true },
+    { replicaSet: [a, b], unreachable: [], isReported: true },
+  ])('reports a missing quorum if it reaches no other voter: %j', ({ replicaSet, unreachable, isReported }) => {
+    const onNoQuorum = jest.fn()
+    const network = ShardNetwork.serving({
+      waitForBackup: false,
+      prefersAvailability: true,
+      onNoQuorum,
+      timeoutMs: 1000,
+    })
+    network.failOver(replicaSet)
+    network.delays = 'append'
+    network.unreachable = unreachable
+    network.add(a, 'a')
+    network.cluster.advanceBy(1500)
+    expect(onNoQuorum).not.toHaveBeenCalled()
+    network.cluster.advanceBy(2000)
+    expect(onNoQuorum.mock.calls.length > 0).toBe(isReported)
+  })
+
+  test.each([
+    { delays: '', reports: 0 },
+    { delays: 'append', reports: 1 },
+  ])('reports its uncommitted answers when it forks: %j', ({ delays, reports }) => {
+    const onNoQuorum = jest.fn()
+    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, onNoQuorum })
+    network.delays = delays
+    network.add(a, 'a')
+    Object.assign(network.view, { live: [a], missing: ['b', 'c'] })
+    expect(network.failOver([a], 1000)).toBe(true)
+    expect(onNoQuorum).toHaveBeenCalledTimes(reports)
+  })
+})
+
 describe('a leaving process', () => {
   test('saves its replica on its successors while they wait for a quorum', () => {
     const network = ShardNetwork.serving()

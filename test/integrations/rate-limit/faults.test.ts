@@ -81,6 +81,18 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([4])
   })
 
+  test.each([0, 2500])('reports an owner that answers alone %i ms after its isolation [slow]', async (afterMs) => {
+    const limited = new LimitedCluster(kind, ten)
+    await sendAll(limited, 'a', 1000)
+    await sendAll(limited, 'a', 1000)
+    // Only the node's own counters need no round trip, so no request for this key times out.
+    const { key } = limited.requests.find(({ waitedMs }) => waitedMs < 5)!
+    limited.cluster.network.partition(['a'], ['b', 'c'])
+    await limited.send('', '', afterMs)
+    await limited.send('a', key, 3500)
+    expect(limited.reports).toEqual(['rate-limit-local'])
+  })
+
   test('goes on at once, and reports it, when the majority has failed [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)

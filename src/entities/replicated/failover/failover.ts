@@ -216,8 +216,11 @@ export class Failover {
   #establish$(request: InEpoch, phase: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
     const { replicaSet, heads, sources, present } = phase
-    const { rpcs, losses, random } = this.context
-    if (decision.kind === 'branch') losses.noteLoss(request.shard, decision.reason)
+    const { rpcs, losses, random, onNoQuorum } = this.context
+    if (decision.kind === 'branch') {
+      losses.noteLoss(request.shard, decision.reason)
+      if (this.shard.hasAnsweredAlone) onNoQuorum?.()
+    }
     const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
     const branch = continued?.branch ?? newBranch(random)
     const { formerReplicaSets } = decision

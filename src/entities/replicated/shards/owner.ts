@@ -13,11 +13,13 @@ import {
   of,
   repeat,
   startWith,
+  Subject,
   type Subscription,
   switchMap,
   takeWhile,
 } from 'rxjs'
 import { KeyedSubject } from '../../../core/lib/keyed-subject.js'
+import { perform } from '../../../core/lib/operators.js'
 import type { ReplicatedContext } from '../context.js'
 import { Alarms } from '../../runtime/timers/alarms.js'
 import { deferred } from '../../runtime/activation.js'
@@ -26,7 +28,8 @@ import { firstDueMs } from '../../runtime/record.js'
 import { lengthOfKeys } from '../../runtime/idempotency.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
-import { nameOf, type Process } from '../../cluster/replica-set.js'
+import { backupIn, nameOf, type Process, type ReplicaSet, witnessIn } from '../../cluster/replica-set.js'
+import { missingQuorum$, silentVoterMs } from './quorum-check.js'
 import type { ShardReplica } from './shard-replica.js'
 import { sweepOf } from './sweep.js'
 import { ShardTurn } from './turn.js'
@@ -47,8 +50,6 @@ const maxAlarmsPerTurn = 200
 
 /** Without `waitForBackup`, the changes of this period share one request. A request costs more CPU than ten changes. */
 const lateBackupMs = 100
-/** If the backup has not acknowledged a change for this long, the other voters may have replaced this owner. */
-const silentBackupMs = 2000
 
 /**
  * The primary of one shard for one epoch. A change is committed when the backup has applied it. Reads also wait for the
@@ -56,6 +57,7 @@ const silentBackupMs = 2000
  * but subscribers and event handlers still see only committed changes.
  */
 export class Owner {
+  readonly backup: Process | undefined
   /** The committed state changes, by entity id. */
   readonly #committed = new KeyedSubject<StateUpdate>()
   readonly #alarms: Alarms
@@ -66,6 +68,8 @@ export class Owner {
   readonly #announcing = new Map<string, ShardTurn>()
   /** Each sweep gives these entities a turn, in case their wake has failed or the clock has jumped back. */
   readonly #withEvents = new Set<string>()
+  /** Emits when lossy entities have answered a batch before its commit. */
+  readonly #answeredEarly = new Subject<void>()
   readonly #work: Subscription
   /** The total length of the changes that the backup has not acknowledged yet, in characters. */
   #uncommittedLength = 0
@@ -78,11 +82,12 @@ export class Owner {
   constructor(
     private readonly shard: number,
     private readonly replica: ShardReplica,
-    readonly backup: Process | undefined,
+    replicaSet: ReplicaSet,
     private readonly context: ReplicatedContext,
     private readonly resign: () => void,
   ) {
     const { idleMs, scheduler } = context
+    this.backup = backupIn(replicaSet)
     this.#alarms = new Alarms(context)
     this.#sinceMs = context.clock().wallMs
     for (const [id, record] of replica.scheduled)
@@ -92,11 +97,19 @@ export class Owner {
       switchMap(() => this.#fireDueTimers$()),
       repeat(),
     )
-    this.#work = merge(sweeps$, timers$).subscribe()
+    const quorumChecks$ = missingQuorum$(this.#answeredEarly, this, witnessIn(replicaSet), context).pipe(
+      perform(() => context.onNoQuorum?.()),
+    )
+    this.#work = merge(sweeps$, timers$, quorumChecks$).subscribe()
   }
 
   get hasOpenTurns(): boolean {
     return this.#openTurns.size > 0
+  }
+
+  get backupLagMs(): number {
+    const [oldestTurn] = this.#openTurns
+    return oldestTurn === undefined ? 0 : this.context.clock().wallMs - oldestTurn.nowMs
   }
 
   stop(): void {
@@ -125,6 +138,7 @@ export class Owner {
     } else {
       this.#commit(change, () => undefined, turn)
       respond(results)
+      if (context.prefersAvailability && this.hasOpenTurns) this.#answeredEarly.next()
     }
   }
 
@@ -154,9 +168,8 @@ export class Owner {
 
   /** A newer replica of the same branch would replace the commands that this owner has answered alone. Another branch is merged. */
   #branchIfCutOff(): void {
-    const { clock, random, placement, onNoQuorum } = this.context
-    const [oldestTurn] = this.#openTurns
-    if (oldestTurn === undefined || clock().wallMs - oldestTurn.nowMs < silentBackupMs) return
+    const { random, placement, onNoQuorum } = this.context
+    if (this.backupLagMs < silentVoterMs) return
     this.replica.branch = newBranch(random)
     // A failed backup has usually crashed. If it has replaced this owner instead, the next failover finds that out.
     if (this.backup !== undefined && !placement.isGone(nameOf(this.backup))) onNoQuorum?.()
@@ -188,7 +201,7 @@ export class Owner {
   #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
     const change = turn.finish()
     const { nowMs } = turn
-    // Only events and timers need the end of a turn, but `#branchIfCutOff` needs all uncommitted turns.
+    // Only events and timers need the end of a turn, but `backupLagMs` needs all uncommitted turns.
     let needsEnd = this.context.prefersAvailability
     for (const [id, { record, dueMs, isAnnouncing, timerWork }] of turn.activations) {
       needsEnd ||= record.events.length > 0 || isAnnouncing || timerWork > 0

@@ -2,7 +2,7 @@ import { catchError, distinctUntilChanged, map, type Observable, of, startWith, 
 import { type Emit, handle } from '../../../core/lib/operators.js'
 import type { PeerName } from '../../../index.js'
 import type { ReplicatedContext } from '../context.js'
-import { backupIn, replicasIn, nameOf, type ReplicaSet } from '../../cluster/replica-set.js'
+import { replicasIn, nameOf, type ReplicaSet } from '../../cluster/replica-set.js'
 import { ReplicaBuilder } from './replica-builder.js'
 import type { Position, ShardReplica } from './shard-replica.js'
 import { Owner } from './owner.js'
@@ -97,6 +97,11 @@ export class Shard {
     return { process: this.context.placement.self, branch, epoch, version, isEmpty }
   }
 
+  /** Whether the replica has lossy changes that this process answered as the owner, and that no backup has acknowledged. */
+  get hasAnsweredAlone(): boolean {
+    return this.replica?.isAt(this.#unacknowledgedHead) ?? false
+  }
+
   /** Whether a command or a subscriber waits for this process to serve the shard. */
   get isWanted(): boolean {
     return this.#waitingCallers > 0
@@ -182,7 +187,7 @@ export class Shard {
   serve({ epoch, replicaSet }: ShardConfig): Answer {
     if (epoch !== this.promised || this.replica === undefined || this.#isClosed) return refused
     this.mustAskAll = false
-    this.owner = new Owner(this.number, this.replica, backupIn(replicaSet), this.context, () => this.resign())
+    this.owner = new Owner(this.number, this.replica, replicaSet, this.context, () => this.resign())
     this.#changed.next()
     return done
   }
@@ -245,7 +250,7 @@ export class Shard {
   branchIfReplacedBy({ epoch, replicaSet, formerReplicaSets }: ShardConfig): boolean {
     const { replica } = this
     const { placement, random, onNoQuorum } = this.context
-    if (!replica?.isAt(this.#unacknowledgedHead)) return false
+    if (replica === undefined || !this.hasAnsweredAlone) return false
     const isChosen = formerReplicaSets.length === 0
     if (!isChosen || epoch <= replica.epoch || replicaSet.includes(placement.self)) return false
     replica.branch = newBranch(random)
