@@ -60,8 +60,8 @@ export function createMessages(gossip: Gossip, options: MessagesOptions = {}): o
 }
 
 /**
- * Messages for a feature that names the peer of each request. `requestAny` finds no node, because gossip does not carry their topics,
- * which would be most of a node's state.
+ * Messages for a feature that names the peer of each request. Gossip does not carry their topics, which would be most of a node's state.
+ * So `requestAny` and `streamAny` find no node.
  */
 export const createFeatureMessages = ((gossip: Gossip, options: MessagesOptions = {}): object =>
   openMessages(gossip, options, { publishesTopics: false, asksSilentPeers: false })) as typeof createMessages
