@@ -38,7 +38,10 @@ export const missingQuorum$ = (
           map(({ kind }) => kind === 'done'),
           timeout({ first: voterTimeoutMs, with: () => of(false), scheduler }),
         )
-  const ticks$ = interval(checkIntervalMs, scheduler).pipe(takeWhile(() => owner.hasOpenTurns))
+  const ticks$ = interval(checkIntervalMs, scheduler).pipe(
+    map(() => owner.hasOpenTurns),
+    takeWhile((hasOpenTurns) => hasOpenTurns),
+  )
   return answeredEarly$.pipe(
     exhaustMap(() => ticks$),
     filter(() => owner.backupLagMs >= pingAfterMs),
