@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { exhaustMap, from, fromEvent, merge, NEVER, onErrorResumeNextWith, raceWith, take, tap, timer } from 'rxjs'
 import { isLoneLocalNode } from '../api/lone-local-node.js'
 import type { Gossip } from '../api/types.js'
-import { aFlag, aFunction, anything, checkNode, checkOptions, hasMethod, numberIn, where } from '../lib/arguments.js'
+import { aFlag, aFunction, checkNode, checkOptions, hasMethod, numberIn, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { stackOf } from '../lib/show.js'
 import { HttpConnections, isHttpServer } from './connections.js'
@@ -69,12 +69,15 @@ const minCleanupMs = 1000
 const upToAnHour = numberIn(0, 3_600_000)
 export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, eventStreamsMs: upToAnHour }
 
+const areSignalNames = (value: unknown): boolean =>
+  Array.isArray(value) && value.every((name: unknown) => typeof name === 'string' && name.startsWith('SIG'))
+
 const rules = {
   ...shutdownTimes,
   server: where('a server of node:http or node:https, such as createServer(app)', isHttpServer),
   cleanup: aFunction,
   exit: aFlag,
-  signals: anything,
+  signals: where("an array of signal names, such as ['SIGTERM']", areSignalNames),
   closeServer: aFunction,
 }
 

@@ -93,6 +93,8 @@ test.each<[string, object]>([
   ['must be a server of node:http', { server: () => undefined }],
   ['pass the server as an option', createServer()],
   ['"delayMs" must be a number', { delayMs: -1 }],
+  ['"signals" must be an array of signal names', { signals: 'SIGTERM' }],
+  ['"signals" must be an array of signal names', { signals: ['TERM'] }],
   ['no option "timeout"', { timeout: 1 }],
 ])('an invalid argument is refused: %s', (message, options) => {
   const call = () => shutDownOnSignal(createGossip({ cluster: 'test' }), options)
