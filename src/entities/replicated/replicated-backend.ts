@@ -1,4 +1,6 @@
-import { debounceTime, EMPTY, merge, type Observable, of, switchMap } from 'rxjs'
+import { debounceTime, EMPTY, interval, merge, type Observable, of, switchMap } from 'rxjs'
+import { perform } from '../../core/lib/operators.js'
+import { pauseCheckIntervalMs, PauseDetector } from '../../lib/pause-detector.js'
 import { written$ } from '../../api/own-values.js'
 import type { Gossip, Namespace } from '../../index.js'
 import { CommandQueue } from '../client/command-queue.js'
@@ -35,7 +37,11 @@ export class ReplicatedBackend implements Backend {
     private readonly type: string,
     shared: EntitiesContext,
   ) {
-    const context = { ...shared, losses: new LossReports(shared.reports, shared.scheduler) }
+    const context = {
+      ...shared,
+      losses: new LossReports(shared.reports, shared.scheduler),
+      pauseDetector: new PauseDetector(shared.clock),
+    }
     this.#context = context
     this.#host = new ShardHost(context)
     this.#routes = Array.from({ length: shardCount }, (_, shard) => new ShardRoute(shard, context))
@@ -88,13 +94,16 @@ export class ReplicatedBackend implements Backend {
   }
 
   work$(): Observable<unknown> {
+    const { scheduler, pauseDetector, prefersAvailability } = this.#context
+    const pauseChecks$ = interval(pauseCheckIntervalMs, scheduler).pipe(perform(() => pauseDetector.check()))
     const counts$ = this.#host.changed$.pipe(
-      debounceTime(countsDelayMs, this.#context.scheduler),
+      debounceTime(countsDelayMs, scheduler),
       switchMap(() => written$(this.namespace, () => this.#publishCounts(this.#host.counts))),
     )
     // `counts$` must subscribe first, because a lone process takes over its shards synchronously.
     return merge(
       counts$,
+      prefersAvailability ? pauseChecks$ : EMPTY,
       this.#context.losses.work$(),
       this.#host.evacuate$(),
       preconnect$(this.#context),

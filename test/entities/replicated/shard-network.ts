@@ -3,6 +3,7 @@ import { nameOf, ownerIn, type Process, type ReplicaSet } from '../../../src/ent
 import { type Answer, refused, type Topic } from '../../../src/entities/cluster/rpcs.js'
 import { EntityNode } from '../../../src/entities/entity-node.js'
 import { replicatedMemory } from '../../../src/entities/index.js'
+import { PauseDetector } from '../../../src/lib/pause-detector.js'
 import type { ReplicatedContext } from '../../../src/entities/replicated/context.js'
 import { Failover } from '../../../src/entities/replicated/failover/failover.js'
 import { LossReports } from '../../../src/entities/replicated/loss-reports.js'
@@ -75,7 +76,11 @@ export class ShardNetwork {
       ...settings,
     })
     context.reports.report = (kind, detail) => this.#reports.push(`${kind}: ${detail}`)
-    this.#shared = { ...context, losses: new LossReports(context.reports, context.scheduler) }
+    this.#shared = {
+      ...context,
+      losses: new LossReports(context.reports, context.scheduler),
+      pauseDetector: new PauseDetector(context.clock),
+    }
   }
 
   /** A network in which `a` is the owner, `b` the backup and `c` the witness, and the entity `x` has the state `1`. */

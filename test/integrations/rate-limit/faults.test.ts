@@ -93,6 +93,20 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(limited.reports).toEqual(['rate-limit-local'])
   })
 
+  test('does not answer from the old count of an owner that was replaced during its pause [slow]', async () => {
+    const limited = new LimitedCluster(kind, ten)
+    await sendAll(limited, 'a', 1000)
+    await sendAll(limited, 'a', 1000)
+    const { key } = limited.requests.find(({ waitedMs }) => waitedMs < 5)!
+    limited.cluster.pause('a')
+    await limited.send('', '', 20_000)
+    await limited.send('bb', key, 1000)
+    limited.cluster.resume('a')
+    await limited.send('a', key, 2000)
+    expect(limited.requests.at(-1)).toMatchObject({ hits: 5 })
+    expect(limited.reports).toEqual([])
+  })
+
   test('goes on at once, and reports it, when the majority has failed [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     await sendAll(limited, 'a', 1000)

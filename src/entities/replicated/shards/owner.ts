@@ -73,6 +73,8 @@ export class Owner {
   readonly #work: Subscription
   /** The total length of the changes that the backup has not acknowledged yet, in characters. */
   #uncommittedLength = 0
+  /** The version of the replica at the last pause of this process, until the backup has acknowledged a later one. */
+  #versionAtPause: number | undefined
   #isStopped = false
 
   /**
@@ -100,7 +102,12 @@ export class Owner {
     const quorumChecks$ = missingQuorum$(this.#answeredEarly, this, witnessIn(replicaSet), context).pipe(
       perform(() => context.onNoQuorum?.()),
     )
-    this.#work = merge(sweeps$, timers$, quorumChecks$).subscribe()
+    const pauses$ = context.pauseDetector.pauses$.pipe(
+      perform(() => {
+        this.#versionAtPause = replica.version
+      }),
+    )
+    this.#work = merge(sweeps$, timers$, quorumChecks$, pauses$).subscribe()
   }
 
   get hasOpenTurns(): boolean {
@@ -132,10 +139,11 @@ export class Owner {
     const change = { written, used, deduplicationRecord: { caller, number, results: json } }
     const results = { kind: 'done', response: { branch: replica.branch, results: json } } as const
     this.#warnOfWeakBackup()
-    // Even without `waitForBackup`, commands wait while the backup is behind. That bounds the changes in flight.
-    if (context.waitForBackup || turn.hasSystemCommand || this.#uncommittedLength >= fullBatchLength) {
+    if (context.waitForBackup || turn.hasSystemCommand || !this.#mayAnswerEarly()) {
       this.#commit(change, ({ kind }) => respond(kind === 'done' ? results : inDoubt), turn)
     } else {
+      // If this owner is replaced, its open turns show that it has answered commands alone.
+      if (context.prefersAvailability) this.#openTurns.add(turn)
       this.#commit(change, () => undefined, turn)
       respond(results)
       if (context.prefersAvailability && this.hasOpenTurns) this.#answeredEarly.next()
@@ -164,6 +172,15 @@ export class Owner {
       const page = this.replica.idsAfter(afterId)
       return this.#whenCommitted$({}).pipe(map(() => page))
     })
+  }
+
+  /**
+   * Even without `waitForBackup`, commands wait while the backup is behind, which bounds the changes in flight. Those of
+   * lossy entities also wait after a pause, because only the backup knows whether another owner has taken over.
+   */
+  #mayAnswerEarly(): boolean {
+    if (this.context.prefersAvailability) this.context.pauseDetector.check()
+    return this.#uncommittedLength < fullBatchLength && this.#versionAtPause === undefined
   }
 
   /** A newer replica of the same branch would replace the commands that this owner has answered alone. Another branch is merged. */
@@ -201,8 +218,8 @@ export class Owner {
   #finishTurn(turn: ShardTurn): Pick<ShardChange, 'written' | 'used'> {
     const change = turn.finish()
     const { nowMs } = turn
-    // Only events and timers need the end of a turn, but `backupLagMs` needs all uncommitted turns.
-    let needsEnd = this.context.prefersAvailability
+    // Only events and timers need the end of a turn.
+    let needsEnd = false
     for (const [id, { record, dueMs, isAnnouncing, timerWork }] of turn.activations) {
       needsEnd ||= record.events.length > 0 || isAnnouncing || timerWork > 0
       this.#alarms.set(id, Math.min(dueMs, nextRetryMs(record, nowMs)))
@@ -233,17 +250,19 @@ export class Owner {
     const { shard, replica, backup, context } = this
     const change = replica.asPatches(whole)
     replica.apply(whole, context.scheduler.now())
+    const { epoch, version } = replica
     const length = lengthOf(whole)
     this.#uncommittedLength += length
     const takeAnswer: Respond<typeof appendRpc> = (answer) => {
       this.#uncommittedLength -= length
+      if (answer.kind === 'done' && version > (this.#versionAtPause ?? Infinity)) this.#versionAtPause = undefined
       if (answer.kind === 'done') this.#publish(change)
       else if (!this.#isStopped) this.resign()
       if (turn !== undefined) this.#endTurn(turn, answer.kind === 'done')
       respond(answer)
     }
     if (backup === undefined) return takeAnswer(done)
-    const request = { shard, epoch: replica.epoch, version: replica.version, change }
+    const request = { shard, epoch, version, change }
     const collectMs = context.waitForBackup ? 0 : lateBackupMs
     context.rpcs.ask(backup, appendRpc, request, takeAnswer, { length, collectMs })
   }
