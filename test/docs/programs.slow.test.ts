@@ -47,7 +47,7 @@ test('the server of the Docker guide becomes ready, names no member in its metri
   const startServer = (name: string, gossipPort: number, httpPort: number) => {
     const code = blockWith('docs/guides/docker.md', '// server.mjs')
       .replaceAll('0.0.0.0', '127.0.0.1')
-      .replace(/\b9([01])00\b/g, (_, offset: string) => `${gossipPort + Number(offset)}`)
+      .replace(/\b(7820|7840)\b/g, (guidePort) => `${guidePort === '7820' ? gossipPort : gossipPort + 1}`)
     return start(`${code}await gossip.ready()\nconsole.log('started')`, [], {
       ...env,
       GOSSIP_NAME: name,

@@ -71,7 +71,9 @@ test('a message arrives within 6 s if the port of its receiver is blocked during
 
 test.each([
   { namespaces: ['one'], withinMs: 9000 },
-  { namespaces: ['one', 'two'], withinMs: 5000 },
+  // Namespaces share a connection, but the messages without one dial their own, which reveals the block sooner.
+  { namespaces: ['one', 'two'], withinMs: 9000 },
+  { namespaces: ['one', undefined], withinMs: 5000 },
 ])(
   'messages of $namespaces arrive within $withinMs ms if a port is blocked just after it has accepted a connection [slow]',
   ({ namespaces, withinMs }) => {
