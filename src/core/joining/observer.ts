@@ -152,7 +152,9 @@ const copyPeer = (state: MergeState, delta: Delta, source: PeerName): void => {
   if (replica?.generation !== generation) return
   if (status === 'failed' && replica.status === 'alive') adoptFailure(state, replica, ageMs, source)
   if (status === 'alive' && replica.status === 'failed') recover(state, replica)
+  if (replica.announced) return
   replica.announced = true // unlike a member, an observer shows peers that were gone before it started
+  state.journal.emit({ kind: 'peers' })
 }
 
 const peersFrom = (from: string, peers: Iterable<PeerState>): PeerState[] =>
