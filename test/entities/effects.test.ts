@@ -204,6 +204,11 @@ describe.each([
       await games.settle(Promise.all(['bad', ...idsOf(20)].map((id) => games.latest.dispatch(id, 'start', 1000))))
       const isOver = (): boolean => paid.size === 20 && games.messagesOf('entities-dead-letter').length > 0
       await cluster.runUntilAsync(isOver, 150_000, 1000)
+      if (games.messagesOf('entities-waiting').length > 0) {
+        // Half of the known processes have failed, so a shard that has lost its quorum continues only for a caller.
+        await games.settle(Promise.all(idsOf(20).map((id) => games.latest.read(id))))
+        await cluster.runUntilAsync(isOver, 20_000, 1000)
+      }
       await cluster.advanceByAsync(3000)
       const letters = await deadLettersOf(games)
       expect([letters, paid.size, dead.size]).toMatchObject([
