@@ -6,11 +6,12 @@ import { sigtermDelayMs } from '../../src/http/shutdown.js'
 import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
 import { record } from '../support/virtual-cluster.js'
 
+/** Uses a signal that processes ignore by default. A listener of another library may raise an emitted signal in the Jest worker. */
 const prepare = async (options?: ShutdownOptions) => {
   const gossip = createGossip({ cluster: 'test' })
   const server = createServer()
   const ended = new Promise<void>((resolve) =>
-    shutDownOnSignal(gossip, { server, cleanup: resolve, exit: false, signals: ['SIGUSR2'], ...options }),
+    shutDownOnSignal(gossip, { server, cleanup: resolve, exit: false, signals: ['SIGURG'], ...options }),
   )
   await gossip.start()
   /** Listens, and resolves when the server has got a request. */
@@ -27,18 +28,18 @@ const prepare = async (options?: ShutdownOptions) => {
 test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
   const close = jest.fn(() => Promise.resolve())
   const { gossip, ended } = await prepare({ closeServer: close })
-  process.emit('SIGUSR2')
-  expect(process.emit('SIGUSR2')).toBe(true)
+  process.emit('SIGURG')
+  expect(process.emit('SIGURG')).toBe(true)
   await ended
   await new Promise(setImmediate)
-  expect([gossip.status, close.mock.calls.length, process.listenerCount('SIGUSR2')]).toEqual(['stopped', 1, 0])
+  expect([gossip.status, close.mock.calls.length, process.listenerCount('SIGURG')]).toEqual(['stopped', 1, 0])
 })
 
 test('a request that outlasts the timeout is reported and cut off', async () => {
   const { gossip, ended, request } = await prepare({ timeoutMs: 50 })
   const messages = record(gossip.diagnostics$, ({ message }) => message)
   const { body } = await request()
-  process.emit('SIGUSR2')
+  process.emit('SIGURG')
   await ended
   expect([await body, messages]).toEqual(['Error: socket hang up', [expect.stringContaining('runs: HTTP requests;')]])
 })
@@ -54,7 +55,7 @@ test('a running request finishes although the node has stopped before', async ()
   })
   const { response, body } = await request()
   await gossip.stop()
-  process.emit('SIGUSR2')
+  process.emit('SIGURG')
   await ended
   expect(await body).toBe('done')
 })
@@ -66,7 +67,7 @@ test('a large response that has ended reaches a client that reads it only after 
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
   const [response] = (await once(sent, 'response')) as [IncomingMessage]
-  process.emit('SIGUSR2')
+  process.emit('SIGURG')
   while (server.listening) await new Promise(setImmediate)
   expect((await buffer(response)).length).toBe(sentBytes)
   await ended
@@ -74,7 +75,7 @@ test('a large response that has ended reaches a client that reads it only after 
 
 test('a server that begins to listen after the signal is closed', async () => {
   const { server, ended } = await prepare()
-  process.emit('SIGUSR2')
+  process.emit('SIGURG')
   await ended
   await once(server.listen(0, '127.0.0.1'), 'listening')
   expect(server.listening).toBe(false)
