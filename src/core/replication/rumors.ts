@@ -17,6 +17,7 @@ import {
   repeatedLastWrites,
   roundsPerTarget,
   repairPauses,
+  restingDigestBytes,
 } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
@@ -26,7 +27,7 @@ export interface Rumor {
   readonly kind: 'rumor'
   /**
    * - `urgent`: a departure, a recovery, a refutation of this node, or a join in a small cluster.
-   * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so it needs no repetition.
+   * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so one push is usually enough.
    * - `spare`: writes in a small cluster. Their owner reaches all nodes itself, so the rumor only bridges a broken link.
    * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
    */
@@ -48,7 +49,10 @@ export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>)
 const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined => {
   const topic = topicOf(state, change)
   if (topic === undefined) return undefined
-  return { kind: 'rumor', topic, peer: change.peer, pushes: topic === 'spare' || topic === 'join' ? 1 : undefined }
+  // Only a digest that is larger than at rest asks for unknown peers in a large cluster, and so repairs a missed join.
+  const canRepairJoins = state.settings.maxDigestBytes > restingDigestBytes
+  const isPushedOnce = topic === 'spare' || (topic === 'join' && canRepairJoins)
+  return { kind: 'rumor', topic, peer: change.peer, pushes: isPushedOnce ? 1 : undefined }
 }
 
 const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topic'] | undefined => {
