@@ -17,7 +17,11 @@ test.each(backends)('entities $backend recover from a patch that does not fit it
   const games = new Games(optionsOf())
   const seen: string[] = []
   await games.settle(games.latest.dispatch('x', 'note', 'x'.repeat(2000)))
-  games.latest.state$('x').subscribe(({ log } = initial) => seen.push(log.slice(1).join()))
+  const subscriber = games.cluster.names.findLast((host) => host !== games.hostOfOwner('x'))!
+  games
+    .on(subscriber)
+    .state$('x')
+    .subscribe(({ log } = initial) => seen.push(log.slice(1).join()))
   // A backup gets a patch first, and the subscriber second.
   for (const [line, misfits] of Object.entries({ a: [true], b: [false, true], c: [false] })) {
     await games.cluster.advanceByAsync(1500)
@@ -25,6 +29,7 @@ test.each(backends)('entities $backend recover from a patch that does not fit it
     await games.settle(games.latest.dispatch('x', 'note', line))
   }
   games.cluster.crash(games.hostOfOwner('x'))
+  await games.until(() => seen.length >= 4)
   expect([(await games.logOf('x'))?.slice(1), seen]).toEqual([
     ['a', 'b', 'c'],
     ['', 'a', 'a,b', 'a,b,c'],
