@@ -46,7 +46,8 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
 })
 
 const namespaceFlags = ['--map-root-user', '--pid', '--kill-child']
-const testWithNamespace = succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip
+const isLinuxCi = process.platform === 'linux' && 'CI' in process.env
+const testWithNamespace = isLinuxCi || succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip
 
 testWithNamespace.each(['worker', 'nest-worker'])(
   'as process 1, the %s cleans up and exits at a SIGTERM before ready() (needs PID namespaces)',
