@@ -1,7 +1,7 @@
 import { done, refused } from '../../../src/entities/cluster/rpcs.js'
 import { rankBranches } from '../../../src/entities/replicated/failover/branch-ranking.js'
 import { placeShards$ } from '../../../src/entities/replicated/failover/place-shards.js'
-import { preconnect$ } from '../../../src/entities/replicated/failover/preconnect.js'
+import { preconnect$, whenConnected$ } from '../../../src/entities/replicated/failover/preconnect.js'
 import { PreparePhase } from '../../../src/entities/replicated/failover/prepare-phase.js'
 import type { Vote } from '../../../src/entities/replicated/rpcs.js'
 import { QuorumTimeout } from '../../../src/entities/replicated/shards/quorum-timeout.js'
@@ -266,6 +266,17 @@ describe('the placement', () => {
     expect(network.sent).toEqual(['ping b', 'ping c'])
   })
 
+  test('lets a starting process wait for at most 5 s for the answers to its pings', () => {
+    const network = new ShardNetwork()
+    const complete = jest.fn()
+    network.delays = 'ping'
+    whenConnected$(network.contextOf(a)).subscribe({ complete })
+    network.cluster.advanceBy(4999)
+    expect(complete).not.toHaveBeenCalled()
+    network.cluster.advanceBy(1)
+    expect(complete).toHaveBeenCalled()
+  })
+
   test('lets only a voter that has missed a failover send catch-up requests, one at a time', () => {
     const network = ShardNetwork.serving()
     network.view.live = [a, c]
@@ -340,7 +351,13 @@ describe('a merge', () => {
   test('lets lossy entities keep the changes that an isolated owner has answered without its backup', () => {
     const onNoQuorum = jest.fn()
     const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`
-    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, mergeStates, onNoQuorum })
+    const network = ShardNetwork.serving({
+      waitForBackup: false,
+      prefersAvailability: true,
+      mergeStates,
+      onNoQuorum,
+      timeoutMs: 1000,
+    })
     network.delays = 'append'
     network.add(a, 'a')
     network.view.live = [b, c]
