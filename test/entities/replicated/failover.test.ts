@@ -399,6 +399,39 @@ describe('a merge', () => {
     expect(onNoQuorum).toHaveBeenCalledTimes(1)
   })
 
+  describe('keeps the lossy change that an owner has answered after a failover without it', () => {
+    const afterReplacement = (delays = ''): ShardNetwork => {
+      const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true })
+      network.delays = delays
+      network.view.live = [b, c, d]
+      network.failOver([b, d])
+      network.delays = ''
+      network.view.live = [a, b, c, d]
+      network.add(a, 'a', { id: 'y' })
+      return network
+    }
+
+    test('if that failover has not finished', () => {
+      const network = afterReplacement('accept')
+      network.failOver([a, b, c], 1000)
+      expect(network.stateOn(a, 'y')).toBe('a')
+    })
+
+    test('if another process runs the next failover', () => {
+      const network = afterReplacement()
+      network.failOver([d, a, b], 1000)
+      expect(network.stateOn(d, 'y')).toBe('a')
+    })
+
+    test('if the owner only learns the new configuration', () => {
+      const network = afterReplacement()
+      placeShards$(hostOf(network.shard(a)), network.contextOf(a)).subscribe()
+      placeShards$(hostOf(network.shard(b)), network.contextOf(b)).subscribe()
+      network.cluster.advanceBy(10_000)
+      expect(network.stateOn(b, 'y')).toBe('a')
+    })
+  })
+
   test.each([
     { candidates: [c], state: '1a' },
     { candidates: [a, c], state: 'c' },
@@ -494,9 +527,21 @@ describe('a leaving process', () => {
     expect([network.stateOn(e), network.stateOn(e, '199')]).toEqual(['12', 1])
   })
 
+  test.each([
+    { missing: ['a'], state: '1' },
+    { missing: [], state: null },
+  ])('gives a spare before any failover only if the other replica is gone: %j', ({ missing, state }) => {
+    const network = ShardNetwork.serving()
+    Object.assign(network.view, { missing, isSelfEnding: true })
+    network.place([c, d])
+    network.host(b).evacuate$().subscribe()
+    network.cluster.advanceBy(1000)
+    expect(network.stateOn(d)).toBe(state)
+  })
+
   test('gives a spare to a successor whose prepare phase gets no answer', () => {
     const network = ShardNetwork.serving()
-    const needsSpare = (): boolean => network.shard(d).needsSpare(network.shard(a).head!)
+    const needsSpare = (): boolean => network.shard(d).needsSpare(network.shard(a).head!, network.shard(a).config!)
     network.delays = 'prepare'
     network.failOver([d, e], 9999)
     expect(needsSpare()).toBe(false)

@@ -160,9 +160,7 @@ export class Failover {
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
-    // The vote of this process names its former branch, so only the next attempt can merge the new one.
-    const hasBranched = phase.config !== undefined && this.shard.branchIfReplacedBy(phase.config)
-    if (hasBranched) return { kind: 'retry' }
+    if (phase.config !== undefined && this.shard.hasAnsweredDespite(phase.config)) this.context.onNoQuorum?.()
     if (phase.lacksOtherBranch && !this.context.prefersAvailability) {
       this.shard.mustAskAll = true
       return { kind: 'retry' }
@@ -215,8 +213,9 @@ export class Failover {
   /** Installs both replicas, sends `accept` to the other processes that have promised, and serves. Emits whether it succeeded. */
   #establish$(request: InEpoch, phase: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
-    const { replicaSet, heads, sources, present } = phase
-    const { rpcs, losses, random, onNoQuorum } = this.context
+    const { replicaSet, heads, present } = phase
+    const { rpcs, losses, random, prefersAvailability, onNoQuorum } = this.context
+    const sources = prefersAvailability ? [...phase.sources, ...phase.replacedOwners] : phase.sources
     if (decision.kind === 'branch') {
       losses.noteLoss(request.shard, decision.reason)
       if (this.shard.hasAnsweredAlone) onNoQuorum?.()

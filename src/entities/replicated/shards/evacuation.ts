@@ -75,7 +75,7 @@ export class Evacuation {
   receive$({ config, head }: RequestOf<typeof evacuateRpc>): Observable<Answer> {
     const { shard, context } = this
     if (shard.replica?.includes(head)) return of(done)
-    if (!shard.needsSpare(head)) return of(refused)
+    if (!shard.needsSpare(head, config)) return of(refused)
     const page$ = (index: number): Observable<Page> =>
       context.messages.request$(nameOf(head.process), snapshotTopic, { shard: shard.number, head, index })
     return new ReplicaBuilder(head, [{ rank: 0, page$ }], context).build$().pipe(
