@@ -96,7 +96,9 @@ class RateLimitRun implements Run {
 
   /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
   #usesUpLimit({ wasIsolated, size, allowed, sentMs, answeredMs }: Burst): boolean {
-    if (size < limit || answeredMs - sentMs >= this.#timeoutMs) return false
+    // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
+    const hasTimedOut = Math.round(answeredMs - sentMs) >= this.#timeoutMs
+    if (size < limit || hasTimedOut) return false
     // The throttler does not count refused requests, and the isolated side may continue from zero.
     if (wasIsolated && this.#kind === 'throttler' && allowed < limit) return false
     const { fault, plan } = this.history
