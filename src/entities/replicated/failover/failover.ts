@@ -213,9 +213,8 @@ export class Failover {
   /** Installs both replicas, sends `accept` to the other processes that have promised, and serves. Emits whether it succeeded. */
   #establish$(request: InEpoch, phase: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
-    const { replicaSet, heads, present } = phase
-    const { rpcs, losses, random, prefersAvailability, onNoQuorum } = this.context
-    const sources = prefersAvailability ? [...phase.sources, ...phase.replacedOwners] : phase.sources
+    const { replicaSet, heads, sources, present } = phase
+    const { rpcs, losses, random, onNoQuorum } = this.context
     if (decision.kind === 'branch') {
       losses.noteLoss(request.shard, decision.reason)
       if (this.shard.hasAnsweredAlone) onNoQuorum?.()

@@ -1,4 +1,4 @@
-import { replicasIn, nameOf, ownerIn, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
+import { replicasIn, nameOf, type Process, type ReplicaSet } from '../../cluster/replica-set.js'
 import type { PeerName } from '../../../index.js'
 import type { Answer } from '../../cluster/rpcs.js'
 import {
@@ -74,20 +74,16 @@ export class PreparePhase {
 
   /** The replicas from which the new ones are built, the highest rank first. */
   get sources(): Source[] {
-    return rankBranches(this.heads, this.#votes).filter(({ isEmpty }) => !isEmpty)
+    return [...rankBranches(this.heads, this.#votes), ...this.#replacedOwners].filter(({ isEmpty }) => !isEmpty)
   }
 
-  /**
-   * The replicas of former owners whose branch has a later epoch. The failover of that epoch may not have reached the
-   * owner, which then kept answering commands without its backup.
-   */
-  get replacedOwners(): Source[] {
+  /** The replicas of owners that have answered commands alone, and whose branch has a later epoch that may lack those commands. */
+  get #replacedOwners(): Source[] {
     const { heads } = this
-    return [...this.#votes.values()].flatMap(({ config, head }) => {
-      if (config === undefined || head === undefined) return []
-      const hasServed = ownerIn(config.replicaSet) === head.process && head.version > 0
+    return [...this.#votes.values()].flatMap(({ head, hasAnsweredAlone }) => {
+      if (head === undefined || !hasAnsweredAlone) return []
       const isReplaced = heads.some(({ branch, epoch }) => branch === head.branch && epoch > head.epoch)
-      return hasServed && isReplaced ? [{ ...head, rank: 0 }] : []
+      return isReplaced ? [{ ...head, rank: 0 }] : []
     })
   }
 

@@ -299,6 +299,7 @@ export class Shard {
     const { placement } = this.context
     const { wait } = this.quorumTimeout
     if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
-    return { config, head, lostVoters: config.replicaSet.filter((voter) => !placement.live.includes(voter)), wait }
+    const lostVoters = config.replicaSet.filter((voter) => !placement.live.includes(voter))
+    return { config, head, hasAnsweredAlone: this.hasAnsweredAlone || undefined, lostVoters, wait }
   }
 }
