@@ -41,6 +41,8 @@ export interface Backend {
   held$(id: string): Observable<HeldEntity>
   /** Serves entities while it has a subscriber. Subscribe once the node knows the members. */
   work$(): Observable<unknown>
+  /** The entities become ready only after this has completed. Subscribe once the node has heard from its peers. */
+  warmUp$?(): Observable<never>
   /** Whether this process can exit without losing or delaying the entities that it has served. */
   readonly hasHandedOver: boolean
   /** Emits when `hasHandedOver` may have changed. */

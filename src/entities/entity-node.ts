@@ -96,12 +96,16 @@ export class EntityNode {
       )
     }
     const { messages, placement } = this.context
-    const known$ = placement.changed$.pipe(
+    const warmedUp$ = placement.changed$.pipe(
       startWith(undefined),
       first(() => placement.hasHeardPeers),
+      switchMap(() => this.#backend.warmUp$?.() ?? EMPTY),
     )
     // The messages are shared with other types, so they do not end with these entities.
-    await Promise.race([Promise.all([messages.ready(), known$.forEach(() => undefined)]), this.closed$.forEach(refuse)])
+    await Promise.race([
+      Promise.all([messages.ready(), warmedUp$.forEach(() => undefined)]),
+      this.closed$.forEach(refuse),
+    ])
     if (this.#refusal !== undefined) throw this.#refusal
   }
 

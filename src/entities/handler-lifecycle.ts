@@ -1,6 +1,19 @@
-import { auditTime, exhaustMap, filter, first, ignoreElements, merge, type Observable, startWith, using } from 'rxjs'
+import {
+  auditTime,
+  distinct,
+  endWith,
+  exhaustMap,
+  filter,
+  first,
+  ignoreElements,
+  merge,
+  mergeMap,
+  type Observable,
+  startWith,
+  using,
+} from 'rxjs'
 import { perform } from '../core/lib/operators.js'
-import type { Gossip, Namespace } from '../index.js'
+import type { Gossip, Namespace, PeerName } from '../index.js'
 import { show } from '../lib/show.js'
 import type { EntitiesContext } from './context.js'
 import type { RelayMode } from './runtime/outbox/outbox-relay.js'
@@ -12,6 +25,8 @@ const handlerShare = 0.9
 export class HandlerLifecycle {
   #isClosing = false
   #deadlineMs = Infinity
+  /** The starting peers with which this process has gossiped since it began to end. */
+  readonly #checkedPeers = new Set<PeerName>()
 
   constructor(
     private readonly gossip: Gossip,
@@ -40,6 +55,7 @@ export class HandlerLifecycle {
     return merge(
       merge(gossip.status$, placement.changed$).pipe(perform(() => this.#update())),
       namespace.drainTimeout$.pipe(perform((timeoutMs) => this.#setDeadline(timeoutMs))),
+      this.#checkPeers$(),
       delays$.pipe(ignoreElements()),
     )
   }
@@ -48,6 +64,27 @@ export class HandlerLifecycle {
   beginClosing(): void {
     this.#isClosing = true
     this.#setDeadline(this.context.timeoutMs)
+  }
+
+  /** After a pause or a partition, this node may know a successor by its name, but lack its registration and its readiness. */
+  #checkPeers$(): Observable<never> {
+    return this.context.relay.changed$.pipe(
+      filter(() => this.#mode.kind === 'maybe-last'),
+      mergeMap(() => this.#possibleSuccessors),
+      distinct(),
+      mergeMap((peer) => this.namespace.exchange$(peer).pipe(endWith(peer))),
+      perform((peer) => {
+        this.#checkedPeers.add(peer)
+        this.#update()
+      }),
+    )
+  }
+
+  get #possibleSuccessors(): PeerName[] {
+    return [...this.gossip.peers.values()]
+      .filter(({ status, isReady, isDraining }) => status === 'alive' && !isReady && !isDraining)
+      .map(({ name }) => name)
+      .filter((name) => !this.#checkedPeers.has(name))
   }
 
   #setDeadline(timeoutMs: number): void {
@@ -65,6 +102,8 @@ export class HandlerLifecycle {
     if (status === 'ready' && !this.#isClosing) return { kind: 'ready' }
     const isEnding = status === 'ready' || status === 'draining'
     const isLast = candidates.length === 1 && candidates[0] === self
-    return isEnding && isLast ? { kind: 'last', deadlineMs: this.#deadlineMs } : { kind: 'paused' }
+    if (!isEnding || !isLast) return { kind: 'paused' }
+    const mustCheck = this.context.handlers.size > 0 && this.#possibleSuccessors.length > 0
+    return mustCheck ? { kind: 'maybe-last' } : { kind: 'last', deadlineMs: this.#deadlineMs }
   }
 }

@@ -1,5 +1,5 @@
 import { type DeadLetter, type EventContext, Refusal } from 'grapevine-rx/entities'
-import { interval, NEVER, timer } from 'rxjs'
+import { interval, NEVER, Subject, timer } from 'rxjs'
 import { registryOf } from '../../src/entities/inspection/registry.js'
 import { StoredGames } from './database/stored-games.js'
 import { backends, commands, type Game, type GameOptions, Games } from './games.js'
@@ -68,6 +68,17 @@ describe.each(backends)('the effects of entities $backend:', ({ optionsOf }) => 
     await games.leave('a')
     expect([textsOf('x'), games.nowMs - startMs < 400]).toEqual(['1,2,bad', true])
     expect(games.messagesOf('not-handed-over')).toHaveLength(optionsOf().store === undefined ? 1 : 0)
+  })
+
+  test('the last process delivers beside a starting peer that lacks these entities', async () => {
+    const { games, textsOf, wait$ } = setUp(['a'], () => wait$(50))
+    games.cluster.network.setLinks({ latencyMs: 80 })
+    games.cluster.prepare('b', { seeds: ['a'] }).delayReady('its cache', NEVER)
+    games.cluster.run('b')
+    games.cluster.advanceBy(1000)
+    await games.settle(games.on('a').dispatch('x', 'announce', ['1', '2', '3']))
+    await games.leave('a')
+    expect([textsOf('x'), games.messagesOf('leave-timeout')]).toEqual(['1,2,3', []])
   })
 
   test('a drain waits for a running handler, and the last process starts none that its timeout would cut off', async () => {
@@ -223,6 +234,26 @@ describe.each([
       expect(await deadLettersOf(games)).toEqual([])
     },
   )
+})
+
+test('a draining process starts no handler if it has missed that its successor is ready', async () => {
+  const oldHandler = jest.fn()
+  const newHandler = jest.fn()
+  const games = new StoredGames({ onEvent: { news: oldHandler } }, ['a'])
+  const { cluster } = games
+  const startUp = new Subject<never>()
+  cluster.prepare('b', { seeds: ['a'] }).delayReady('its cache', startUp)
+  cluster.run('b')
+  cluster.advanceBy(1000)
+  cluster.network.setLinks({ latencyMs: 300 })
+  const store = games.database.storeFor('b', () => cluster.time('b'))
+  games.create('b', { store, onEvent: { news: newHandler }, delaysReady: false })
+  startUp.complete()
+  await games.ready('b')
+  void games.on('a').dispatch('x', 'announce', ['pay'])
+  await games.leave('a')
+  await games.until(() => oldHandler.mock.calls.length + newHandler.mock.calls.length > 0)
+  expect([oldHandler.mock.calls.length, newHandler.mock.calls.length]).toEqual([0, 1])
 })
 
 test('an event stays until its dead letter is saved, and that survives a failed retry and a resent write', async () => {

@@ -16,7 +16,7 @@ inline leave(n) {
 
 /*
  * Process n keeps the replica of process m as a spare: `keepSpare` of src/entities/replicated/shards/shard.ts. The code
- * does this only while m leaves and failovers are blocked. The model allows it at any time.
+ * does this only while m leaves and failovers are blocked or late. The model allows it at any time.
  */
 #define IS_NEWER_IN_BRANCH(a, b) (a.replica.branch == b.replica.branch && HAS_NEWER_REPLICA(a, b))
 #define CAN_KEEP_SPARE(m, n) \

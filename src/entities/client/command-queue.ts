@@ -166,8 +166,16 @@ export class CommandQueue {
     })
   }
 
-  /** Sheds the newest commands of a backlog that grew before the owner's speed was known. They would only time out. */
+  /**
+   * Cuts a backlog that grew before the owner's speed was known. Commands near their timeout go first, because they would
+   * probably expire in flight, and take the room of commands that can succeed. Then the newest commands go.
+   */
   #shedExcess(): void {
+    const nowMs = this.context.scheduler.now()
+    for (const command of this.#commands) {
+      const remainingMs = command.startMs + command.timeoutMs - nowMs
+      if (remainingMs < maxBacklogShare * command.timeoutMs) this.settle(command, overloaded)
+    }
     const excess = [...this.#commands].slice(Math.ceil(this.#maxBacklogMs / this.#msPerCommand))
     for (const command of excess) this.settle(command, overloaded)
   }

@@ -6,6 +6,7 @@ import type { AnswerTo } from '../cluster/rpc-batcher.js'
 import type { FailureDetails } from '../runtime/commands.js'
 import { refused, inDoubt } from '../cluster/rpcs.js'
 import type { Process } from '../cluster/replica-set.js'
+import { answerWithinMsOf } from './database.js'
 import type { StoreCaller } from './store-caller.js'
 import { submitRpc, type StoreFailure } from './rpcs.js'
 
@@ -15,6 +16,14 @@ const retryBackoff = { firstMs: 16, maxMs: 1024 }
  * one failure would end a command that was late for another reason.
  */
 const minOutageShare = 1 / 6
+
+/** The failures of the store since the last results. The times are those of the scheduler. */
+interface Outage {
+  readonly firstMs: number
+  readonly lastMs: number
+  /** The longest time between two consecutive failures. */
+  readonly longestGapMs: number
+}
 
 const outcomeUnknown: FailureDetails = {
   code: 'OUTCOME_UNKNOWN',
@@ -32,8 +41,7 @@ export class EntityRoute implements OwnerRoute {
   #failures = 0
   /** The process that received the last failed attempt. */
   #failedAt: Process | undefined
-  /** When the store first failed since the last results, by the scheduler. */
-  #storeFailsSinceMs = Infinity
+  #outage: Outage | undefined
   #isSuspect = false
 
   constructor(
@@ -101,7 +109,7 @@ export class EntityRoute implements OwnerRoute {
       case 'results':
         this.#failures = 0
         this.#failedAt = undefined
-        this.#storeFailsSinceMs = Infinity
+        this.#outage = undefined
         this.#isSuspect = false
         return { kind: 'done', response: response.results }
       case 'too-old':
@@ -116,18 +124,29 @@ export class EntityRoute implements OwnerRoute {
       case 'unknown-command':
         return this.#fail(process, refused)
       case 'store-failed':
-        return this.#fail(process, this.#handleStoreFailure(response))
+        return this.#fail(process, this.#handleStoreFailure(response, batch))
     }
   }
 
-  #handleStoreFailure({ reason, isInDoubt, isSuspect }: StoreFailure): BatchResponse {
-    const { scheduler, timeoutMs } = this.context
-    const nowMs = scheduler.now()
+  #handleStoreFailure({ reason, isInDoubt, isSuspect }: StoreFailure, batch: OpenBatch): BatchResponse {
+    const nowMs = this.context.scheduler.now()
+    const { firstMs = nowMs, lastMs = nowMs, longestGapMs = 0 } = this.#outage ?? {}
+    this.#outage = { firstMs, lastMs: nowMs, longestGapMs: Math.max(longestGapMs, nowMs - lastMs) }
     this.#isSuspect ||= isSuspect
-    this.#storeFailsSinceMs = Math.min(this.#storeFailsSinceMs, nowMs)
     const answer = isInDoubt ? inDoubt : refused
-    if (nowMs - this.#storeFailsSinceMs < minOutageShare * timeoutMs) return answer
+    if (!this.#isLasting(this.#outage, batch)) return answer
     return { ...answer, failure: { code: 'STORE_FAILED', cause: `${reason}; it was not applied` } }
+  }
+
+  /**
+   * Two failures around a wait for a paused or unreachable process prove no outage, so the longest gap does not count.
+   * It does count if a timeout during the next attempt could leave a command in doubt that is now known not to have run.
+   */
+  #isLasting({ firstMs, lastMs, longestGapMs }: Outage, { commands, isInDoubt }: OpenBatch): boolean {
+    const { timeoutMs } = this.context
+    const nextAnswerMs = lastMs + answerWithinMsOf(timeoutMs)
+    const isRetryRisky = !isInDoubt && commands.some((command) => command.startMs + command.timeoutMs < nextAnswerMs)
+    return lastMs - firstMs - (isRetryRisky ? 0 : longestGapMs) >= minOutageShare * timeoutMs
   }
 
   #fail(process: Process, answer: BatchResponse): BatchResponse {

@@ -13,7 +13,7 @@ import type { Deregistration } from '../cluster/registration.js'
 import { firstDueMs } from '../runtime/record.js'
 import { backupIn, nameOf, shardCount, shardOf } from '../cluster/replica-set.js'
 import { placeShards$ } from './failover/place-shards.js'
-import { preconnect$ } from './failover/preconnect.js'
+import { preconnect$, whenConnected$ } from './failover/preconnect.js'
 import type { ReplicatedContext } from './context.js'
 import { LossReports } from './loss-reports.js'
 import { firstEventMs } from '../runtime/outbox/events.js'
@@ -109,6 +109,11 @@ export class ReplicatedBackend implements Backend {
       preconnect$(this.#context),
       placeShards$(this.#host, this.#context),
     )
+  }
+
+  /** Shards move to a process as soon as it is ready. The timeout of lossy entities is too short to wait for its handshakes then. */
+  warmUp$(): Observable<never> {
+    return this.#context.prefersAvailability ? whenConnected$(this.#context) : EMPTY
   }
 
   retire(): void {

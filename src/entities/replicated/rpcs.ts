@@ -100,6 +100,8 @@ const Vote = struct(
   {
     config: ShardConfig,
     head: Head,
+    /** The replica has lossy changes that this process answered as the owner, and that no backup has acknowledged. */
+    hasAnsweredAlone: t.literal(true),
     /** The voters in `config.replicaSet` that this process does not see as live. */
     lostVoters: t.readonlyArray(Process),
     /** A process without a configuration lists the members that may have one, because the proposer may not know them all. */

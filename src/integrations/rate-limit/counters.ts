@@ -1,4 +1,5 @@
 import { defer, Subject, Subscription } from 'rxjs'
+import { delayReadyIfStarting } from '../../api/readiness.js'
 import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
 import { createLossyEntities } from '../../entities/create-entities.js'
@@ -109,6 +110,9 @@ export class Counters<S extends Counter, C extends CounterCommand> {
     this.#subscriptions.add(this.#circuitBreaker.probe$().subscribe())
     this.#subscriptions.add(gossip.delayLeave(`the last hits of the rate limit ${show(name)}`, finalFlush$))
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#subscriptions.unsubscribe() }))
+    // A store that has closed or was refused counts locally, so it must not keep its node from becoming ready.
+    const ready$ = defer(() => this.#buckets.ready().catch(() => undefined))
+    delayReadyIfStarting(gossip, `the rate limit ${name}`, ready$)
   }
 
   get closable(): Closable {

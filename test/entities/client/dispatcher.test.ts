@@ -178,6 +178,22 @@ describe('backpressure', () => {
     expect([await add('too many'), pendingCount(), warn.mock.calls.length]).toEqual(['OVERLOADED', 11, 1])
   })
 
+  test('an overloaded queue sheds the commands near their timeout first, which makes room for new ones', async () => {
+    const { add, addMany, reply, time } = setUp()
+    const old = addMany(6)
+    reply(0)
+    time.advanceBy(1600)
+    reply(1)
+    const young = add('young')
+    time.advanceBy(401)
+    reply(2)
+    const next = add('next')
+    reply(3)
+    reply(4)
+    expect(await Promise.all([young, next])).toEqual([3, 4])
+    expect(await Promise.all(old)).toEqual([0, 1, 2, 'OVERLOADED', 'OVERLOADED', 'OVERLOADED'])
+  })
+
   test('full batches count as a backlog, even if the owner answers all their commands', () => {
     const { addMany, reply, time, pendingCount } = setUp()
     void addMany(8, 'x'.repeat(65_536))

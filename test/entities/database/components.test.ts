@@ -129,7 +129,7 @@ describe('the route of an entity', () => {
         respond({ kind: 'done', response })
       }
       Object.assign(runtime.context.rpcs, { ask })
-      const batch = { commands: [{ json: '' }], isInDoubt } as never
+      const batch = { commands: [{ json: '', startMs: 0, timeoutMs: 30_000 }], isInDoubt } as never
       route.servingOwner$().subscribe((to) => route.send(to, batch, (answer) => Object.assign(seen, { answer })))
       runtime.advanceBy(2500)
       return seen
@@ -143,7 +143,7 @@ describe('the route of an entity', () => {
   ])('alternates with backoff, and starts afresh after results (can serve: %s)', (isSelfLive, substitute) => {
     const { runtime, attempt } = setUp()
     Object.assign(runtime.placement, { isSelfLive })
-    const attempts = [failure, { ...failure, isSuspect: false }, failure, results, failure].map((response) =>
+    const attempts = [failure, { ...failure, isSuspect: false }, failure, failure, results, failure].map((response) =>
       attempt(response),
     )
     expect(
@@ -151,10 +151,22 @@ describe('the route of an entity', () => {
     ).toEqual([
       ['owner', 0, false, undefined],
       [substitute, 0, true, undefined],
-      ['owner', 16, true, 'STORE_FAILED'],
-      [substitute, 32, true, undefined],
+      ['owner', 16, true, undefined],
+      [substitute, 32, true, 'STORE_FAILED'],
+      ['owner', 64, true, undefined],
       ['owner', 0, false, undefined],
     ])
+  })
+
+  test.each([
+    { gapMs: 12_000, isInDoubt: false, code: undefined },
+    { gapMs: 16_000, isInDoubt: true, code: undefined },
+    { gapMs: 16_000, isInDoubt: false, code: 'STORE_FAILED' },
+  ])('takes two failures for an outage only if a retry risks an unknown outcome (%j)', ({ gapMs, isInDoubt, code }) => {
+    const { runtime, attempt } = setUp()
+    attempt(failure)
+    runtime.advanceBy(gapMs - 2500)
+    expect(attempt(failure, isInDoubt).answer?.failure?.code).toBe(code)
   })
 
   test('calls a batch refused only if no attempt can have been applied', () => {

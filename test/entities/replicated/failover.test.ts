@@ -1,7 +1,7 @@
 import { done, refused } from '../../../src/entities/cluster/rpcs.js'
 import { rankBranches } from '../../../src/entities/replicated/failover/branch-ranking.js'
 import { placeShards$ } from '../../../src/entities/replicated/failover/place-shards.js'
-import { preconnect$ } from '../../../src/entities/replicated/failover/preconnect.js'
+import { preconnect$, whenConnected$ } from '../../../src/entities/replicated/failover/preconnect.js'
 import { PreparePhase } from '../../../src/entities/replicated/failover/prepare-phase.js'
 import type { Vote } from '../../../src/entities/replicated/rpcs.js'
 import { QuorumTimeout } from '../../../src/entities/replicated/shards/quorum-timeout.js'
@@ -266,6 +266,17 @@ describe('the placement', () => {
     expect(network.sent).toEqual(['ping b', 'ping c'])
   })
 
+  test('lets a starting process wait for at most 5 s for the answers to its pings', () => {
+    const network = new ShardNetwork()
+    const complete = jest.fn()
+    network.delays = 'ping'
+    whenConnected$(network.contextOf(a)).subscribe({ complete })
+    network.cluster.advanceBy(4999)
+    expect(complete).not.toHaveBeenCalled()
+    network.cluster.advanceBy(1)
+    expect(complete).toHaveBeenCalled()
+  })
+
   test('lets only a voter that has missed a failover send catch-up requests, one at a time', () => {
     const network = ShardNetwork.serving()
     network.view.live = [a, c]
@@ -340,7 +351,13 @@ describe('a merge', () => {
   test('lets lossy entities keep the changes that an isolated owner has answered without its backup', () => {
     const onNoQuorum = jest.fn()
     const mergeStates = (winner: string, loser: string) => `[${winner},${loser}]`
-    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true, mergeStates, onNoQuorum })
+    const network = ShardNetwork.serving({
+      waitForBackup: false,
+      prefersAvailability: true,
+      mergeStates,
+      onNoQuorum,
+      timeoutMs: 1000,
+    })
     network.delays = 'append'
     network.add(a, 'a')
     network.view.live = [b, c]
@@ -380,6 +397,39 @@ describe('a merge', () => {
     network.failOver([a, b, c], 1000)
     expect(network.stateOn(a)).toEqual(['1b', '1a'])
     expect(onNoQuorum).toHaveBeenCalledTimes(1)
+  })
+
+  describe('keeps the lossy change that an owner has answered after a failover without it', () => {
+    const afterReplacement = (delays = ''): ShardNetwork => {
+      const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true })
+      network.delays = delays
+      network.view.live = [b, c, d]
+      network.failOver([b, d])
+      network.delays = ''
+      network.view.live = [a, b, c, d]
+      network.add(a, 'a', { id: 'y' })
+      return network
+    }
+
+    test('if that failover has not finished', () => {
+      const network = afterReplacement('accept')
+      network.failOver([a, b, c], 1000)
+      expect(network.stateOn(a, 'y')).toBe('a')
+    })
+
+    test('if another process runs the next failover', () => {
+      const network = afterReplacement()
+      network.failOver([d, a, b], 1000)
+      expect(network.stateOn(d, 'y')).toBe('a')
+    })
+
+    test('if the owner only learns the new configuration', () => {
+      const network = afterReplacement()
+      placeShards$(hostOf(network.shard(a)), network.contextOf(a)).subscribe()
+      placeShards$(hostOf(network.shard(b)), network.contextOf(b)).subscribe()
+      network.cluster.advanceBy(10_000)
+      expect(network.stateOn(b, 'y')).toBe('a')
+    })
   })
 
   test.each([
@@ -477,9 +527,21 @@ describe('a leaving process', () => {
     expect([network.stateOn(e), network.stateOn(e, '199')]).toEqual(['12', 1])
   })
 
+  test.each([
+    { missing: ['a'], state: '1' },
+    { missing: [], state: null },
+  ])('gives a spare before any failover only if the other replica is gone: %j', ({ missing, state }) => {
+    const network = ShardNetwork.serving()
+    Object.assign(network.view, { missing, isSelfEnding: true })
+    network.place([c, d])
+    network.host(b).evacuate$().subscribe()
+    network.cluster.advanceBy(1000)
+    expect(network.stateOn(d)).toBe(state)
+  })
+
   test('gives a spare to a successor whose prepare phase gets no answer', () => {
     const network = ShardNetwork.serving()
-    const needsSpare = (): boolean => network.shard(d).needsSpare(network.shard(a).head!)
+    const needsSpare = (): boolean => network.shard(d).needsSpare(network.shard(a).head!, network.shard(a).config!)
     network.delays = 'prepare'
     network.failOver([d, e], 9999)
     expect(needsSpare()).toBe(false)

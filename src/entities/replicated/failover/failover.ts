@@ -160,9 +160,7 @@ export class Failover {
     this.#rivalEpoch = rivalEpoch ?? 0
     this.#knownVoters = voters
     if (rivalEpoch !== undefined) return { kind: 'retry' }
-    // The vote of this process names its former branch, so only the next attempt can merge the new one.
-    const hasBranched = phase.config !== undefined && this.shard.branchIfReplacedBy(phase.config)
-    if (hasBranched) return { kind: 'retry' }
+    if (phase.config !== undefined && this.shard.hasAnsweredDespite(phase.config)) this.context.onNoQuorum?.()
     if (phase.lacksOtherBranch && !this.context.prefersAvailability) {
       this.shard.mustAskAll = true
       return { kind: 'retry' }

@@ -1,11 +1,17 @@
-import { type Observable, startWith } from 'rxjs'
+import { defer, ignoreElements, merge, type Observable, startWith, takeUntil, timer } from 'rxjs'
 import { perform } from '../../../core/lib/operators.js'
+import type { Placement } from '../../cluster/placement.js'
 import type { Process } from '../../cluster/replica-set.js'
 import type { ReplicatedContext } from '../context.js'
 import { pingRpc } from '../rpcs.js'
 
 /** In a larger cluster, most pairs of processes share no replica, so their connections would stay unused. */
 const maxProcesses = 16
+/** Exceeds the handshakes between any two regions. A peer that hangs delays the start of a process by at most this time. */
+const connectTimeoutMs = 5000
+
+const peersToConnect = ({ live, self }: Placement): readonly Process[] =>
+  live.length > maxProcesses ? [] : live.filter((process) => process !== self)
 
 /**
  * Connects to each process as soon as it is live. Never completes.
@@ -16,11 +22,16 @@ const maxProcesses = 16
 export const preconnect$ = ({ placement, rpcs }: ReplicatedContext): Observable<never> => {
   let known: readonly Process[] = []
   const pingNewProcesses = (): void => {
-    const { live, self } = placement
-    const added =
-      live.length > maxProcesses ? [] : live.filter((process) => process !== self && !known.includes(process))
-    known = live
+    const added = peersToConnect(placement).filter((process) => !known.includes(process))
+    known = placement.live
     for (const process of added) rpcs.ask(process, pingRpc, null, () => undefined)
   }
   return placement.changed$.pipe(startWith(undefined), perform(pingNewProcesses))
 }
+
+/** Completes when a ping to each of those processes has been answered or has failed, or after `connectTimeoutMs`. */
+export const whenConnected$ = ({ placement, rpcs, scheduler }: ReplicatedContext): Observable<never> =>
+  defer(() => merge(...peersToConnect(placement).map((process) => rpcs.ask$(process, pingRpc, null)))).pipe(
+    takeUntil(timer(connectTimeoutMs, scheduler)),
+    ignoreElements(),
+  )

@@ -74,7 +74,17 @@ export class PreparePhase {
 
   /** The replicas from which the new ones are built, the highest rank first. */
   get sources(): Source[] {
-    return rankBranches(this.heads, this.#votes).filter(({ isEmpty }) => !isEmpty)
+    return [...rankBranches(this.heads, this.#votes), ...this.#replacedOwners].filter(({ isEmpty }) => !isEmpty)
+  }
+
+  /** The replicas of owners that have answered commands alone, and whose branch has a later epoch that may lack those commands. */
+  get #replacedOwners(): Source[] {
+    const { heads } = this
+    return [...this.#votes.values()].flatMap(({ head, hasAnsweredAlone }) => {
+      if (head === undefined || !hasAnsweredAlone) return []
+      const isReplaced = heads.some(({ branch, epoch }) => branch === head.branch && epoch > head.epoch)
+      return isReplaced ? [{ ...head, rank: 0 }] : []
+    })
   }
 
   /** The forks that the next configuration inherits. A merge continues the history of its winner. */

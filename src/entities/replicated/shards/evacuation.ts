@@ -12,7 +12,7 @@ import type { Shard } from './shard.js'
 const intervalMs = 1000
 
 /**
- * Saves the replica of a leaving process while failovers wait for a quorum, because that wait outlasts a leave. The
+ * Saves the replica of a leaving process while failovers are blocked or late, because that may outlast a leave. The
  * successors keep spare replicas. A spare gives them no vote, but the next failover can use it as a source.
  */
 export class Evacuation {
@@ -75,7 +75,7 @@ export class Evacuation {
   receive$({ config, head }: RequestOf<typeof evacuateRpc>): Observable<Answer> {
     const { shard, context } = this
     if (shard.replica?.includes(head)) return of(done)
-    if (!shard.needsSpare(head)) return of(refused)
+    if (!shard.needsSpare(head, config)) return of(refused)
     const page$ = (index: number): Observable<Page> =>
       context.messages.request$(nameOf(head.process), snapshotTopic, { shard: shard.number, head, index })
     return new ReplicaBuilder(head, [{ rank: 0, page$ }], context).build$().pipe(

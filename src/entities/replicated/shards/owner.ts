@@ -29,7 +29,7 @@ import { lengthOfKeys } from '../../runtime/idempotency.js'
 import type { Respond } from '../../cluster/rpc-batcher.js'
 import type { StateUpdate } from '../../runtime/patches.js'
 import { backupIn, nameOf, type Process, type ReplicaSet, witnessIn } from '../../cluster/replica-set.js'
-import { missingQuorum$, silentVoterMs } from './quorum-check.js'
+import { missingQuorum$, silentVoterMs, voterTimeoutMsOf } from './quorum-check.js'
 import type { ShardReplica } from './shard-replica.js'
 import { sweepOf } from './sweep.js'
 import { ShardTurn } from './turn.js'
@@ -185,9 +185,10 @@ export class Owner {
 
   /** A newer replica of the same branch would replace the commands that this owner has answered alone. Another branch is merged. */
   #branchIfCutOff(): void {
-    const { random, placement, onNoQuorum } = this.context
+    const { random, placement, timeoutMs, onNoQuorum } = this.context
     if (this.backupLagMs < silentVoterMs) return
     this.replica.branch = newBranch(random)
+    if (this.backupLagMs < voterTimeoutMsOf(timeoutMs)) return
     // A failed backup has usually crashed. If it has replaced this owner instead, the next failover finds that out.
     if (this.backup !== undefined && !placement.isGone(nameOf(this.backup))) onNoQuorum?.()
   }

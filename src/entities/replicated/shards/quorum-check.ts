@@ -6,6 +6,12 @@ import { pingRpc } from '../rpcs.js'
 /** If a voter has not answered for this long, the other voters may have replaced the owner. */
 export const silentVoterMs = 2000
 
+/**
+ * How long a voter may be silent before the owner reports a missing quorum. Between regions, reopening an idle connection
+ * takes seconds. Such clusters have a longer `timeoutMs`.
+ */
+export const voterTimeoutMsOf = (timeoutMs: number): number => Math.max(silentVoterMs, timeoutMs / 2)
+
 const checkIntervalMs = 500
 /** Exceeds a round trip between any two regions, so a healthy owner rarely sends a ping. */
 const pingAfterMs = 1000
@@ -29,8 +35,7 @@ export const missingQuorum$ = (
   witness: Process | undefined,
   { rpcs, scheduler, timeoutMs }: ReplicatedContext,
 ): Observable<unknown> => {
-  // Between regions, reopening an idle connection takes seconds. Such clusters have a longer `timeoutMs`.
-  const voterTimeoutMs = Math.max(silentVoterMs, timeoutMs / 2)
+  const voterTimeoutMs = voterTimeoutMsOf(timeoutMs)
   const reachesWitness$ = (): Observable<boolean> =>
     witness === undefined
       ? of(false)

@@ -199,6 +199,11 @@ export class Shard {
   learn({ config, branch }: ChosenConfig): Answer {
     if (config.epoch < this.promised || this.#hasOtherBranchThan(branch)) return refused
     if (config.epoch > this.promised) this.#enterEpoch(config.epoch)
+    if (this.replica !== undefined && this.replica.epoch < config.epoch && this.hasAnsweredAlone) {
+      // The failover has not read this replica. With a branch of its own, the next catch-up request causes a merge.
+      this.replica.branch = newBranch(this.context.random)
+      return refused
+    }
     return this.accept(config)
   }
 
@@ -227,14 +232,14 @@ export class Shard {
   }
 
   /** A spare may replace only an older replica of its own branch. A failover that is not blocked copies the replica itself. */
-  needsSpare(position: Position): boolean {
+  needsSpare(position: Position, config: ShardConfig): boolean {
     const isNewer = !this.#hasOtherBranchThan(position.branch) && !this.replica?.includes(position)
-    return isNewer && this.isBlocked && !this.#isClosed
+    return isNewer && (this.isBlocked || this.#awaitsFailoverOf(config)) && !this.#isClosed
   }
 
   /** Keeps the replica of a leaving process, with its configuration. */
   keepSpare(replica: ShardReplica, config: ShardConfig): Answer {
-    if (!this.needsSpare(replica)) return refused
+    if (!this.needsSpare(replica, config)) return refused
     // The last vote of this process did not mention the spare. A higher promise stops any failover that relies on it.
     this.#enterEpoch(Math.max(this.promised, config.epoch) + 1)
     this.replica = replica
@@ -243,19 +248,11 @@ export class Shard {
     return done
   }
 
-  /**
-   * A failover without this process lacks the changes that it has answered alone, however recent they are. The replica
-   * then begins a branch, so that it is merged instead of replaced. Returns whether it has begun one.
-   */
-  branchIfReplacedBy({ epoch, replicaSet, formerReplicaSets }: ShardConfig): boolean {
-    const { replica } = this
-    const { placement, random, onNoQuorum } = this.context
-    if (replica === undefined || !this.hasAnsweredAlone) return false
+  /** Whether this process has answered commands alone, although the other voters have chosen a configuration without it. */
+  hasAnsweredDespite({ epoch, replicaSet, formerReplicaSets }: ShardConfig): boolean {
+    if (this.replica === undefined || !this.hasAnsweredAlone) return false
     const isChosen = formerReplicaSets.length === 0
-    if (!isChosen || epoch <= replica.epoch || replicaSet.includes(placement.self)) return false
-    replica.branch = newBranch(random)
-    onNoQuorum?.()
-    return true
+    return isChosen && epoch > this.replica.epoch && !replicaSet.includes(this.context.placement.self)
   }
 
   resignForMerge(): void {
@@ -284,6 +281,15 @@ export class Shard {
     this.resign()
   }
 
+  /**
+   * Whether a replica of the configuration is gone, and no failover has reached this process since. The next owner may
+   * detect that failure only after the other replica has left.
+   */
+  #awaitsFailoverOf({ epoch, replicaSet }: ShardConfig): boolean {
+    const { placement } = this.context
+    return this.promised <= epoch && replicasIn(replicaSet).some((process) => placement.isGone(nameOf(process)))
+  }
+
   #hasOtherBranchThan(branch: ChosenConfig['branch']): boolean {
     return this.replica !== undefined && this.replica.branch !== branch
   }
@@ -293,6 +299,7 @@ export class Shard {
     const { placement } = this.context
     const { wait } = this.quorumTimeout
     if (config === undefined) return { mayKnowMore: placement.mayKnow(this.number, this.#promisedVoters), wait }
-    return { config, head, lostVoters: config.replicaSet.filter((voter) => !placement.live.includes(voter)), wait }
+    const lostVoters = config.replicaSet.filter((voter) => !placement.live.includes(voter))
+    return { config, head, hasAnsweredAlone: this.hasAnsweredAlone || undefined, lostVoters, wait }
   }
 }

@@ -16,6 +16,8 @@ const collectMs = 1000
 export type RelayMode =
   | { readonly kind: 'paused' }
   | { readonly kind: 'ready' }
+  /** A draining process is checking whether it has a successor. It starts no handler, and must not exit yet. */
+  | { readonly kind: 'maybe-last' }
   /** The last process is draining. Its handlers should end before `deadlineMs`, a time of the scheduler. */
   | { readonly kind: 'last'; readonly deadlineMs: number }
 
@@ -59,6 +61,7 @@ export class OutboxRelay implements DeliveryHost {
 
   /** Whether no handler runs, all outcomes are committed, and this process waits for no claim that it could take over. */
   get isIdle(): boolean {
+    if (this.#mode.kind === 'maybe-last') return false
     return this.#deliveries.size === 0 && (this.#checks.size === 0 || !this.isOpen)
   }
 
