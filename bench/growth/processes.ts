@@ -1,5 +1,5 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { constants, setPriority } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { generateKey } from '../../src/network/security/keyring.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
@@ -11,6 +11,8 @@ import { type Platform, type Result, Scenario } from './scenario.js'
 const host = '127.0.0.1'
 /** The processes share the cores of one machine, so their total load does not grow with their number. */
 const clusterRequestIntervalMs = 500
+/** Each start and each leave causes work in all processes. Without a delay before the next start, that work accumulates. */
+const startDelayPerProcessMs = 100
 const call = callerOf<Commands>()
 
 /** Runs the scenario with real processes on loopback, which encrypt and share one PostgreSQL. */
@@ -34,12 +36,14 @@ const realPlatform = (connectionString: string, size: number): Platform => {
   const startMs = performance.now()
   return {
     pollIntervalMs: 1000,
-    // A starting process keeps a core busy. With twenty on each core, queries and exchanges time out.
-    maxConcurrentStarts: availableParallelism(),
+    startsInTurn: true,
     nowMs: () => performance.now() - startMs,
     wait: delay,
     settle: (work) => work,
     start: async (name, machine) => {
+      await delay(children.size * startDelayPerProcessMs)
+      // A starting process talks to all peers, so it needs more than an even share of the CPU. Its first query would time out otherwise.
+      for (const { child } of children.values()) setPriority(child.child.pid!, constants.priority.PRIORITY_BELOW_NORMAL)
       const child = forkNode(new URL('node.js', import.meta.url))
       children.set(name, { child, machine })
       const options = { cluster: 'bench', name, zone: machine, host, port: 0, seeds, encryptionKeys }
@@ -50,7 +54,11 @@ const realPlatform = (connectionString: string, size: number): Platform => {
         publish: (update) => call(child, 'publish', update),
         countersOf: (other) => call(child, 'countersOf', other),
         stopLoad: () => call(child, 'stopLoad'),
-        leave: () => call(child, 'leave').finally(() => child.kill()),
+        leave: () =>
+          call(child, 'leave').finally(() => {
+            children.delete(name)
+            return child.kill()
+          }),
       }
     },
     loseMachine: (lost) => {

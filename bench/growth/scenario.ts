@@ -8,8 +8,8 @@ export type Process = Pick<Application, keyof Application>
 export interface Platform {
   /** How often the scenario asks all processes for their status. */
   readonly pollIntervalMs: number
-  /** How many processes may start at once. By default, all do. */
-  readonly maxConcurrentStarts?: number
+  /** Whether each process starts only when the previous one is ready. By default, all start at once. */
+  readonly startsInTurn?: boolean
   nowMs(): number
   wait(ms: number): Promise<void>
   /** Lets time pass until the work has ended. */
@@ -58,6 +58,8 @@ const minMachines = 5
 const machineToLose = 'machine-1'
 const phaseTimeoutMs = 120_000
 const progressIntervalMs = 10_000
+/** A process causes this warning in a peer if its machine is lost between a connect and the first message. */
+const silentConnection = /stalled: connected, and no valid message/
 
 /** Takes a cluster through a cold start, the replacement of ten processes and the loss of a machine. */
 export class Scenario {
@@ -117,7 +119,7 @@ export class Scenario {
     const machines = Math.max(minMachines, Math.ceil(this.size / processesPerMachine))
     await this.#start('machine-0')
     while (this.#started < this.size) {
-      const length = Math.min(this.size - this.#started, this.platform.maxConcurrentStarts ?? Infinity)
+      const length = this.platform.startsInTurn ? 1 : this.size - this.#started
       const batch = Array.from({ length }, (_, i) => `machine-${(this.#started + i) % machines}`)
       await Promise.all(batch.map((machine) => this.#start(machine)))
       await this.#untilMembersAgree()
@@ -230,7 +232,8 @@ export class Scenario {
     this.#statuses.set(name, status)
     const falseFailure = status.failedPeers.find((peer) => !this.#lost.has(peer))
     if (falseFailure !== undefined) throw new Error(`${name} has reported a false failure of ${falseFailure}`)
-    if (status.problems.length > 0) throw new Error(`${name}: ${status.problems.join('; ')}`)
+    const problems = status.problems.filter((problem) => this.#lost.size === 0 || !silentConnection.test(problem))
+    if (problems.length > 0) throw new Error(`${name}: ${problems.join('; ')}`)
     return status
   }
 
