@@ -12,6 +12,7 @@ import {
   replicatedMemory,
 } from 'grapevine-rx/entities'
 import { takeUntil, timer } from 'rxjs'
+import { isDisturbed } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import { recoveryWithinMs } from '../slow-core.js'
@@ -177,6 +178,7 @@ export const runEntities = (history: History, backend: Backend): Run => {
             if (!isLate(error)) return history.violate('each command is committed', detail)
             operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
             history.count(`commands that failed with ${error.code}`)
+            if (error.code === 'OVERLOADED' && mayHaveBacklog(history, process, calledMs)) return
             if (!process.wasKilled && !backend.mayWait(process, calledMs)) lateTimeouts.push(detail)
           },
         )
@@ -225,6 +227,10 @@ const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
   if (isCpuFault(fault.kind) && fault.untilMs > fault.fromMs && calledMs <= fault.untilMs) return true
   return plan.latencyMs > 80 || ((fault.kind === 'partition' || fault.kind === 'pause') && calledMs <= fault.untilMs)
 }
+
+/** A deploy can prolong the overload of a peak. When the core has recovered, a command queue still holds up to 10 s of work. */
+const mayHaveBacklog = (history: History, process: Process, calledMs: number): boolean =>
+  history.fault?.kind === 'peak' && isDisturbed(history, [process, process], calledMs)
 
 const endedWithoutHandover = (process: Process): boolean => process.wasKilled || has(process, 'leave-timeout')
 
