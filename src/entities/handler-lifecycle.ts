@@ -25,7 +25,7 @@ const handlerShare = 0.9
 export class HandlerLifecycle {
   #isClosing = false
   #deadlineMs = Infinity
-  /** The starting peers with which this process has gossiped since it began to end. */
+  /** The starting peers with which this process has gossiped since it began to drain or close. */
   readonly #checkedPeers = new Set<PeerName>()
 
   constructor(
@@ -66,7 +66,10 @@ export class HandlerLifecycle {
     this.#setDeadline(this.context.timeoutMs)
   }
 
-  /** After a pause or a partition, this node may know a successor by its name, but lack its registration and its readiness. */
+  /**
+   * Gossips with each starting peer before this process acts as the last one. After a pause or a partition, this node
+   * may have missed that such a peer has registered and become ready.
+   */
   #checkPeers$(): Observable<never> {
     return this.context.relay.changed$.pipe(
       filter(() => this.#mode.kind === 'maybe-last'),

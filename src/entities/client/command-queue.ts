@@ -167,8 +167,8 @@ export class CommandQueue {
   }
 
   /**
-   * Cuts a backlog that grew before the owner's speed was known. Commands near their timeout go first, because they would
-   * probably expire in flight, and take the room of commands that can succeed. Then the newest commands go.
+   * Cuts a backlog that grew before the owner's speed was known. It first sheds the commands near their timeout, which
+   * would probably expire in flight and only delay the others. If the queue is still too long, it sheds the newest ones.
    */
   #shedExcess(): void {
     const nowMs = this.context.scheduler.now()

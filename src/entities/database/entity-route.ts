@@ -139,8 +139,9 @@ export class EntityRoute implements OwnerRoute {
   }
 
   /**
-   * Two failures around a wait for a paused or unreachable process prove no outage, so the longest gap does not count.
-   * It does count if a timeout during the next attempt could leave a command in doubt that is now known not to have run.
+   * Whether the store has been failing for long enough to give up. The longest gap between two failures does not count,
+   * because this process may have spent it waiting for a paused or unreachable peer. The gap does count if a command
+   * could time out during the next attempt, which would turn "not applied" into an unknown outcome.
    */
   #isLasting({ firstMs, lastMs, longestGapMs }: Outage, { commands, isInDoubt }: OpenBatch): boolean {
     const { timeoutMs } = this.context
