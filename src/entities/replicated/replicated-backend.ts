@@ -111,7 +111,7 @@ export class ReplicatedBackend implements Backend {
     )
   }
 
-  /** Shards move to a process as soon as it is ready. The timeout of lossy entities is too short to wait for its handshakes then. */
+  /** Shards move to a process as soon as it is ready. If it connected only then, commands of lossy entities would time out. */
   warmUp$(): Observable<never> {
     return this.#context.prefersAvailability ? whenConnected$(this.#context) : EMPTY
   }

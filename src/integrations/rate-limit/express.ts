@@ -29,6 +29,7 @@ const infoOf = ({ counter, nowMs }: Reading<FixedWindow>): ClientInfo => ({
 
 /**
  * A store for one limiter of `express-rate-limit`. The stores with the same name count together in all processes.
+ * If you create it before `gossip.start()`, the node becomes ready only after the store is ready.
  *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a store of this name already.

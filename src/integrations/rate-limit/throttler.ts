@@ -23,6 +23,7 @@ const secondsOf = (ms: number): number => (ms > infiniteMs / 2 ? Infinity : Math
 
 /**
  * The `storage` for all throttlers of `ThrottlerModule`. The storages with the same name count together in all processes.
+ * If you create it before `gossip.start()`, the node becomes ready only after the storage is ready.
  *
  * @param name 1 to 50 letters, digits, `_`, `.` or `-`.
  * @throws `ConfigError` for an invalid argument; `LifecycleError` if the node has stopped, or has a storage of this name already.

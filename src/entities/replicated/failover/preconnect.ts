@@ -7,7 +7,7 @@ import { pingRpc } from '../rpcs.js'
 
 /** In a larger cluster, most pairs of processes share no replica, so their connections would stay unused. */
 const maxProcesses = 16
-/** Exceeds the handshakes between any two regions. A peer that hangs delays the start of a process by at most this time. */
+/** Exceeds the handshakes between any two regions. Without it, an unanswered ping would keep a process unready. */
 const connectTimeoutMs = 5000
 
 const peersToConnect = ({ live, self }: Placement): readonly Process[] =>
@@ -29,7 +29,7 @@ export const preconnect$ = ({ placement, rpcs }: ReplicatedContext): Observable<
   return placement.changed$.pipe(startWith(undefined), perform(pingNewProcesses))
 }
 
-/** Completes when a ping to each of those processes has been answered or has failed, or after `connectTimeoutMs`. */
+/** Pings the same peers as `preconnect$`. Completes when each ping has succeeded or failed, or after `connectTimeoutMs`. */
 export const whenConnected$ = ({ placement, rpcs, scheduler }: ReplicatedContext): Observable<never> =>
   defer(() => merge(...peersToConnect(placement).map((process) => rpcs.ask$(process, pingRpc, null)))).pipe(
     takeUntil(timer(connectTimeoutMs, scheduler)),

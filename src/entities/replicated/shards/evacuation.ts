@@ -12,7 +12,7 @@ import type { Shard } from './shard.js'
 const intervalMs = 1000
 
 /**
- * Saves the replica of a leaving process while failovers are blocked or late, because that may outlast a leave. The
+ * Saves the replica of a leaving process while failovers are blocked or late, because the leave may end first. The
  * successors keep spare replicas. A spare gives them no vote, but the next failover can use it as a source.
  */
 export class Evacuation {

@@ -200,7 +200,7 @@ export class Shard {
     if (config.epoch < this.promised || this.#hasOtherBranchThan(branch)) return refused
     if (config.epoch > this.promised) this.#enterEpoch(config.epoch)
     if (this.replica !== undefined && this.replica.epoch < config.epoch && this.hasAnsweredAlone) {
-      // The failover has not read this replica. With a branch of its own, the next catch-up request causes a merge.
+      // The failover has not read this replica. The owner will merge it when a catch-up request names another branch.
       this.replica.branch = newBranch(this.context.random)
       return refused
     }
@@ -231,7 +231,10 @@ export class Shard {
     return refused
   }
 
-  /** A spare may replace only an older replica of its own branch. A failover that is not blocked copies the replica itself. */
+  /**
+   * A spare may replace only an older replica of its own branch. It is needed only if the failover is blocked or late,
+   * because a normal failover copies the replica itself.
+   */
   needsSpare(position: Position, config: ShardConfig): boolean {
     const isNewer = !this.#hasOtherBranchThan(position.branch) && !this.replica?.includes(position)
     return isNewer && (this.isBlocked || this.#awaitsFailoverOf(config)) && !this.#isClosed
