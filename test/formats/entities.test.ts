@@ -1,4 +1,5 @@
 import { Subject, throwError } from 'rxjs'
+import { createLossyEntities } from '../../src/entities/create-entities.js'
 import { EntityNode } from '../../src/entities/entity-node.js'
 import { type Commands, Refusal, replicatedMemory } from '../../src/entities/index.js'
 import { registryOf } from '../../src/entities/inspection/registry.js'
@@ -12,7 +13,8 @@ import { nameOf, type ReplicaSet, shardCount, shardOf } from '../../src/entities
 import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
 import { settingsOf } from '../../src/entities/settings.js'
 import { memoryStore, SimulatedCluster } from '../../src/testing/index.js'
-import { commands, type Game, type GameOptions, Games } from '../entities/games.js'
+import { commands, type Game, type GameOptions, Games, initial } from '../entities/games.js'
+import { SimulatedDeployment } from '../support/simulated-deployment.js'
 import { EntityTraffic, exampleOf, type Exchange } from './entity-traffic.js'
 import { goldenExamples } from './golden.js'
 
@@ -150,6 +152,17 @@ describe('the traffic of entities', () => {
     games.cluster.leave('a')
     await games.cluster.advanceByAsync(10_000)
     expectExamples(traffic, 'without a quorum', Object.keys(golden['with a backup'] as object))
+  })
+
+  test('with an owner that has answered without its backup has the golden examples [slow]', async () => {
+    const traffic = new EntityTraffic()
+    const options = { initial, commands, store: replicatedMemory({ waitForBackup: false }) }
+    const deployment = new SimulatedDeployment(({ gossip }) => createLossyEntities(gossip, 'game', options))
+    deployment.startAll('ac', 2000)
+    // The change waits for its batch to the backup, so the failover reaches the owner first.
+    await deployment.cluster.settle(deployment.on('a').dispatch(id, 'note', 'one'))
+    await deployment.leave('a')
+    expectExamples(traffic, 'with unacknowledged changes', Object.keys(golden['with a backup'] as object))
   })
 
   test('with a store has the golden examples, and no other topic or RPC', async () => {
