@@ -12,6 +12,7 @@ import { Placement } from '../../src/entities/cluster/placement.js'
 import { nameOf, ShardNumber } from '../../src/entities/cluster/replica-set.js'
 import { RpcBatcher } from '../../src/entities/cluster/rpc-batcher.js'
 import { fullBatchLength, refused } from '../../src/entities/cluster/rpcs.js'
+import { acceptRpc, prepareRpc } from '../../src/entities/replicated/rpcs.js'
 import { RequestError } from '../../src/messages/index.js'
 
 describe('the choice of voters', () => {
@@ -218,6 +219,15 @@ describe('the RPC batcher', () => {
     firstResponse$.error(new Error('failed'))
     scheduler.flush()
     expect(sent).toHaveLength(2)
+  })
+
+  test.each([prepareRpc, acceptRpc])('delays $name for only 100 ms, because commands wait for it', ({ maxDelayMs }) => {
+    const { ask, scheduler, sent } = create(maxDelayMs)
+    for (const request of [1, 2]) {
+      ask(request)
+      scheduler.flush()
+    }
+    expect([sent.length, scheduler.now()]).toEqual([2, 100])
   })
 
   test.each([

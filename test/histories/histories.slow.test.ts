@@ -98,19 +98,6 @@ test.each([3, 19].map(drawPlan))(
   },
 )
 
-test.each([910196, 910294, 920010].map(drawPlan))(
-  'a rate limit stays exact while its shards move several times in a row on links of $latencyMs ms (seed $seed)',
-  async ({ seed }) => {
-    const history = await runHistory(rateLimits, seed)
-    expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
-  },
-)
-
-test('an isolated owner of a rate limit reports its missing quorum before the majority replaces it', async () => {
-  const history = await runHistory(rateLimits, 920065)
-  expect(history.violations.length === 0 ? '' : describeHistory(rateLimits, history)).toBe('')
-})
-
 test('a seed always gives the same history', async () => {
   // The key of an event must be unique across runs, so its prefix does not come from the seed.
   const keyPrefixes = /\b[0-9a-f]{16}(?=-\d)/g

@@ -5,25 +5,46 @@ import { LimitedCluster, limiters } from './limited-cluster.js'
 
 describe('between regions', () => {
   const latencyMs = 300
+  const roundTripMs = 2 * latencyMs
   const keys = Array.from({ length: 40 }, (_, i) => `client-${i}`)
   const ten = { limit: 10, windowMs: 600_000 }
 
-  test('requests do not wait for the handshakes of a new process', async () => {
-    // This is enough for a failover and a retry. The handshakes would take five more round trips.
-    const timeoutMs = 8 * 2 * latencyMs
+  const setUp = async (hosts: string, timeoutMs: number) => {
     const deployment = new SimulatedDeployment(({ gossip }) => limiters.express(gossip, { ...ten, timeoutMs }), {
       link: { latencyMs },
       createsAppFirst: true,
     })
-    for (const host of 'abc') deployment.start(host)
-    await deployment.cluster.advanceByAsync(15_000)
-    deployment.start('d')
-    for (let round = 0; round < 30; round++) {
-      for (const key of keys) void deployment.on('a')(key)
-      await deployment.cluster.advanceByAsync(500)
+    const sendFor = async (durationMs: number): Promise<void> => {
+      for (let elapsedMs = 0; elapsedMs < durationMs; elapsedMs += 500) {
+        for (const key of keys) void deployment.on('a')(key)
+        await deployment.cluster.advanceByAsync(500)
+      }
     }
+    for (const host of hosts) deployment.start(host)
+    // By now the shards have their owners, and the idle connections are still open.
+    await deployment.cluster.advanceByAsync(15_000)
+    return { deployment, sendFor }
+  }
+
+  test('requests do not wait for the handshakes of a new process', async () => {
+    // The timeout is enough for a failover and a retry. The handshakes would take five more round trips.
+    const { deployment, sendFor } = await setUp('abc', 8 * roundTripMs)
+    deployment.start('d')
+    await sendFor(15_000)
     expect(deployment.cluster.gossip('d').status).toBe('ready')
     expect(deployment.messagesOf('rate-limit-local')).toEqual([])
+  })
+
+  test('requests do not wait for new connections while two processes leave', async () => {
+    // The timeout is enough for two failovers, but only if their RPCs fit into the multiplexed connections.
+    const { deployment, sendFor } = await setUp('abcd', 9 * roundTripMs)
+    await sendFor(1000)
+    deployment.cluster.leave('d')
+    await sendFor(500)
+    deployment.cluster.leave('c')
+    await sendFor(15_000)
+    expect(deployment.messagesOf('rate-limit-local')).toEqual([])
+    expect(deployment.cluster.names).toEqual(['a', 'b'])
   })
 
   test('an owner reports nothing if a process leaves while the idle connection to the backup reopens', async () => {
