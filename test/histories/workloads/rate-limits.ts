@@ -19,6 +19,7 @@ const mergeWithinMs = 20_000
 interface Burst {
   readonly process: Process
   readonly wasIsolated: boolean
+  readonly wasInSeparateCluster: boolean
   readonly size: number
   readonly allowed: number
   readonly sentMs: number
@@ -73,12 +74,22 @@ class RateLimitRun implements Run {
     const { history } = this
     const sentMs = history.nowMs
     const wasIsolated = process === this.#isolated
+    const wasInSeparateCluster = this.#isInSeparateCluster(process)
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
-    const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
+    const burst = { process, wasIsolated, wasInSeparateCluster, size, allowed, sentMs, answeredMs: history.nowMs }
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
     return burst
+  }
+
+  /** Whether the deploy has replaced all processes that a partition has cut off, and this successor knows no other member. */
+  #isInSeparateCluster({ gossip }: Process): boolean {
+    const { fault, nowMs } = this.history
+    if (fault?.kind !== 'partition' || nowMs > fault.untilMs + mergeWithinMs) return false
+    const cutOffNames = fault.victims.map(({ name }) => name)
+    const knowsOtherSide = [...gossip.members.keys()].some((name) => !cutOffNames.includes(name))
+    return !knowsOtherSide && fault.victims.every(({ endMs }) => endMs <= nowMs)
   }
 
   async #isolate(process: Process): Promise<void> {
@@ -117,13 +128,13 @@ class RateLimitRun implements Run {
     history.count('used-up limits')
   }
 
-  /** Checks the first burst that exceeds the guide's bound. */
+  /** Checks the first burst that exceeds the guide's bound. A separate cluster has a limit of its own. */
   #checkBound(client: string, bursts: readonly Burst[]): void {
     const { history } = this
     const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
     let allowed = 0
     for (const burst of bursts) {
-      allowed += burst.allowed
+      if (!burst.wasInSeparateCluster) allowed += burst.allowed
       if (allowed <= limit * (1 + this.#tolerance)) continue
       if (this.#isExcused(firstMs, burst.answeredMs)) history.count('clients beyond the bound, with an excuse')
       else history.violate('no client exceeds the bound', `${client} has got ${allowed} at ${burst.answeredMs} ms`)
