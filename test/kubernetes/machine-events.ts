@@ -156,6 +156,7 @@ const blueGreen: KubernetesEvent = {
   name: 'blue-green',
   title: 'blue/green with 6 + 6 pods',
   expectedWarnings: overloadWarnings,
+  maxCommandMs: 3000,
   prepare: deploySixPods,
   run: async () => {
     await apply(replace(deployment(6), /^ {2}name: orders$/m, '  name: orders-green'))
