@@ -103,6 +103,31 @@ describe('a claim', () => {
     ])
   })
 
+  test('that is revoked during each attempt counts the failures, so its event is not quarantined', () => {
+    const { runtime, inherit } = setUp({ handlerTimeoutMs: 100, retry: { maxRetries: 4 } }, () => NEVER)
+    inherit('x', {})
+    for (let attempt = 1; attempt <= 5; attempt++) {
+      const claimId = runtime.recordOf().delivery.claim!.id
+      runtime.edit(applyProgress(runtime.recordOf(), { claimId, end: { kind: 'crashed' } }, 0))
+      runtime.advanceBy(110)
+      expect(runtime.recordOf().delivery.crashes).toBeUndefined()
+      runtime.advanceBy(10_000)
+      runtime.run()
+    }
+    expect(runtime.deadLetters).toMatchObject([{ reason: 'failed', attempts: 5 }])
+  })
+
+  test('of an unreachable runner outlasts the failure of the former runner, and their attempt counts once', () => {
+    const { runtime, inherit, logAfter } = setUp({ handlerTimeoutMs: 5000 }, () => NEVER)
+    inherit('x', {})
+    runtime.runnerAnswer = { kind: 'refused' }
+    runtime.edit({ delivery: { claim, crashes: 1, suspectUpTo: 1 } })
+    expect([logAfter(10_000), runtime.recordOf().delivery]).toMatchObject([['pay x'], { claim, failures: 1 }])
+    const end = { kind: 'failed', sequence: 1, attempt: 1, retryInMs: 10 } as const
+    const { delivery } = applyProgress(runtime.recordOf(), { claimId: claim.id, end }, 10_000)
+    expect(delivery).toEqual({ failures: 1, retryAtMs: 10_010, suspectUpTo: 1 })
+  })
+
   test('counts no failure against the next event if a former runner has delivered the failed one', () => {
     const { runtime, calls, inherit, logAfter } = setUp({}, () => timer(100, runtime.scheduler).pipe(map(fail)))
     inherit('x', {}, ['pay', 'mail'])
@@ -153,7 +178,7 @@ describe('a claim', () => {
   test('ignores a duplicate report, and an attempt that ends clears the crashes', () => {
     const { runtime, inherit } = setUp()
     inherit('x', { claim, failures: 5, crashes: 3 }, ['pay', 'pay'])
-    const failed = { claimId: claim.id, end: { kind: 'failed', sequence: 1, retryInMs: 10 } } as const
+    const failed = { claimId: claim.id, end: { kind: 'failed', sequence: 1, attempt: 6, retryInMs: 10 } } as const
     const once = applyProgress(runtime.recordOf(), failed, 5)
     expect(once.delivery).toEqual({ failures: 6, retryAtMs: 15 })
     expect(applyProgress(once, failed, 6)).toBe(once)

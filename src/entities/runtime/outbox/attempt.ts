@@ -39,7 +39,8 @@ export interface Attempt {
 }
 
 /** An event is done if its handler has succeeded, or its dead letter is committed. */
-export type AttemptResult = { readonly kind: 'done' } | { readonly kind: 'failed'; readonly retryInMs: number }
+export type AttemptResult =
+  { readonly kind: 'done' } | { readonly kind: 'failed'; readonly attempt: number; readonly retryInMs: number }
 
 const done: AttemptResult = { kind: 'done' }
 
@@ -81,7 +82,7 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       if (isLastAttempt) return abandon$({ reason: 'failed', attempts, thrown })
       totals.retries += 1
       report(thrown)
-      return of({ kind: 'failed', retryInMs: retry.delayMs(attempts, random) })
+      return of({ kind: 'failed', attempt: attempts, retryInMs: retry.delayMs(attempts, random) })
     }
     const call = (controller: AbortController): unknown => {
       const about: EventContext = {

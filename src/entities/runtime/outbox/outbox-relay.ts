@@ -93,7 +93,7 @@ export class OutboxRelay implements DeliveryHost {
     const { capacity, context } = this
     const { claim, retryAtMs = 0, crashes = 0 } = record.delivery
     const [event] = record.events
-    if (claim !== undefined && !isLeasedByOtherCluster(claim, nowMs, context)) this.#check(id, claim, crashes)
+    if (claim !== undefined && !isLeasedByOtherCluster(claim, nowMs, context)) this.#check(id, claim, record)
     if (claim !== undefined || event === undefined) return undefined
     if (retryAtMs > nowMs && !isRetryMisdated(record, nowMs, context.retry)) return undefined
     const candidate = { id, kind: event.kind, crashes }
@@ -159,15 +159,16 @@ export class OutboxRelay implements DeliveryHost {
   }
 
   /** A runner normally releases its claim itself. The command of this check then changes nothing. */
-  #check(id: string, claim: Claim, crashes: number): void {
+  #check(id: string, claim: Claim, { events, delivery }: EntityRecord): void {
     if (this.holds(claim.id) || this.#checks.has(claim.id)) return
     const check = new Subscription(() => {
       this.#checks.delete(claim.id)
       this.#changed.next()
     })
-    // The two sides of a partition can share a database. If they kept revoking each other's claims, no failure would
-    // count, and the event would be quarantined without a crash. So the side that has lost its claim waits.
-    const wasOwnClaimRevoked = crashes > 0 && this.#isDelivering(id)
+    // The two sides of a partition can share a database. If they kept revoking each other's claims, a slow event
+    // would be quarantined before its first attempt ends. So the side that has lost its claim waits.
+    const isSuspect = (events[0]?.sequence ?? Infinity) <= (delivery.suspectUpTo ?? 0)
+    const wasOwnClaimRevoked = isSuspect && this.#isDelivering(id)
     const mayBeCutOff = (): boolean => wasOwnClaimRevoked && !this.isDraining
     const released$ = endOfClaim$(claim, mayBeCutOff, this.context).pipe(
       switchMap((end) => this.context.send$(id, { kind: 'progress', progress: { claimId: claim.id, end } })),

@@ -13,8 +13,8 @@ export const Progress = struct(
     /** Ends the claim. */
     end: t.union([
       struct({ kind: t.literal('released') }),
-      /** The event with this sequence number has failed. */
-      struct({ kind: t.literal('failed'), sequence: t.number, retryInMs: t.number }),
+      /** An attempt of the event with this sequence number has failed. Attempts count from 1. */
+      struct({ kind: t.literal('failed'), sequence: t.number, attempt: t.number, retryInMs: t.number }),
       /** The owner reports this for a runner that it has lost. */
       struct({ kind: t.literal('crashed') }),
     ]),
@@ -27,8 +27,12 @@ export const applyProgress = (before: EntityRecord, progress: Progress, nowMs: n
   const { claimId, doneUpTo, end } = progress
   // A success counts even if its runner has lost the claim, because that prevents further duplicates.
   const record = withoutEventsUpTo(doneUpTo, before)
-  if (end === undefined || record.delivery.claim?.id !== claimId) return record
-  return { ...record, delivery: deliveryAfter(end, record, nowMs) }
+  if (end === undefined) return record
+  const { claim, failures = 0 } = record.delivery
+  if (claim?.id === claimId) return { ...record, delivery: { ...deliveryAfter(end, record, nowMs), claim: undefined } }
+  // A failure counts without the claim, too. Otherwise each attempt of a runner that is cut off would count as a crash.
+  const isNewFailure = end.kind === 'failed' && end.attempt > failures
+  return isNewFailure ? { ...record, delivery: deliveryAfter(end, record, nowMs) } : record
 }
 
 const withoutEventsUpTo = (sequence: number | undefined, record: EntityRecord): EntityRecord => {
@@ -44,15 +48,20 @@ const deliveryAfter = (
   { delivery, events, lastSequence }: EntityRecord,
   nowMs: number,
 ): DeliveryState => {
-  const { failures = 0, crashes = 0, suspectUpTo } = delivery
+  const { claim, failures = 0, crashes = 0, suspectUpTo } = delivery
   switch (end.kind) {
     case 'released':
-      return { ...delivery, claim: undefined }
+      return delivery
     case 'failed':
       // A former runner may have delivered that event meanwhile.
-      if (events[0]?.sequence !== end.sequence) return { ...delivery, claim: undefined }
-      return { failures: failures + 1, retryAtMs: Math.ceil(nowMs + end.retryInMs), suspectUpTo }
+      if (events[0]?.sequence !== end.sequence) return delivery
+      return {
+        claim,
+        failures: Math.max(failures, end.attempt),
+        retryAtMs: Math.ceil(nowMs + end.retryInMs),
+        suspectUpTo,
+      }
     case 'crashed':
-      return { ...delivery, claim: undefined, crashes: crashes + 1, suspectUpTo: lastSequence }
+      return { ...delivery, crashes: crashes + 1, suspectUpTo: lastSequence }
   }
 }
