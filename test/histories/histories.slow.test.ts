@@ -1,7 +1,7 @@
 import { drawPlan, faultKinds } from './plan.js'
-import { describeHistory } from './report.js'
+import { brokenRules, describeHistory } from './report.js'
 import { runHistory } from './run.js'
-import { together } from './workload.js'
+import { together, type Workload } from './workload.js'
 import { entities } from './workloads/entities.js'
 import { entityMerges } from './workloads/entity-merges.js'
 import { workloads } from './workloads/index.js'
@@ -97,6 +97,21 @@ test.each([3, 19].map(drawPlan))(
     expect(history.counts.get('used-up limits')).toBeGreaterThan(0)
   },
 )
+
+test.each([
+  { durationMs: 179_000, broken: [] },
+  { durationMs: 182_000, broken: ['the fault after the deploy ends'] },
+])('a fault of $durationMs ms after the deploy has its own deadline', async ({ durationMs, broken }) => {
+  const begin: Workload['begin'] = (history) => ({
+    start: () => ({ ready: Promise.resolve(), act: () => undefined }),
+    afterDeploy: async () => {
+      await history.sleep(durationMs)
+    },
+    check: () => undefined,
+  })
+  const history = await runHistory({ name: 'idle', actEveryMs: 10_000, settleMs: 0, begin }, 1)
+  expect(brokenRules(history)).toEqual(broken)
+})
 
 test('a seed always gives the same history', async () => {
   // The key of an event must be unique across runs, so its prefix does not come from the seed.

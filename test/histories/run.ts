@@ -6,8 +6,8 @@ import { Platform } from './platform.js'
 import { runScenario } from './scenario.js'
 import type { Workload } from './workload.js'
 
-/** The longest fault lasts 40 s, so a deploy that takes this long is stuck. */
-const deployWithinMs = 180_000
+/** The longest fault lasts 40 s, so a deploy or an `afterDeploy` that takes this long is stuck. */
+const phaseWithinMs = 180_000
 
 /** Runs the history of a seed. The same seed and workload always give the same history. */
 export const runHistory = async (workload: Workload, seed: number): Promise<History> => {
@@ -28,14 +28,23 @@ const runWorkload = async (
   const { cluster } = history
   const run = begin(history)
   const platform = new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs))
+  let hasDeployed = false
   const scenario = runScenario(history, platform)
-    .then(() => run.afterDeploy?.(platform))
+    .then(() => {
+      hasDeployed = true
+      return run.afterDeploy?.(platform)
+    })
     .finally(() => {
       history.quietMs = history.nowMs
     })
-  if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
+  const isQuiet = (): boolean => history.quietMs !== Infinity
+  if ((await cluster.runUntilAsync(() => hasDeployed || isQuiet(), phaseWithinMs, 1000)) === undefined) {
     const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
     history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)
+    return
+  }
+  if ((await cluster.runUntilAsync(isQuiet, phaseWithinMs, 1000)) === undefined) {
+    history.violate('the fault after the deploy ends', `afterDeploy still runs after ${phaseWithinMs} ms`)
     return
   }
   await scenario
