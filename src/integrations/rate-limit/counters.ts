@@ -1,4 +1,4 @@
-import { defer, Subject, Subscription } from 'rxjs'
+import { defer, delay, Subject, Subscription, takeUntil } from 'rxjs'
 import { delayReadyIfStarting } from '../../api/readiness.js'
 import { paced } from '../../core/lib/operators.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
@@ -43,6 +43,8 @@ const maxLocalCounters = 10_000
 /** How long the node collects locally counted hits before it sends them to their owners. */
 const flushIntervalMs = 250
 const diagnosticIntervalMs = 10_000
+/** How long a store may delay readiness after the node has joined. The node can count locally, so no peer may keep it unready. */
+const readyTimeoutMs = 10_000
 
 /**
  * The counters of one rate limit. Normally the node sends each hit to the owner of its key, and waits for the count. It counts
@@ -112,7 +114,8 @@ export class Counters<S extends Counter, C extends CounterCommand> {
     this.#subscriptions.add(gossip.status$.subscribe({ complete: () => this.#subscriptions.unsubscribe() }))
     // A store that has closed or was refused counts locally, so it must not keep its node from becoming ready.
     const ready$ = defer(() => this.#buckets.ready().catch(() => undefined))
-    delayReadyIfStarting(gossip, `the rate limit ${name}`, ready$)
+    const timeout$ = this.#node.membersKnown$.pipe(delay(readyTimeoutMs, scheduler))
+    delayReadyIfStarting(gossip, `the rate limit ${name}`, ready$.pipe(takeUntil(timeout$)))
   }
 
   get closable(): Closable {

@@ -68,3 +68,21 @@ test('a store that closes before the start does not keep its node unready', asyn
   await cluster.settle(gossip.ready())
   expect(gossip.status).toBe('ready')
 })
+
+test('a store delays readiness by at most 10 s if the node cannot catch up with a live peer', async () => {
+  const options = { limit: 10, windowMs: 600_000 }
+  const deployment = new SimulatedDeployment(({ gossip }) => limiters.express(gossip, options), {
+    createsAppFirst: true,
+  })
+  const { cluster } = deployment
+  const maxKeysPerPeer = 100
+  for (const host of 'abc') deployment.start(host)
+  for (let i = 0; i < 3 * maxKeysPerPeer; i++) cluster.gossip('c').set(`key-${i}`, i)
+  await cluster.advanceByAsync(5000)
+  const limiter = deployment.start('d', undefined, { options: { limits: { maxKeysPerPeer } } })
+  await cluster.advanceByAsync(9000)
+  expect(cluster.gossip('d').status).not.toBe('ready')
+  await cluster.advanceByAsync(2000)
+  expect(cluster.gossip('d').status).toBe('ready')
+  expect(await cluster.settle(limiter('client'))).toMatchObject({ isAllowed: true })
+})
