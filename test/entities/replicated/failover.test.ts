@@ -530,13 +530,27 @@ describe('a leaving process', () => {
   test.each([
     { missing: ['a'], state: '1' },
     { missing: [], state: null },
-  ])('gives a spare before any failover only if the other replica is gone: %j', ({ missing, state }) => {
+  ])(
+    'gives a spare at its first offer, before any failover, only if the other replica is gone: %j',
+    ({ missing, state }) => {
+      const network = ShardNetwork.serving()
+      Object.assign(network.view, { missing, isSelfEnding: true })
+      network.place([c, d])
+      network.host(b).evacuate$().subscribe()
+      network.cluster.advanceBy(1000)
+      expect(network.stateOn(d)).toBe(state)
+    },
+  )
+
+  test('gives a spare if no failover has begun 10 s after its first offer', () => {
     const network = ShardNetwork.serving()
-    Object.assign(network.view, { missing, isSelfEnding: true })
-    network.place([c, d])
+    network.view.isSelfEnding = true
+    network.place([a, c, d])
     network.host(b).evacuate$().subscribe()
+    network.cluster.advanceBy(10_500)
+    expect(network.stateOn(d)).toBeNull()
     network.cluster.advanceBy(1000)
-    expect(network.stateOn(d)).toBe(state)
+    expect(network.stateOn(d)).toBe('1')
   })
 
   test('gives a spare to a successor whose prepare phase gets no answer', () => {

@@ -75,6 +75,7 @@ export class Evacuation {
   receive$({ config, head }: RequestOf<typeof evacuateRpc>): Observable<Answer> {
     const { shard, context } = this
     if (shard.replica?.includes(head)) return of(done)
+    shard.noteOffer(config)
     if (!shard.needsSpare(head, config)) return of(refused)
     const page$ = (index: number): Observable<Page> =>
       context.messages.request$(nameOf(head.process), snapshotTopic, { shard: shard.number, head, index })

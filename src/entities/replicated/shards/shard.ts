@@ -24,6 +24,9 @@ import {
 } from '../rpcs.js'
 import { newBranch, type Page } from '../shard-data.js'
 
+/** A failover is late this long after a leaving process first offered its replica. A leave times out after 25 s by default. */
+const lateFailoverMs = 10_000
+
 /** One process's state for one shard. It is the acceptor and learner of Paxos, and holds the replica if there is one. */
 export class Shard {
   /** The highest epoch that this process has promised. */
@@ -45,6 +48,8 @@ export class Shard {
   readonly #promisedVoters = new Set<PeerName>()
   /** The head at which this process last resigned with lossy changes that its backup had not acknowledged. */
   #unacknowledgedHead: Head | undefined
+  /** When a leaving process first offered a replica of the newest offered configuration. */
+  #firstOffer: { readonly epoch: number; readonly atMs: number } | undefined
   #waitingCallers = 0
   #isClosed = false
   /** The remaining pages for each peer that is copying the replica. */
@@ -231,6 +236,11 @@ export class Shard {
     return refused
   }
 
+  /** Records that a leaving process offers its replica of this configuration. */
+  noteOffer({ epoch }: ShardConfig): void {
+    if (epoch > (this.#firstOffer?.epoch ?? 0)) this.#firstOffer = { epoch, atMs: this.context.scheduler.now() }
+  }
+
   /**
    * A spare may replace only an older replica of its own branch. It is needed only if the failover is blocked or late,
    * because a normal failover copies the replica itself.
@@ -285,12 +295,14 @@ export class Shard {
   }
 
   /**
-   * Whether a replica of the configuration is gone, and no failover has reached this process since. The next owner may
-   * detect that failure only after the other replica has left.
+   * Whether no failover has reached this process, although a replica of the configuration is gone or has been leaving
+   * for a long time. The cluster may detect the failure of one replica only after the other has left.
    */
   #awaitsFailoverOf({ epoch, replicaSet }: ShardConfig): boolean {
-    const { placement } = this.context
-    return this.promised <= epoch && replicasIn(replicaSet).some((process) => placement.isGone(nameOf(process)))
+    const { placement, scheduler } = this.context
+    if (this.promised > epoch) return false
+    const isLate = this.#firstOffer?.epoch === epoch && scheduler.now() - this.#firstOffer.atMs >= lateFailoverMs
+    return isLate || replicasIn(replicaSet).some((process) => placement.isGone(nameOf(process)))
   }
 
   #hasOtherBranchThan(branch: ChosenConfig['branch']): boolean {
