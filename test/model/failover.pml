@@ -109,6 +109,15 @@ inline chooseReplicaSet(t, n, backups) {
 /* Only in a merge does the owner install first, because the backup then replicas its result. */
 #define INSTALLS_LAST(t) (HAS_BACKUP(t) && !failover[t].isMerge && RULE(ownerInstallsLast))
 
+/* With a quorum, only voters must accept. `reliesOn` also includes each process with a replica, which only removes runs. */
+inline selectAcceptors(t) {
+  failover[t].mustAccept = (failover[t].finding == HAS_QUORUM -> failover[t].replicaSet : ALL_NAMES);
+  for (i : 1 .. FAILOVERS) {
+    failover[t].mustAccept = failover[t].mustAccept | (HAS(REPLICA_SETS_OF(failover[t]), i) -> failover[i].replicaSet : 0)
+  }
+  failover[t].mustAccept = failover[t].mustAccept & failover[t].voted
+}
+
 #define CAN_DECIDE(t, n) \
   (failover[t].phase == ASKING && MAY_OWN(t, n) && IS_SUBSET(failover[t].replicas, failover[t].voted) && \
    failover[t].finding != MUST_WAIT)
@@ -123,6 +132,7 @@ inline decide(t, n) {
   fi;
   CHECK_EARLY(failoverFindsLastServed, t <= lastServed || failover[t].config >= lastServed);
   failover[t].phase = DECIDED;
+  selectAcceptors(t);
   failover[t].former = (KEEPS_FORMER_REPLICA_SETS(t) -> REPLICA_SETS_OF(failover[t]) : 0);
   process[n].hasOffered = process[n].hasOffered || (LEAVES > 0 && INSTALLS_LAST(t));
   if
@@ -144,7 +154,7 @@ hidden byte canAllAccept;
 inline finishAtOnce(t, n) {
   canAllAccept = true;
   for (i : 0 .. NAMES - 1) {
-    canAllAccept = canAllAccept && ((REACHES(t, i) && !process[i].hasWithdrawn) || !HAS(failover[t].voted, i))
+    canAllAccept = canAllAccept && ((REACHES(t, i) && !process[i].hasWithdrawn) || !HAS(failover[t].mustAccept, i))
   }
   if
   :: canAllAccept -> install(t, n); serve(t, n)
@@ -196,12 +206,13 @@ inline acceptConfig(t, n) {
 
 #define CAN_SERVE(t, n) \
   (failover[t].phase == DECIDED && failover[t].owner == n && REACHES(t, n) && IS_PROMISED(t, n) && HAS_INSTALLED(t) && \
-   (failover[t].accepted == failover[t].voted || !RULE(serveFollowsAccept)))
+   (IS_SUBSET(failover[t].mustAccept, failover[t].accepted) || !RULE(serveFollowsAccept)))
 inline serve(t, n) {
   printf("process %d serves failover %d with rows {%d}\n", n, t, process[n].replica.rows);
   process[n].serves = t;
   process[n].isChosen = true;
   failover[t].phase = SERVED;
+  failover[t].mustAccept = 0;
   setReplica(failover[t].replica, NONE, failover[t].replica.branch, 0, process[n].replica.rows);
   lastServed = (t > lastServed -> t : lastServed);
   checkProperties()

@@ -54,6 +54,7 @@ typedef Failover {
   unsigned voted : 5;
   unsigned named : 5;        /* The members that may know more, by the votes without a configuration. */
   unsigned accepted : 5;
+  unsigned mustAccept : 5;   /* The promises on which the decision relies. */
   unsigned finding : 2;
   unsigned config : 3;       /* The newest configuration among the votes. */
   unsigned isChosen : 1;

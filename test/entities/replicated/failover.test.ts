@@ -85,6 +85,17 @@ describe('the prepare phase', () => {
     })
   })
 
+  test.each<[string, Record<string, Vote>, string]>([
+    ['a former voter', { [a]: { config: configOf(1, [a], [a, b, c]) }, [c]: {} }, c],
+    ['a new voter', { [a]: { config: configOf(1, [a]) }, [b]: {} }, b],
+    ['a process that proves a restart', { [a]: { config: configOf(1, [a, c]) }, '2 c': {} }, '2 c'],
+    ['a process with a replica', { [a]: { config: configOf(1, [a]) }, [d]: { head: headOf(d, 8, 1) } }, d],
+    ['any process if it lacks a quorum', { [a]: { config: configOf(1, [a, e]) }, [d]: {} }, d],
+    ['any process if the shard is new', { [a]: {}, [d]: {} }, d],
+  ])('relies on %s', (_, votes, process) => {
+    expect(phaseWith(votes, { knownVoters: [c] }).reliesOn(process)).toBe(true)
+  })
+
   test('waits for an open request, and ends when it is preempted', () => {
     const phase = phaseWith({ [a]: {} })
     phase.noteAsked(b)
@@ -119,6 +130,18 @@ describe('a failover', () => {
     const { owner, config, isNeeded } = network.shard(d)
     expect([owner, isNeeded, network.stateOn(a)]).toEqual([undefined, true, '1'])
     expect(config?.formerReplicaSets).toEqual(rpc === 'install' ? [] : [[a, b, c]])
+  })
+
+  test('serves although a process that is not a voter ends after its promise', () => {
+    const network = ShardNetwork.serving()
+    network.shard(d).mustAskAll = true
+    network.delays = 'accept'
+    network.failOver([d, b])
+    network.view.live = [a, b, c, d]
+    network.deliver()
+    expect(network.sent).toContain('accept e')
+    expect(network.add(d, '2')).toMatchObject([{ kind: 'done' }])
+    expect([network.stateOn(b), network.shard(a).isNeeded, network.shard(c).isNeeded]).toEqual(['12', false, false])
   })
 
   test('installs nothing without the promise of the new backup', () => {

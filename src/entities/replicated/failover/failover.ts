@@ -40,7 +40,7 @@ import {
   type ReplicaSet,
 } from '../../cluster/replica-set.js'
 import { type NextAction, PreparePhase } from './prepare-phase.js'
-import { type Answer, refused } from '../../cluster/rpcs.js'
+import { type Answer, done, refused } from '../../cluster/rpcs.js'
 import {
   acceptRpc,
   type InEpoch,
@@ -226,9 +226,11 @@ export class Failover {
     const forks = decision.kind === 'branch' ? [...(phase.forks ?? []), fork].slice(-maxForks) : phase.forks
     const config = { ...request, replicaSet, formerReplicaSets, forks, bypassed: this.#bypassedAfter(phase) }
     const others = present.filter((process) => !replicasIn(replicaSet).includes(process))
+    const accept$ = (process: Process): Observable<Answer> =>
+      rpcs.ask$(process, acceptRpc, config).pipe(map((answer) => (phase.reliesOn(process) ? answer : done)))
     return concat(
       this.#install$({ config, branch, sources }),
-      defer(() => merge(...others.map((process) => rpcs.ask$(process, acceptRpc, config)))),
+      defer(() => merge(...others.map(accept$))),
       defer(() => of(this.#serve(config, branch))),
     ).pipe(every(({ kind }) => kind === 'done'))
   }

@@ -120,6 +120,16 @@ export class PreparePhase {
     })
   }
 
+  /**
+   * Whether the failover must begin again if this process does not accept. With a quorum, it relies only on the voters
+   * and on processes with a replica. Any other process may end at any time, because its leave does not wait for the shard.
+   */
+  reliesOn(process: Process): boolean {
+    // The comparison uses names, because a promise under the name of a voter may have proved a restart.
+    const isVoter = [...this.voters, ...this.replicaSet].some((voter) => nameOf(voter) === nameOf(process))
+    return !this.#hasQuorum || isVoter || this.#votes.get(process)?.head !== undefined
+  }
+
   noteAsked(process: Process): void {
     this.#asked.add(process)
     this.#unanswered.add(process)
@@ -140,16 +150,19 @@ export class PreparePhase {
     const { replicaSet, live, mustAskAll } = this.input
     // After a fork, any new process may be a successor of the bypassed members.
     const mayHaveBranches = mustAskAll || config?.bypassed !== undefined || this.heads.length > 1
-    const isEnough = config !== undefined && this.#absentVoters.length === 0
     // The old owner is asked even if the others form a quorum. Without `waitForBackup`, only it has the latest changes.
     const replicas = [...replicasIn(replicaSet), ...replicasIn(config?.replicaSet ?? [])]
-    const groups = [mayHaveBranches ? live : replicas, ...(isEnough ? [] : [voters, live])]
+    const groups = [mayHaveBranches ? live : replicas, ...(this.#hasQuorum ? [] : [voters, live])]
     for (const group of groups) {
       const processes = live.filter((process) => group.includes(process) && !this.#asked.has(process))
       const isOpen = processes.length > 0 || group.some((process) => this.#unanswered.has(process))
       if (isOpen) return { kind: 'ask', processes }
     }
     return { kind: 'end' }
+  }
+
+  get #hasQuorum(): boolean {
+    return this.config !== undefined && this.#absentVoters.length === 0
   }
 
   /** The voters that have not promised, in those replica sets of the configuration that lack a quorum. */
