@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
-export const previousRelease = 'f3a7bbed521079d60404672c1500f62ceb9ae105'
+export const previousRelease = '05e872979dbaea726d7cf4f79be7a04fe7bc501b'
 
 export const root = join(__dirname, '../..')
 
