@@ -24,13 +24,16 @@ import { KeyedRetries } from './keyed-retries.js'
 
 type List = readonly number[]
 
-/** A command, or with `token: null` a read. Its times are positions in the order of all events, and `Infinity` without a reply. */
+/** A command, or with `token: null` a read. `calledAt` and `returnedAt` are positions in the order of all events, and `Infinity` without a reply. */
 interface Operation {
   readonly process: Process
   readonly id: string
   readonly token: number | null
   readonly calledAt: number
   returnedAt: number
+  /** By the clock of the history. `settledMs` is `Infinity` until the reply or the error. */
+  readonly calledMs: number
+  settledMs: number
   length?: number
   /** Its error has said that nothing was applied. */
   isRefused?: boolean
@@ -52,6 +55,9 @@ const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 /** From a peak on, each `append` fills a batch, and the normal load takes about a quarter of the links. */
 const peakAttachment = 'x'.repeat(64 * 1024)
 const peakBytesPerSecond = 150_000
+
+/** A command queue refuses commands that would wait for longer than this third of `timeoutMs`. */
+const maxBacklogMs = 10_000
 
 /** In memory, the list of dead letters takes 64 reads in a row. */
 const finalReadsWithinMs = 180_000
@@ -79,6 +85,8 @@ export interface Backend extends BackendFaults {
   ) => Entities<Auction, typeof commands>
   /** Whether the database has shown this list without committing it, and has then dropped it. Only a read may have seen it. */
   readonly wasRolledBack?: (list: List) => boolean
+  /** Whether a command that was called at this time may fail with `STORE_FAILED` now. */
+  readonly mayGiveUp?: (calledMs: number) => boolean
 }
 
 /** The application and its checks, for both backends. */
@@ -164,21 +172,31 @@ export const runEntities = (history: History, backend: Backend): Run => {
           )
         const id = history.dice.one(ids)
         const token = history.dice.chance(0.75) ? operations.length : null
-        const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
         const calledMs = history.nowMs
+        const operation: Operation = {
+          process,
+          id,
+          token,
+          calledAt: events++,
+          returnedAt: Infinity,
+          calledMs,
+          settledMs: Infinity,
+        }
         operations.push(operation)
         send(operation).then(
           (length) => {
-            Object.assign(operation, { length, returnedAt: events++ })
+            Object.assign(operation, { length, returnedAt: events++, settledMs: history.nowMs })
             history.count('committed commands')
             history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
           },
           (error: unknown) => {
             const detail = `${process.id}, ${id}: ${String(error)}`
             if (!isLate(error)) return history.violate('each command is committed', detail)
+            operation.settledMs = history.nowMs
             operation.isRefused = error.code !== 'OUTCOME_UNKNOWN'
             history.count(`commands that failed with ${error.code}`)
-            if (error.code === 'OVERLOADED' && mayHaveBacklog(history, process, calledMs)) return
+            if (error.code === 'OVERLOADED' && mayHaveBacklog(history, operation, operations)) return
+            if (error.code === 'STORE_FAILED' && backend.mayGiveUp?.(calledMs) === true) return
             if (!process.wasKilled && !backend.mayWait(process, calledMs)) lateTimeouts.push(detail)
           },
         )
@@ -228,9 +246,24 @@ const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
   return plan.latencyMs > 80 || ((fault.kind === 'partition' || fault.kind === 'pause') && calledMs <= fault.untilMs)
 }
 
-/** A deploy can prolong the overload of a peak. When the core has recovered, a command queue still holds up to 10 s of work. */
-const mayHaveBacklog = (history: History, process: Process, calledMs: number): boolean =>
-  history.fault?.kind === 'peak' && isDisturbed(history, [process, process], calledMs)
+/**
+ * A deploy can prolong the overload of a peak. When the core has recovered, a command queue still holds up to 10 s of work.
+ * The links stay slow, so handovers can also cause a backlog. That counts only if a command has really waited so long.
+ */
+const mayHaveBacklog = (
+  history: History,
+  { process, calledMs }: Operation,
+  operations: readonly Operation[],
+): boolean => {
+  const { fault, processes, nowMs } = history
+  if (fault?.kind !== 'peak') return false
+  if (isDisturbed(history, [process, process], calledMs)) return true
+  const pending = operations.filter((other) => other.process === process && other.settledMs >= nowMs)
+  const oldestMs = Math.min(...pending.map((other) => other.calledMs))
+  return (
+    nowMs - oldestMs > maxBacklogMs && processes.some(({ leaveMs, endMs }) => leaveMs <= nowMs && oldestMs <= endMs)
+  )
+}
 
 const endedWithoutHandover = (process: Process): boolean => process.wasKilled || has(process, 'leave-timeout')
 

@@ -15,6 +15,9 @@ import { type commands, type Backend, runEntities } from './entities.js'
 
 const actEveryMs = 500
 
+/** After this half of `timeoutMs`, a command could time out during its next attempt. */
+const lastRetryMs = 15_000
+
 export const storedEntities: Workload = {
   name: 'stored-entities',
   actEveryMs,
@@ -54,6 +57,7 @@ export const storedEntities: Workload = {
     const run = runEntities(history, {
       create,
       mayWait: (process, calledMs) => mayWait(history, faults.kind, process, calledMs),
+      mayGiveUp: (calledMs) => faults.kind === 'flaky' && hasPauseUsedUpRetries(history, calledMs),
       writersOf: (id, fromMs, untilMs) =>
         writes
           .filter((one) => one.id === id && fromMs <= one.atMs && one.atMs <= untilMs)
@@ -85,6 +89,10 @@ const mayWait = (
     ? fault.untilMs > fault.fromMs
     : fault.kind === 'pause' && fault.victims.includes(process)
 }
+
+/** If a command waits this long for a paused peer between two failures of the store, it fails while its outcome is still known. */
+const hasPauseUsedUpRetries = ({ fault, nowMs }: History, calledMs: number): boolean =>
+  fault?.kind === 'pause' && calledMs <= fault.untilMs && nowMs - calledMs > lastRetryMs
 
 /** A lone process that never meets the others. The deploy and the fault of the plan leave it alone. */
 const startSecondCluster = (history: History, run: Run): void => {
