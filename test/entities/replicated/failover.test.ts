@@ -422,6 +422,21 @@ describe('a merge', () => {
     expect(onNoQuorum).toHaveBeenCalledTimes(1)
   })
 
+  test('keeps an unacknowledged lossy change if the old backup preempts the failover that has copied it', () => {
+    const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true })
+    network.view.live = [a, c, d]
+    network.add(a, 'a', { id: 'y' })
+    network.delays = 'accept'
+    network.failOver([a, d, c])
+    network.delays = ''
+    network.view.live = [b, c]
+    network.failOver([b, c])
+    network.view.live = [a, b, c, d]
+    network.failOver([a, b, c])
+    expect(network.stateOn(a, 'y')).toBe('a')
+    expect(network.shard(a).hasAnsweredAlone).toBe(false)
+  })
+
   describe('keeps the lossy change that an owner has answered after a failover without it', () => {
     const afterReplacement = (delays = ''): ShardNetwork => {
       const network = ShardNetwork.serving({ waitForBackup: false, prefersAvailability: true })
@@ -444,6 +459,34 @@ describe('a merge', () => {
       const network = afterReplacement()
       network.failOver([d, a, b], 1000)
       expect(network.stateOn(d, 'y')).toBe('a')
+    })
+
+    test('if a rival preempts the merge', () => {
+      const network = afterReplacement()
+      network.delays = 'install'
+      network.failOver([a, b, c])
+      network.delays = ''
+      network.view.live = [b, c, d]
+      network.failOver([b, d])
+      network.view.live = [a, b, c, d]
+      network.failOver([a, b, c])
+      expect(network.stateOn(a, 'y')).toBe('a')
+    })
+
+    test('if a rival preempts the merge after that owner has dropped its replica', () => {
+      const network = afterReplacement()
+      network.view.live = [a, b, c, d, e]
+      network.shard(e).mustAskAll = true
+      network.delays = 'accept'
+      network.failOver([e, c])
+      network.delays = ''
+      network.view.live = [b, d]
+      network.failOver([b, d])
+      network.view.live = [a, b, c, d, e]
+      network.shard(a).accept(network.shard(e).config!)
+      expect(network.shard(a).replica).toBeUndefined()
+      network.failOver([e, c])
+      expect(network.stateOn(e, 'y')).toBe('a')
     })
 
     test('if the owner only learns the new configuration', () => {

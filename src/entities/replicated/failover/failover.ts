@@ -213,14 +213,14 @@ export class Failover {
   /** Installs both replicas, sends `accept` to the other processes that have promised, and serves. Emits whether it succeeded. */
   #establish$(request: InEpoch, phase: PreparePhase, decision: Decision): Observable<boolean> {
     if (decision.kind === 'retry') return of(false)
-    const { replicaSet, heads, sources, present } = phase
+    const { replicaSet, sources, present } = phase
     const { rpcs, losses, random, onNoQuorum } = this.context
     if (decision.kind === 'branch') {
       losses.noteLoss(request.shard, decision.reason)
       if (this.shard.hasAnsweredAlone) onNoQuorum?.()
     }
-    const continued = decision.kind === 'continue' && heads.length === 1 ? heads[0] : undefined
-    const branch = continued?.branch ?? newBranch(random)
+    const continued = decision.kind === 'continue' ? phase.branchToContinue : undefined
+    const branch = continued ?? newBranch(random)
     const { formerReplicaSets } = decision
     const fork = { branch, fromEpoch: phase.config?.epoch ?? 0 }
     const forks = decision.kind === 'branch' ? [...(phase.forks ?? []), fork].slice(-maxForks) : phase.forks

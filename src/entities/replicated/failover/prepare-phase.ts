@@ -87,6 +87,16 @@ export class PreparePhase {
     })
   }
 
+  /**
+   * The branch that the new replicas can continue. A merge needs a new one: if a rival preempts it, the rival's later
+   * epoch would replace a merged replica of the same branch.
+   */
+  get branchToContinue(): Head['branch'] | undefined {
+    const { heads } = this
+    const isMerge = heads.length > 1 || this.#replacedOwners.length > 0
+    return isMerge ? undefined : heads[0]?.branch
+  }
+
   /** The forks that the next configuration inherits. A merge continues the history of its winner. */
   get forks(): readonly Fork[] | undefined {
     const [winner, loser] = rankBranches(this.heads, this.#votes)

@@ -46,7 +46,7 @@ export class Shard {
   readonly quorumTimeout: QuorumTimeout
   /** The voters that were proposed to this process before it had a configuration. They may have accepted one. */
   readonly #promisedVoters = new Set<PeerName>()
-  /** The head at which this process last resigned with lossy changes that its backup had not acknowledged. */
+  /** The head at which this process last resigned with lossy changes that its backup had not acknowledged. `hold` moves it. */
   #unacknowledgedHead: Head | undefined
   /** When a leaving process first offered a replica of the newest offered configuration. */
   #firstOffer: { readonly epoch: number; readonly atMs: number } | undefined
@@ -102,7 +102,7 @@ export class Shard {
     return { process: this.context.placement.self, branch, epoch, version, isEmpty }
   }
 
-  /** Whether the replica has lossy changes that this process answered as the owner, and that no backup has acknowledged. */
+  /** Whether the replica has lossy changes that this process answered as the owner, and that may not be committed. */
   get hasAnsweredAlone(): boolean {
     return this.replica?.isAt(this.#unacknowledgedHead) ?? false
   }
@@ -169,8 +169,11 @@ export class Shard {
   /** Completes an installation with the result of `replicaFor$`. */
   hold(replica: ShardReplica, { config, branch }: Installation): Answer {
     if (config.epoch !== this.promised || this.#isClosed) return refused
+    const { hasAnsweredAlone } = this
     replica.beginEpoch(config.epoch, branch)
     this.replica = replica
+    // Until the configuration is chosen, a rival failover may continue from a replica that lacks those changes.
+    if (hasAnsweredAlone) this.#unacknowledgedHead = this.head
     return this.accept(config)
   }
 
@@ -209,6 +212,7 @@ export class Shard {
       this.replica.branch = newBranch(this.context.random)
       return refused
     }
+    this.#unacknowledgedHead = undefined
     return this.accept(config)
   }
 
