@@ -32,6 +32,6 @@ export const preconnect$ = ({ placement, rpcs }: ReplicatedContext): Observable<
 /** Pings the same peers as `preconnect$`. Completes when each ping has succeeded or failed, or after `connectTimeoutMs`. */
 export const whenConnected$ = ({ placement, rpcs, scheduler }: ReplicatedContext): Observable<never> =>
   defer(() => merge(...peersToConnect(placement).map((process) => rpcs.ask$(process, pingRpc, null)))).pipe(
-    takeUntil(timer(connectTimeoutMs, scheduler)),
     ignoreElements(),
+    takeUntil(timer(connectTimeoutMs, scheduler)),
   )
