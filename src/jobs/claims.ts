@@ -47,6 +47,7 @@ const step$ = (job: Job): Observable<RunRecord> => {
   if (record === undefined && job.schedule !== undefined) return initialize$(job)
   if (record !== undefined && clock.isInFuture(record.atMs)) return resetToNow$(job, record)
   const dueMs = dueMsOf(job, record)
+  job.lastDueMs = dueMs
   const waitMs = (record?.retryAtMs ?? dueMs) - clock.nowMs()
   if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), namespace.scheduler).pipe(ignoreElements())
   if (record !== undefined && isRunning(record)) return backend.failover$(job, record)
@@ -79,9 +80,22 @@ const resetToNow$ = (job: Job, future: RunRecord): Observable<never> => {
     switchMap(() => {
       const cause = `a wrong clock has moved the job "${job.name}" to ${isoOf(future.atMs)}`
       job.report('clock-skew', `${cause}; it goes on from now, so it may have skipped some runs and may repeat others`)
-      return job.write$(future, { ...newRecord(job, clock.nowMs()), state: 'completed' })
+      const nowMs = clock.nowMs()
+      reportSkippedByReset(job, nowMs)
+      return job.write$(future, { ...newRecord(job, nowMs), state: 'completed' })
     }),
   )
+}
+
+/** A record in the future has replaced the one that said which runs have ended. So the node reports them instead of risking a repeat. */
+const reportSkippedByReset = (job: Job, nowMs: number): void => {
+  const { schedule, lastDueMs = Infinity } = job
+  if (schedule === undefined) return
+  // A due time beyond the next run comes from the wrong clock, too.
+  const fromMs = lastDueMs <= schedule.after(nowMs) ? lastDueMs : schedule.after(job.registeredAt)
+  if (fromMs > nowMs) return
+  const times = `from ${isoOf(fromMs)} until before ${isoOf(nowMs + 1)}`
+  job.report('job-skipped', `the job "${job.name}" may have skipped its runs ${times}, because a clock was wrong`)
 }
 
 /** Emits once, when this node may run the job, the nodes of a better rank have had their chance, and the backend has answered. */

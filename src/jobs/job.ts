@@ -60,6 +60,8 @@ export class Job extends Subscription {
   thrown: unknown
   /** Up to when this node has checked for runs of its cron expression that another node's expression has skipped. */
   checkedGapMs: number | undefined
+  /** The scheduled time of the first run that had not ended, by the last record that this node took for valid. */
+  lastDueMs: number | undefined
   /** The warning that this node has reported about the node that runs the job, for as long as that node is unresponsive. */
   runnerWarning: string | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */

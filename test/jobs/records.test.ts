@@ -219,6 +219,22 @@ describe('a single node with a job for each minute', () => {
     expect(finding({ gap: { fromMs: at(-600), untilMs: at(60) } }).reports).toEqual([])
   })
 
+  test.each([
+    ['the last valid record', at(-120), '2025-12-31T23:59:00.000Z'],
+    ['its registration, if its own clock was wrong', at(3600), '2026-01-01T00:01:00.000Z'],
+  ])('reports the runs that a reset skips since %s', (_, atMs, from) => {
+    const { cluster, gossip, write } = finding({ ...completed, atMs, nextMs: atMs + 60_000 }, { role: 'worker' })
+    const messages: string[] = []
+    gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'job-skipped' && messages.push(message))
+    const skewMs = Math.max(0, atMs - at(0))
+    cluster.time('a').step(skewMs)
+    cluster.advanceBy(61_000)
+    cluster.time('a').step(-skewMs)
+    write({ ...completed, atMs: at(3660) })
+    cluster.advanceBy(100)
+    expect(messages).toEqual([expect.stringContaining(`from ${from} until before 2026-01-01T00:01:01`)])
+  })
+
   test('restores a valid record that a node with a slow clock has reset', () => {
     const { records, write } = finding(completed)
     write({ epoch: 2, atMs: at(-600) })
