@@ -56,6 +56,8 @@ export class DatabaseJobBackend implements JobBackend {
   ) {
     this.#rows = new JobRows(client, context.namespace)
     this.#importAll$().subscribe()
+    // A claim in the store asks no peer, so the clock of the cluster would miss most peers that join after this node.
+    context.replica.askClocks$().subscribe()
   }
 
   isCommitted({ isStored }: RunRecord): boolean {

@@ -164,6 +164,18 @@ export class MapReplica implements MapContext {
     )
   }
 
+  /** Asks each later replica for its time, once. The first catch-up brings the times of the earlier ones. */
+  askClocks$(): Observable<unknown> {
+    const ask$ = (replica: RemoteReplica): Observable<unknown> =>
+      replica.clockOffsetMs === undefined ? this.#rpc.confirm$(replica, []) : EMPTY
+    return this.isCurrent$.pipe(
+      filter(Boolean),
+      take(1),
+      switchMap(() => this.replicaSet.each$(ask$)),
+      takeUntil(this.closed$),
+    )
+  }
+
   /** The first value of a stream. Rejects if the map closes before. */
   firstOf<T>(source$: Observable<T>): Promise<T> {
     const closed = () =>

@@ -79,6 +79,17 @@ describe('a claim', () => {
     expect(fleet.calls).toMatchObject([{ node: 'b', attempt: 2 }])
   })
 
+  test('follows the clocks of peers that have only just joined', () => {
+    const { fleet, cluster } = withDatabase()
+    const { jobs, work } = fleet.start('a', { clockOffsetMs: 600_000 })
+    jobs.schedule('report', '2 10 * * * *', work())
+    cluster.advanceBy(1200)
+    for (const host of 'bc') fleet.start(host)
+    cluster.advanceBy(2000)
+    expect(fleet.calls).toEqual([])
+    expect(fleet.diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining('10 min ahead'))
+  })
+
   test('waits during an outage, says so, and uses up no attempt', () => {
     const { fleet, outage } = beforeRun('a', 0, { maxAttempts: 1 })
     outage(12_000)
