@@ -1,8 +1,10 @@
+import { filter, interval, type Observable, share } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
 import type { MapReplica } from '../shared-map/replica.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
 export const clockToleranceMs = 5000
+const refreshIntervalMs = 10_000
 
 /**
  * The time by which jobs are due: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
@@ -41,6 +43,15 @@ export class ClusterClock {
   isInFuture(unixMs: number): boolean {
     const { monotonicMs, wallMs } = this.replica.namespace.clock()
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
+  }
+
+  /** Asks each new peer for its time. While the peers overrule this node, it keeps asking, because NTP may correct their clocks. */
+  askPeers$(): Observable<unknown> {
+    const refresh$ = interval(refreshIntervalMs, this.replica.namespace.scheduler).pipe(
+      filter(() => this.isOwnWrong),
+      share(),
+    )
+    return this.replica.askClocks$(refresh$)
   }
 
   #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {

@@ -51,13 +51,13 @@ export class DatabaseJobBackend implements JobBackend {
 
   constructor(
     client: StoreClient,
-    private readonly context: Pick<JobContext, 'namespace' | 'replica' | 'records' | 'nextTurn$'>,
+    private readonly context: Pick<JobContext, 'namespace' | 'replica' | 'records' | 'clock' | 'nextTurn$'>,
     private readonly isClosing: () => boolean,
   ) {
     this.#rows = new JobRows(client, context.namespace)
     this.#importAll$().subscribe()
-    // A claim in the store asks no peer, so the clock of the cluster would miss most peers that join after this node.
-    context.replica.askClocks$().subscribe()
+    // A claim in the store asks no peer, so the clock of the cluster must ask for their times itself.
+    context.clock.askPeers$().subscribe()
   }
 
   isCommitted({ isStored }: RunRecord): boolean {

@@ -2,13 +2,16 @@ import {
   concat,
   defer,
   EMPTY,
+  exhaustMap,
   filter,
   firstValueFrom,
+  identity,
   interval,
   map,
   merge,
   type Observable,
   ReplaySubject,
+  startWith,
   switchMap,
   take,
   takeUntil,
@@ -164,10 +167,13 @@ export class MapReplica implements MapContext {
     )
   }
 
-  /** Asks each later replica for its time, once. The first catch-up brings the times of the earlier ones. */
-  askClocks$(): Observable<unknown> {
+  /** Asks each replica for its time if the first catch-up has not brought it, and again whenever `refresh$` emits. */
+  askClocks$(refresh$: Observable<unknown>): Observable<unknown> {
     const ask$ = (replica: RemoteReplica): Observable<unknown> =>
-      replica.clockOffsetMs === undefined ? this.#rpc.confirm$(replica, []) : EMPTY
+      refresh$.pipe(
+        replica.clockOffsetMs === undefined ? startWith(undefined) : identity,
+        exhaustMap(() => this.#rpc.confirm$(replica, [])),
+      )
     return this.isCurrent$.pipe(
       filter(Boolean),
       take(1),

@@ -90,6 +90,17 @@ describe('a claim', () => {
     expect(fleet.diagnostics.map(({ message }) => message)).toContainEqual(expect.stringContaining('10 min ahead'))
   })
 
+  test('follows the clocks of peers after all of them were corrected [slow]', () => {
+    const { fleet, cluster } = withDatabase()
+    for (const host of 'bcdefgh') fleet.start(host, { clockOffsetMs: -600_000 })
+    const { jobs, work } = fleet.start('a')
+    jobs.schedule('report', '40 0 * * * *', work())
+    cluster.advanceBy(10_000)
+    for (const host of 'bcdefgh') cluster.time(host).step(600_000)
+    cluster.advanceBy(35_000)
+    expect(fleet.seconds).toEqual([40])
+  })
+
   test('waits during an outage, says so, and uses up no attempt', () => {
     const { fleet, outage } = beforeRun('a', 0, { maxAttempts: 1 })
     outage(12_000)
