@@ -54,7 +54,7 @@ export class Application {
     })
     gossip.diagnostics$.subscribe(({ kind, severity, message }) => {
       if (severity === 'error' || limitKinds.includes(kind)) this.#problems.push(`${kind}: ${message}`)
-      if (severity === 'warning') this.#warningKinds.add(kind)
+      else if (severity === 'warning') this.#warningKinds.add(kind)
     })
     this.#startLoad().catch((error: unknown) => this.#problems.push(`the start has failed: ${String(error)}`))
   }

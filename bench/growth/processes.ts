@@ -37,6 +37,8 @@ const realPlatform = (connectionString: string, size: number): Platform => {
   return {
     pollIntervalMs: 1000,
     startsInTurn: true,
+    // On two cores, exchanges between the other processes timed out when 8 of 40 stopped at once.
+    maxProcessesPerMachine: 2,
     nowMs: () => performance.now() - startMs,
     wait: delay,
     settle: (work) => work,

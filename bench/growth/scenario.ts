@@ -10,6 +10,7 @@ export interface Platform {
   readonly pollIntervalMs: number
   /** Whether each process starts only when the previous one is ready. By default, all start at once. */
   readonly startsInTurn?: boolean
+  readonly maxProcessesPerMachine: number
   nowMs(): number
   wait(ms: number): Promise<void>
   /** Lets time pass until the work has ended. */
@@ -53,13 +54,10 @@ interface Member {
 }
 
 const replacements = 10
-const processesPerMachine = 10
 const minMachines = 5
 const machineToLose = 'machine-1'
 const phaseTimeoutMs = 120_000
 const progressIntervalMs = 10_000
-/** A process causes this warning in a peer if its machine is lost between a connect and the first message. */
-const silentConnection = /stalled: connected, and no valid message/
 
 /** Takes a cluster through a cold start, the replacement of ten processes and the loss of a machine. */
 export class Scenario {
@@ -116,7 +114,7 @@ export class Scenario {
   }
 
   async #startAll(): Promise<void> {
-    const machines = Math.max(minMachines, Math.ceil(this.size / processesPerMachine))
+    const machines = Math.max(minMachines, Math.ceil(this.size / this.platform.maxProcessesPerMachine))
     await this.#start('machine-0')
     while (this.#started < this.size) {
       const length = this.platform.startsInTurn ? 1 : this.size - this.#started
@@ -232,8 +230,7 @@ export class Scenario {
     this.#statuses.set(name, status)
     const falseFailure = status.failedPeers.find((peer) => !this.#lost.has(peer))
     if (falseFailure !== undefined) throw new Error(`${name} has reported a false failure of ${falseFailure}`)
-    const problems = status.problems.filter((problem) => this.#lost.size === 0 || !silentConnection.test(problem))
-    if (problems.length > 0) throw new Error(`${name}: ${problems.join('; ')}`)
+    if (status.problems.length > 0) throw new Error(`${name}: ${status.problems.join('; ')}`)
     return status
   }
 

@@ -33,6 +33,7 @@ export const simulatedPlatform = (store: Store | undefined): Platform => {
   return {
     ...(!encode && { sent: cluster.network.traffic }),
     pollIntervalMs: 50,
+    maxProcessesPerMachine: 10,
     nowMs: () => deployment.nowMs,
     wait: (ms) => cluster.advanceByAsync(ms),
     settle: (work) => cluster.settle(work),
