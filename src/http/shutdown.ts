@@ -57,6 +57,7 @@ export interface ShutdownOptions {
   readonly signals?: readonly `SIG${string}`[] | undefined
   /**
    * Closes the server, and resolves when it has closed. Give it if a framework or WebSockets take part, like `() => io.close()`.
+   * Requests that still run when it has resolved or failed can be cut off.
    *
    * @defaultValue It calls `server.close`.
    */
@@ -145,9 +146,12 @@ export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}):
   signals$.pipe(exhaustMap(handleSignal), take(1)).subscribe()
 }
 
-/** A server whose application is still starting is closed as soon as it listens. */
+/**
+ * If the application is still starting, its server may listen later. That server closes only after the callback of `listen`, which
+ * often reads `server.address()`.
+ */
 const close = (server: HttpServer): Promise<unknown> => {
-  server.once('listening', () => server.close())
+  server.once('listening', () => setImmediate(() => server.close()))
   return new Promise((resolve) => server.close(resolve))
 }
 

@@ -73,11 +73,13 @@ test('a large response that has ended reaches a client that reads it only after 
   await ended
 })
 
-test('a server that begins to listen after the signal is closed', async () => {
+test('a server that begins to listen after the signal is closed, but the application can first read its address', async () => {
   const { server, ended } = await prepare()
   process.emit('SIGURG')
   await ended
   await once(server.listen(0, '127.0.0.1'), 'listening')
+  expect(server.address()).toMatchObject({ address: '127.0.0.1' })
+  await once(server, 'close')
   expect(server.listening).toBe(false)
 })
 
