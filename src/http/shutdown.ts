@@ -1,5 +1,19 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { exhaustMap, from, fromEvent, merge, NEVER, onErrorResumeNextWith, raceWith, take, tap, timer } from 'rxjs'
+import {
+  exhaustMap,
+  filter,
+  from,
+  fromEvent,
+  map,
+  merge,
+  NEVER,
+  of,
+  onErrorResumeNextWith,
+  raceWith,
+  take,
+  timeout,
+  timer,
+} from 'rxjs'
 import { isLoneLocalNode } from '../api/lone-local-node.js'
 import type { Gossip } from '../api/types.js'
 import { aFlag, aFunction, checkNode, checkOptions, hasMethod, numberIn, where } from '../lib/arguments.js'
@@ -156,12 +170,16 @@ const close = (server: HttpServer): Promise<unknown> => {
 }
 
 const runCleanup = (cleanup: () => unknown, timeoutMs: number): Promise<void> => {
-  const overdue$ = timer(timeoutMs).pipe(
-    tap(() => reportFailure('the cleanup', `it still runs after ${timeoutMs} ms; shorten it, or raise "timeoutMs"`)),
+  const deadlineMs = performance.now() + timeoutMs
+  // A cleanup that blocks the event loop finishes before the timer can fire, so the clock decides for it.
+  const isOverdue$ = from(Promise.resolve().then(cleanup)).pipe(
+    map(() => performance.now() > deadlineMs),
+    timeout({ first: timeoutMs, with: () => of(true) }),
   )
-  return from(Promise.resolve().then(cleanup))
-    .pipe(raceWith(overdue$))
-    .forEach(() => undefined)
+  const reason = `it has not finished within ${timeoutMs} ms; shorten it, or raise "timeoutMs"`
+  return isOverdue$
+    .pipe(filter(Boolean))
+    .forEach(() => reportFailure('the cleanup', reason))
     .catch((cause: unknown) => reportFailure('the cleanup', stackOf(cause)))
 }
 

@@ -20,7 +20,8 @@ const terminate = async (scenario: string, ...seeds: string[]) => {
 
 test.each([
   ['failing cleanup', 1, 'the cleanup has failed during the shutdown: Error: the pool is broken'],
-  ['endless cleanup', 1, 'it still runs after 1000 ms'],
+  ['endless cleanup', 1, 'it has not finished within 1000 ms'],
+  ['blocking cleanup', 1, 'it has not finished within 1000 ms'],
   ['uncaught error', 1, 'the pool is broken'],
   ['long output', 0, 'last words'],
   ['no exit', 0, cleanedUp],

@@ -19,6 +19,10 @@ const fail = (): never => {
 const options: Record<string, ShutdownOptions> = {
   'failing cleanup': { cleanup: fail },
   'endless cleanup': { cleanup: () => new Promise(() => undefined), timeoutMs: 0 },
+  'blocking cleanup': {
+    cleanup: () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100),
+    timeoutMs: 0,
+  },
   'uncaught error': { cleanup: () => new Promise(() => setImmediate(fail)) },
   'long output': { cleanup: () => console.log(`${'x'.repeat(500_000)} last words`) },
   'no exit': { exit: false, cleanup: () => void cleanup().then(() => clearInterval(keepAlive)) },
