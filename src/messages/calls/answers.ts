@@ -97,7 +97,6 @@ export class Answers {
     const runs = this.#runs.of(peer)
     for (const run of runs) this.#markOver(run) // the end of one handler may make another one emit
     for (const run of runs) this.#abort(run)
-    this.#runs.dispose(peer)
   }
 
   close(): void {

@@ -47,7 +47,7 @@ export class Call {
   /** The current wait of the attempt: for the join, for an available node, or for the deferred delivery of its error. */
   waiting: Subscription | undefined
 
-  /** @param search Only for `anyNode`. */
+  /** @param routing Only for `anyNode`. */
   constructor(
     readonly spec: CallSpec,
     private readonly subscriber: Observer<unknown>,

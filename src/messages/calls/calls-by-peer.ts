@@ -31,10 +31,7 @@ export class CallsByPeer<T extends { readonly id: number }> {
   delete(peer: PeerName, call: T): void {
     const calls = this.#byPeer.get(peer)
     if (calls?.get(call.id) === call) calls.delete(call.id)
-  }
-
-  /** Frees the memory for a peer without calls. `delete` keeps it, because the next call usually follows. */
-  dispose(peer: PeerName): void {
-    if (this.countOf(peer) === 0) this.#byPeer.delete(peer)
+    // A new Map is cheaper than a reused one: in V8's old generation, a Map keeps deleted calls alive until a full collection.
+    if (calls?.size === 0) this.#byPeer.delete(peer)
   }
 }

@@ -110,7 +110,6 @@ export class Requests {
     for (const call of this.#open.of(peer))
       if (call.id <= lastId)
         this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INCOMPATIBLE' : 'UNAVAILABLE', detail)
-    this.#open.dispose(peer)
   }
 
   /** Moves the calls of `requestAny` that still wait for a connection to this peer to other nodes. */

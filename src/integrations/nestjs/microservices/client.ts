@@ -29,7 +29,7 @@ const connectTimeoutMs = 10_000
 export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, GossipStatus> {
   readonly #logger = new Logger(GossipClient.name)
   readonly #broker: Broker
-  readonly #openCalls = new Set<(packet: WritePacket) => void>()
+  #openCalls = new Set<(packet: WritePacket) => void>()
   #connected: Promise<void> | undefined
 
   constructor(@Inject(GossipService) gossip: GossipService, @Inject(optionsToken) options: GossipFeatureOptions) {
@@ -71,6 +71,8 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
     this.#openCalls.add(callback)
     return () => {
       this.#openCalls.delete(callback)
+      // In V8's old generation, a Set keeps deleted calls alive until a full collection. A new Set starts in the young one.
+      if (this.#openCalls.size === 0) this.#openCalls = new Set()
       call.unsubscribe()
     }
   }
