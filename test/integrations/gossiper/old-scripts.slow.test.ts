@@ -38,9 +38,8 @@ test('simulation/s3.js: 100 peers with two seeds meet', async () => {
 test('simulation/s2.js: a peer stops, and is back 30 seconds later', async () => {
   const dead = /thinks 127\.0\.0\.1:9020 is dead$/
   const alive = /thinks 127\.0\.0\.1:9020 is alive$/
-  // It stops after 5 s: on a busy machine not all of the 99 others have met it by then.
-  const isBack = (said: string): boolean => count(said, alive) > 0 && count(said, alive) >= count(said, dead)
-  const { output } = await runOld([simulation('s2.js')], 120_000, isBack)
-  expect(count(output, dead)).toBeGreaterThan(0)
-  expect(count(output, alive)).toBe(count(output, dead))
+  const args = [join(__dirname, 'fixtures/timers-after-join.cjs'), simulation('s2.js')]
+  const { output } = await runOld(args, 120_000, (said) => count(said, alive) >= 99)
+  expect(count(output, dead)).toBe(99)
+  expect(count(output, alive)).toBe(99)
 }, 130_000)
