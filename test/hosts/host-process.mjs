@@ -8,6 +8,7 @@ const script = fileURLToPath(new URL('node.mjs', import.meta.url))
 export class HostProcess {
   alive = []
   hosts = []
+  resolvedNames = []
   problems = []
   receivers = 0
   accounts = undefined

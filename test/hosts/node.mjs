@@ -1,5 +1,6 @@
 // One host's process. It gets its options as JSON, prints what it sees as JSON lines, and leaves on SIGTERM.
 // Each line of its input is a command in JSON.
+import { PerformanceObserver } from 'node:perf_hooks'
 import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
 import { createGossip } from 'grapevine-rx'
@@ -24,6 +25,12 @@ gossip.peers$.subscribe((peers) => {
   const alive = [...peers.values()].filter(({ status }) => status === 'alive')
   print({ state: { alive: alive.map(({ name }) => name), hosts: alive.map(({ address }) => address.host) } })
 })
+const resolvedNames = new Set()
+// Node records only the lookups that succeed.
+new PerformanceObserver((entries) => {
+  for (const { detail } of entries.getEntriesByName('lookup')) resolvedNames.add(detail.hostname)
+  print({ state: { resolvedNames: [...resolvedNames] } })
+}).observe({ type: 'dns' })
 let writer
 const accounting = hasMessages ? await startAccounting(gossip, print) : undefined
 createInterface(process.stdin.unref()).on('line', (line) => {

@@ -14,7 +14,10 @@ const splitAtStart = async ({ network, hosts, nodes, spawn, until }) => {
   await until('they merge once DNS shows all hosts', () => isWhole(nodes), 10_000)
 }
 
-const dnsOutage = async ({ network, hosts, withoutProblems, dnsOutageMs }) => {
+const dnsOutage = async ({ network, hosts, nodes, until, withoutProblems, dnsOutageMs }) => {
+  // A node resolves the name of a peer just after it has learned of that peer. Until then it has no address to keep.
+  const hasResolvedPeers = (node) => node.hosts.every((name) => node.resolvedNames.includes(name))
+  await until('each node resolves the names of its peers', () => nodes.every(hasResolvedPeers))
   for (const host of hosts) network.removeNames(host)
   await withoutProblems('a silent name server', () => delay(dnsOutageMs))
   for (const host of hosts) network.setNames(host, hosts)
