@@ -17,6 +17,7 @@ export type {
 } from './api/lifecycle-types.js'
 export type {
   AnyValues,
+  Command,
   Expiry,
   GoneUpdate,
   Gossip,
@@ -55,7 +56,7 @@ export {
   ValueError,
 } from './lib/errors.js'
 export { CallError, type CallErrorCode, type RemoteError } from './lib/call-error.js'
-export type { Contact, Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/state/events.js'
+export type { Contact, Failure, Heartbeat, MembershipEvent, PeerEvent, Pressure, Round } from './core/state/events.js'
 export type { Address } from './core/lib/address.js'
 export type { Json } from './core/lib/json.js'
 export type { PeerName, Status } from './core/state/messages/message.js'

@@ -5,7 +5,10 @@ import type { Expiry } from './types.js'
 
 const dayMs = 86_400_000
 
-/** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
+/** 1973. A smaller number is a duration or Unix seconds, and never a time that has just passed. */
+const minUnixMs = 1e11
+
+/** In how many milliseconds a value expires; `Infinity` for never, and 0 if its time has passed. Throws a `ValueError` if it is no time. */
 export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
   if (expiry === undefined) return Infinity
   const inMs = isTtl(expiry) ? expiry.ttlMs : unixMsOf(expiry) - wallMs
@@ -15,11 +18,12 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
       `cannot publish "${key}": the expiry ${show(expiry)} ${problem}; give { ttlMs: 10_000 }, a Date, or Unix ms like ` +
         `${isSimulated(wallMs) ? 'cluster' : 'Date'}.now() + 10_000, or leave it out for a value that stays`,
     )
-  const isInFuture = typeof inMs === 'number' && inMs > 0 && Number.isSafeInteger(Math.ceil(wallMs + inMs))
-  if (!isInFuture) throw refusal('is not a time in the future')
+  const isTime = typeof inMs === 'number' && Number.isSafeInteger(Math.ceil(wallMs + inMs))
+  if (!isTime || (inMs <= 0 && !isTtl(expiry) && wallMs + inMs < minUnixMs))
+    throw refusal('is not a time in the future')
   if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
     throw refusal('comes from the real clock, but this node has a simulated one')
-  return inMs
+  return Math.max(0, inMs)
 }
 
 const isTtl = (expiry: Expiry): expiry is Exclude<Expiry, number | Date> =>

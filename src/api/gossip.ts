@@ -68,6 +68,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly entries = this.#keys.entries
   readonly values$ = this.#keys.values$
   readonly updates$ = this.#keys.updates$
+  readonly rawUpdates$ = this.#keys.rawUpdates$
   readonly namespace = namespaces(this.parts, this.config)
 
   readonly #ownership = ownership(this.parts)

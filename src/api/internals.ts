@@ -9,6 +9,7 @@ type InternalMember =
   | 'config'
   | 'monitoredDiagnostics$'
   | 'node'
+  | 'rawUpdates$'
   | 'trafficCounter'
   | 'visibleValue'
 

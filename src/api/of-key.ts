@@ -1,4 +1,5 @@
 import { filter, type OperatorFunction } from 'rxjs'
+import { matchesKey } from '../lib/key-family.js'
 
 /** The members of the union `U` that may have one of the keys `K`. */
 type WithKey<U extends { readonly key: string }, K> = U extends unknown
@@ -8,10 +9,12 @@ type WithKey<U extends { readonly key: string }, K> = U extends unknown
   : never
 
 /**
- * Filters `updates$`, or `changes$` of a shared map, by key, and narrows the type of `value` to that of these keys.
+ * Filters `updates$`, or `changes$` of a shared map, by key, and narrows the type of `value` to that of these keys. `'lease:*'`
+ * stands for all keys that begin with `lease:`.
  *
  * @example gossip.updates$.pipe(ofKey('load')).subscribe(({ peer, value }) => console.log(peer, value?.toFixed(2)))
  */
 export const ofKey = <U extends { readonly key: string }, K extends U['key']>(
   ...keys: readonly [K, ...K[]]
-): OperatorFunction<U, WithKey<U, K>> => filter((update): update is WithKey<U, K> => keys.includes(update.key as K))
+): OperatorFunction<U, WithKey<U, K>> =>
+  filter((update): update is WithKey<U, K> => keys.some((name) => matchesKey(name, update.key)))

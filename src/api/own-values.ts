@@ -45,7 +45,9 @@ export class OwnValues {
     const { json, bytes } = this.values.encode(key, value)
     const { wallMs } = this.driver.environment.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
-    this.#shares.take(key, bytes, this.driver.node?.peers)
+    // A write whose time has passed only ends the value before it.
+    if (inMs === 0) this.#discard(key)
+    else this.#shares.take(key, bytes, this.driver.node?.peers)
     this.#write({ kind: 'set', key, value: json, expiresInMs: inMs, bytes }, wallMs + inMs)
   }
 

@@ -3,6 +3,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { copyJson, isOrdinary, type Json } from '../core/lib/json.js'
 import { hasMethod } from '../lib/arguments.js'
+import type { KeysOf } from '../lib/key-family.js'
 import { messageOf, show } from '../lib/show.js'
 
 /**
@@ -26,7 +27,7 @@ const isStandardSchema = (entry: unknown): entry is StandardSchema => {
 export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
 
-/** An io-ts codec or a Standard Schema validator for each key. */
+/** An io-ts codec or a Standard Schema validator for each key. `'lease:*'` stands for all keys that begin with `lease:`. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
@@ -39,7 +40,7 @@ export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchem
 
 type TypesOf<S extends Schema, Side extends 'input' | 'output'> = string extends keyof S
   ? { readonly [key: string]: Json }
-  : { readonly [K in keyof S]: TypeOf<S[K], Side> }
+  : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
 
 /** The values that readers get, by key. Without a schema: any JSON under any key. */
 export type ValuesOf<S extends Schema> = TypesOf<S, 'output'>

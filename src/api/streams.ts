@@ -1,6 +1,8 @@
 import { Observable, Subject, type Subscriber } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
+import type { JsonUpdate } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
+import type { Entry } from '../core/state/maps/entry.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { DiagnosticPrinter } from './diagnostic-printer.js'
@@ -33,6 +35,14 @@ export interface KeyChange {
   readonly key: string
 }
 
+/** The values that subscribers have seen of a process that was replaced or forgotten. */
+export interface Loss {
+  readonly kind: 'loss'
+  readonly peer: string
+  readonly reason: 'restarted' | 'forgotten'
+  readonly entries: Iterable<Pick<JsonUpdate, 'key' | 'version' | 'value'>>
+}
+
 /**
  * Turns the effects of each step into the streams of the application, in the order of docs/reference/streams.md.
  *
@@ -47,6 +57,8 @@ export class Streams {
   readonly #updates = new Subject<Update<UnknownValues>>()
   /** Includes the reserved keys. */
   readonly updates$ = this.#updates.asObservable()
+  readonly #losses = new Subject<Loss>()
+  readonly losses$ = this.#losses.asObservable()
   readonly #diagnostics = new Subject<Diagnostic>()
   readonly diagnostics$ = this.#diagnostics.asObservable()
   readonly #monitoredDiagnostics = new Subject<Diagnostic>()
@@ -108,7 +120,7 @@ export class Streams {
     for (const effect of effects) this.#noteChange(effect)
     this.#noteChangeOfSelf()
     for (const { subscriber, read } of this.#takeDue()) if (!subscriber.closed) subscriber.next(read())
-    for (const effect of withoutVoidUpdates(effects)) this.#emitEvent(effect)
+    for (const effect of withLosses(effects)) this.#emitEvent(effect)
   }
 
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
@@ -116,7 +128,7 @@ export class Streams {
     this.#isComplete = true
     for (const change of this.#followers.keys()) this.change(change)
     for (const { subscriber } of this.#takeDue()) subscriber.complete()
-    for (const events of [this.#updates, this.#effectsByKind, this.#changesByKey]) events.complete()
+    for (const events of [this.#updates, this.#losses, this.#effectsByKind, this.#changesByKey]) events.complete()
   }
 
   #noteChange(effect: Effect): void {
@@ -143,7 +155,8 @@ export class Streams {
     return due
   }
 
-  #emitEvent(effect: Effect): void {
+  #emitEvent(effect: Effect | Loss): void {
+    if (effect.kind === 'loss') return this.#losses.next(effect)
     if (effect.kind === 'update') {
       const { update, refused } = this.values.update(effect.update)
       if (update !== undefined) {
@@ -168,10 +181,32 @@ const removesValues = (effect: Effect): effect is Extract<Effect, { kind: 'membe
 
 /**
  * Drops the updates of a peer that restarts or is forgotten later in the same step. That event removes the values anyway, and
- * `peers` would list another process for such an update, or none.
+ * `peers` would list another process for such an update, or none. A loss with the values that subscribers have seen precedes the event.
  */
-const withoutVoidUpdates = (effects: readonly Effect[]): readonly Effect[] => {
+const withLosses = (effects: readonly Effect[]): readonly (Effect | Loss)[] => {
   if (!effects.some(removesValues)) return effects
   const removedAt = new Map(effects.flatMap((effect, i) => (removesValues(effect) ? [[effect.event.peer, i]] : [])))
-  return effects.filter((effect, i) => effect.kind !== 'update' || i > (removedAt.get(effect.update.peer) ?? -1))
+  const droppedByPeer = new Map<string, Map<string, JsonUpdate>>()
+  return effects.flatMap((effect, i): (Effect | Loss)[] => {
+    if (removesValues(effect)) {
+      const { peer, kind } = effect.event
+      const entries = shownEntries(effect.lost ?? [], droppedByPeer.get(peer) ?? new Map<string, JsonUpdate>())
+      droppedByPeer.delete(peer)
+      return [{ kind: 'loss', peer, reason: kind as Loss['reason'], entries }, effect]
+    }
+    if (effect.kind !== 'update' || i > (removedAt.get(effect.update.peer) ?? -1)) return [effect]
+    const { update } = effect
+    const dropped = droppedByPeer.get(update.peer) ?? new Map<string, JsonUpdate>()
+    if (!dropped.has(update.key)) droppedByPeer.set(update.peer, dropped.set(update.key, update))
+    return []
+  })
 }
+
+/** @param dropped The first update of each key that subscribers do not get. They still have its `previous`. */
+const shownEntries = (lost: Iterable<Entry>, dropped: ReadonlyMap<string, JsonUpdate>): Loss['entries'] => ({
+  *[Symbol.iterator]() {
+    for (const { key, version, kind, value } of lost)
+      yield { key, version, value: kind === 'set' && !dropped.has(key) ? value : undefined }
+    for (const { key, version, previous } of dropped.values()) yield { key, version, value: previous }
+  },
+})

@@ -2,6 +2,7 @@ import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
 import type { JsonUpdate as CoreUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
+import { isFamily, matchesKey } from '../lib/key-family.js'
 import { reasonOf, show } from '../lib/show.js'
 import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
@@ -20,10 +21,16 @@ type ValidatedValue = { readonly value?: unknown; readonly refused?: Report }
 export class TypedValues {
   /** By key; `undefined` without a schema. */
   readonly #codecs: ReadonlyMap<string, ValueCodec> | undefined
+  readonly #families: readonly (readonly [name: string, codec: ValueCodec])[]
 
   constructor(private readonly config: Config) {
     const { schema } = config
     this.#codecs = schema && new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
+    this.#families = [...(this.#codecs ?? [])].filter(([name]) => isFamily(name))
+  }
+
+  #codecOf(key: string): ValueCodec | undefined {
+    return this.#codecs?.get(key) ?? this.#families.find(([name]) => matchesKey(name, key))?.[1]
   }
 
   /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */
@@ -42,7 +49,11 @@ export class TypedValues {
   /** Returns a key that may be used, and throws for any other. */
   checked(key: unknown): string {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${typeof key}`)
-    if (this.#codecs?.has(key) === false && !isReserved(key)) {
+    if (isFamily(key) && this.#codecs?.has(key) === true) {
+      const advice = `name one of its keys, or follow all with updates$.pipe(ofKey(${show(key)}))`
+      throw new UnknownKeyError(`${show(key)} is a family of keys: ${advice}`)
+    }
+    if (this.#codecs !== undefined && !isReserved(key) && this.#codecOf(key) === undefined) {
       const known = [...this.#codecs.keys()].map(show).join(', ')
       throw new UnknownKeyError(
         `the key ${show(key)} is not in the schema (it has ${known}); add it there or fix the name`,
@@ -59,7 +70,7 @@ export class TypedValues {
     if (held === undefined) return {}
     const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }
-    const codec = this.#codecs.get(key)
+    const codec = this.#codecOf(key)
     if (codec === undefined) {
       const message = `${peer} publishes ${show(key)}, which is not in this node's schema: the value is hidden; add the key, or ignore this during a rolling update`
       return { refused: { kind: 'unknown-key', message, peer, key } }
@@ -84,13 +95,13 @@ export class TypedValues {
     if (previous === undefined) return { refused }
     // an invalid value that replaces a valid one appears as a deletion
     const gone = { kind: kind === 'set' ? 'deleted' : kind, value: undefined, expiresAt: undefined } as const
-    return { refused, update: { ...core, ...gone, previous } }
+    return { refused, update: { ...core, ...gone, previous, ...(kind === 'set' && { reason: 'invalid' }) } }
   }
 
   /** Every step can run code of the application: its codec, or a getter of the value. */
   #toJson(key: string, value: unknown): Json {
     try {
-      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
+      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecOf(key)?.encode(value)
       return copyJson(encoded, this.config.maxDepth)
     } catch (cause) {
       throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })

@@ -62,7 +62,7 @@ export class PeerSessions {
   /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
   followAll$(): Observable<unknown> {
     const { namespace } = this.context
-    const updates$ = namespace.updates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
+    const updates$ = namespace.rawUpdates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
     const newcomers$ = namespace.membership$.pipe(
       filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
       mergeMap(({ peer }) => this.#follow$(peer, atOnce$)),

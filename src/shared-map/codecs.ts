@@ -1,6 +1,7 @@
 import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { copyJson } from '../core/lib/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../index.js'
+import { matchesKey } from '../lib/key-family.js'
 import { reasonOf, show } from '../lib/show.js'
 import { maxDepth } from './entries.js'
 import type { SharedMapOptions } from './types.js'
@@ -53,7 +54,7 @@ export class Codecs {
   #codecOf(key: string): ValueCodec {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
     if (!(this.#codecs instanceof Map)) return this.#codecs
-    const codec = this.#codecs.get(key)
+    const codec = this.#codecs.get(key) ?? [...this.#codecs].find(([name]) => matchesKey(name, key))?.[1]
     if (codec !== undefined) return codec
     const known = [...this.#codecs.keys()].map(show).join(', ')
     throw new UnknownKeyError(

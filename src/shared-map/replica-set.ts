@@ -66,7 +66,7 @@ export class MapReplicaSet {
     const { gossip, namespace, storeGuard, closed$ } = context
     this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
-    const events$ = merge(namespace.membership$, namespace.updates$).pipe(takeUntil(closed$))
+    const events$ = merge(namespace.membership$, namespace.rawUpdates$).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
       if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#joiners.delete(peer)
       this.#update(peer)

@@ -98,7 +98,7 @@ export class SimulatedCluster<S extends object = Schema> {
 
   /** The node of that name; throws if it does not run. */
   gossip(name: string): NodeFor<S> {
-    return this.#process(name).gossip
+    return this.#process(name).gossip as unknown as NodeFor<S>
   }
 
   /** @internal The core of a running node, with its state. */
@@ -147,7 +147,7 @@ export class SimulatedCluster<S extends object = Schema> {
     const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.statusDetails$.subscribe({ next: rethrowInternalError, error: ended })
-    return gossip
+    return gossip as unknown as NodeFor<S>
   }
 
   /** Starts a prepared node. If that fails, the node is removed. */

@@ -118,8 +118,6 @@ describe('a key that cannot be published', () => {
 
 describe('an invalid expiry', () => {
   test.each([
-    ['past', -1],
-    ['now', 0],
     ['NaN', NaN],
     ['endless', Infinity],
     ['beyond all numbers', 1e300],
@@ -137,8 +135,7 @@ describe('an invalid expiry', () => {
     ['a symbol', () => Symbol('later')],
     ['nothing', () => null],
     ['a Date that is none', () => new Date(NaN)],
-    ['a Date in the past', (nowMs) => new Date(nowMs - 1)],
-    ['no time to live', () => ({ ttlMs: 0 })],
+    ['a duration', () => 10_000],
     ['a time to live without its unit', () => ({ ttl: 10 })],
   ])('%s: set refuses it', async (_, at) => {
     const a = await cluster.start('a')

@@ -46,11 +46,11 @@ describe('the state streams emit before the events of the same step', () => {
         cluster.gossip('b').set('last', 1)
         cluster.leave('b')
       }
-      const values = { s: 'set: left', l: 'left: left', f: 'forgotten: undefined' }
+      const values = { s: 'set: left', l: 'left: left', e: 'expired: undefined', f: 'forgotten: undefined' }
       timeline('                                           -x', { x: writeAndLeave })
       const events$ = eventsWithStatus$(cluster.gossip('a'))
       const gone = { withinMs: 5000 }
-      expectStream(events$, gone).toBe('-(sl) 56s f 5s -', values)
+      expectStream(events$, gone).toBe('-(sl) 56s (ef) 5s -', values)
     }))
 
   test('the successor of a failed owner sees itself as the owner when failures$ emits', () =>

@@ -5,6 +5,7 @@ import { isObservable } from 'rxjs'
 import { fixedSettings } from '../../core/state/settings.js'
 import { aFunction, anObject, nearest, numberIn, where, wholeNumberIn } from '../../lib/arguments.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
+import { isFamily, matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
 import { readKeys } from '../../network/security/keyring.js'
 import { wireLimits } from '../../network/wire/bytes.js'
@@ -84,10 +85,19 @@ const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config
 
 const checkSchema = (schema: Schema = {}): Parsed<unknown> => {
   const [key, codec] = Object.entries(schema).find(([, codec]) => !isCodec(codec)) ?? []
-  if (key === undefined) return passed
+  if (key === undefined) return checkFamilies(Object.keys(schema))
   return E.left(
     `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`,
   )
+}
+
+/** A key in two entries would have two types. */
+const checkFamilies = (names: readonly string[]): Parsed<unknown> => {
+  for (const family of names.filter(isFamily)) {
+    const other = names.find((name) => name !== family && matchesKey(family, name))
+    if (other !== undefined) return E.left(`option "schema": ${show(family)} includes ${show(other)}: rename one`)
+  }
+  return passed
 }
 
 const checkKeys = (keys: unknown): Parsed<unknown> => {

@@ -21,7 +21,7 @@ export interface JsonUpdate {
   readonly expiresAt: number | undefined
 }
 
-interface PeerEvent {
+export interface PeerEvent {
   readonly peer: PeerName
   readonly address: Address
   readonly generation: Generation

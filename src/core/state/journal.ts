@@ -2,6 +2,7 @@ import { type Address, hostOf } from '../lib/address.js'
 import type { NodeInstant } from '../lib/clock.js'
 import { RateLimiter } from '../lib/pacing.js'
 import type { CoreDiagnostic, Heartbeat, MembershipEvent, Pressure, Round, JsonUpdate } from './events.js'
+import type { Entry } from './maps/entry.js'
 import { isMemberKey } from './maps/peer-state.js'
 import type { Outgoing } from './routing.js'
 
@@ -11,7 +12,8 @@ export type Effect =
   | { readonly kind: 'update'; readonly update: JsonUpdate }
   /** A published value of this node was set, was deleted or expired. */
   | { readonly kind: 'own-update'; readonly key: string; readonly isSet: boolean }
-  | { readonly kind: 'membership'; readonly event: MembershipEvent }
+  /** `lost`: the entries of a process that was replaced or forgotten. */
+  | { readonly kind: 'membership'; readonly event: MembershipEvent; readonly lost?: Iterable<Entry> | undefined }
   | { readonly kind: 'diagnostic'; readonly diagnostic: CoreDiagnostic<string> }
   | { readonly kind: 'round'; readonly round: Round }
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }

@@ -1,5 +1,5 @@
 import { Injectable, Logger } from '@nestjs/common'
-import { AsyncSubject, concat, defer, EMPTY, filter, merge, type Observable, Subscription, takeUntil } from 'rxjs'
+import { AsyncSubject, concat, defer, EMPTY, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../index.js'
 import { delayReadyIfStarting } from '../../api/readiness.js'
@@ -22,8 +22,8 @@ const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
  */
 @Injectable()
 export class Startup {
-  /** In the order of arrival. Only the latest update of each key stays, so a long start needs no more memory than the state. */
-  readonly #earlier = new Map<string | MembershipEvent, ClusterEvent>()
+  /** In the order of arrival. `updates$` needs no record, because it begins with the current values. */
+  readonly #earlier = new Set<MembershipEvent>()
   readonly #earlier$ = defer(() => [...this.#earlier.values()])
   #live$: Observable<ClusterEvent> | undefined
   /** Opens once every `onModuleInit` has ended. Handlers connect then, so that no method is called before its provider is ready. */
@@ -47,12 +47,11 @@ export class Startup {
     gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
     const { updates$, membership$, failures$ } = gossip
     this.#live$ = merge(updates$, membership$)
-    this.#live$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#record(event))
+    membership$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#earlier.add(event))
     delayReadyIfStarting(gossip, hooks, this.#ended)
     // The node itself gets the new streams, because the other entry points accept no wrapper.
     return Object.assign(gossip, {
-      updates$: concat(this.#earlier$.pipe(filter((event) => 'key' in event)), updates$),
-      membership$: concat(this.#earlier$.pipe(filter((event) => !('key' in event))), membership$),
+      membership$: concat(this.#earlier$, membership$),
       failures$: concat(this.#earlier$.pipe(ofKind('failed')), failures$),
     })
   }
@@ -62,17 +61,5 @@ export class Startup {
     this.#earlier.clear()
     this.#ended.next()
     this.#ended.complete()
-  }
-
-  #record(event: ClusterEvent): void {
-    if (!('key' in event)) {
-      this.#earlier.set(event, event)
-      return
-    }
-    const id = JSON.stringify([event.peer, event.key])
-    const replaced = this.#earlier.get(id)
-    this.#earlier.delete(id)
-    // No subscriber that gets this update has seen the one that it replaces.
-    this.#earlier.set(id, replaced && 'key' in replaced ? { ...event, previous: replaced.previous } : event)
   }
 }

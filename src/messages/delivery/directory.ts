@@ -88,7 +88,7 @@ export class Directory {
   start(): void {
     const { gossip, namespace } = this
     this.#subscriptions.add(
-      namespace.updates$.subscribe(({ peer, key }) => {
+      namespace.rawUpdates$.subscribe(({ peer, key }) => {
         if (key === endpointKey) this.#update([peer])
         this.#answerersByTopic.clear()
       }),

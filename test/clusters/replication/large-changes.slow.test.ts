@@ -1,3 +1,4 @@
+import { filter } from 'rxjs'
 import { deleted, delta, set } from '../../core/support/make.js'
 import { countPerTurn } from '../../support/turns.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
@@ -66,9 +67,10 @@ describe('no turn of the event loop emits more than a thousand updates', () => {
     const cluster = new RecordedCluster()
     const a = cluster.add('a')
     a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key, 1, 100)) }))
-    const turns = countPerTurn(a.gossip.updates$)
+    const later$ = a.gossip.updates$.pipe(filter(({ isInitial }) => !isInitial))
+    const turns = countPerTurn(later$)
     const sizes = new Set<number>()
-    a.gossip.updates$.subscribe(({ version }) => {
+    later$.subscribe(({ version }) => {
       a.gossip.set('expired', version)
       if (version % 500 === 0) sizes.add(a.gossip.entries('p').size)
     })
@@ -84,7 +86,7 @@ test('a peer that restarts while its resync is merged leaves no value behind', (
   a.tell(first)
   a.tell(delta({ generation: first.generation + 1, entries: [set(1, 'new')] }))
   cluster.advanceBy(50)
-  expect([a.updates.length, valuesOf(a, 'p')]).toEqual([1001, { new: 1 }])
+  expect([a.updates.length, valuesOf(a, 'p')]).toEqual([2001, { new: 1 }])
 })
 
 test('a node that merges a resync introduces the peer to others without the half-merged entries', () => {

@@ -2,7 +2,7 @@ import { wallTimeOf } from '../../lib/clock.js'
 import type { Environment } from '../environment.js'
 import type { MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
-import type { EntryChange } from '../maps/entry.js'
+import type { Entry, EntryChange } from '../maps/entry.js'
 import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
@@ -14,7 +14,8 @@ const emitMembership = (
   { journal, now }: Environment,
   kind: Exclude<MembershipEvent['kind'], 'failed'>,
   { name: peer, address, generation }: Replica,
-): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs } })
+  lost?: Iterable<Entry>,
+): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs }, lost })
 
 /** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
 export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly EntryChange[]): void => {
@@ -49,10 +50,11 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
   if (former === undefined && peers.isTaken) {
     for (const gone of (peers.left.size > 0 ? peers.left : peers.failed).pick(random, 1)) forget(state, gone)
   }
-  const replica = peers.add(delta)
   const isRestart = former?.announced === true
+  const lost = isRestart ? former.entries.lastEntries : undefined
+  const replica = peers.add(delta)
   replica.announced = isRestart || delta.status === 'alive'
-  if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica)
+  if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
   if (delta.status === 'left') declareLeft(state, replica, now.monotonicMs - delta.ageMs)
   if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
   return replica
@@ -131,6 +133,6 @@ export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
 }
 
 export const forget = (state: State<'peers'>, replica: Replica): void => {
-  if (replica.announced) emitMembership(state, 'forgotten', replica)
+  if (replica.announced) emitMembership(state, 'forgotten', replica, replica.entries.lastEntries)
   state.peers.forget(replica)
 }

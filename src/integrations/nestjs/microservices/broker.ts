@@ -89,7 +89,7 @@ export class Broker {
     this.namespace = namespace
     this.messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
     for (const peer of gossip.peers.keys()) for (const [pattern] of namespace.scan(peer)) this.#changed(pattern)
-    namespace.updates$.subscribe(({ key }) => this.#changed(key))
+    namespace.rawUpdates$.subscribe(({ key }) => this.#changed(key))
     gossip.membership$.subscribe(() => this.#invalidate())
   }
 

@@ -1,0 +1,8 @@
+/** A name that ends with `*` stands for all keys that begin with the rest: `lease:*` for `lease:42`. */
+export const isFamily = (name: string): boolean => name.endsWith('*')
+
+export const matchesKey = (name: string, key: string): boolean =>
+  isFamily(name) ? key.startsWith(name.slice(0, -1)) : key === name
+
+/** The keys for which a name stands. */
+export type KeysOf<Name> = Name extends `${infer Prefix}*` ? `${Prefix}${string}` : Name

@@ -1,0 +1,41 @@
+// Compiled by `npm run typecheck`, never run.
+import * as t from 'io-ts'
+import { filter, map, of } from 'rxjs'
+import type { ObservedValueOf } from 'rxjs'
+import { createGossip, type Gossip, ofKey } from '../../src/index.js'
+import type { Equal, Expect } from './expect.js'
+
+const gossip = createGossip({ cluster: 'fleet', schema: { load: t.number, 'lease:*': t.string, 'slot:*': t.boolean } })
+declare const job: string
+export const anyNode: Gossip = gossip
+
+gossip.set(`lease:${job}`, 'mine', { ttlMs: 5000 })
+// @ts-expect-error -- a lease is a string
+gossip.set(`lease:${job}`, 1)
+// @ts-expect-error -- no such family
+gossip.set(`leese:${job}`, 'mine')
+const lease = gossip.value('a', `lease:${job}`)
+export type Lease = Expect<Equal<typeof lease, string | undefined>>
+
+const leases$ = gossip.updates$.pipe(ofKey('lease:*'))
+export type Key = Expect<Equal<ObservedValueOf<typeof leases$>['key'], `lease:${string}`>>
+const lost$ = leases$.pipe(
+  filter(({ kind }) => kind === 'expired'),
+  map(({ previous }) => previous),
+)
+export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string | undefined>>
+const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
+export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
+// @ts-expect-error -- no such family
+gossip.updates$.pipe(ofKey('leese:*'))
+
+const jobs$ = of('j1')
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine', ttlMs: 5000 }) as const)).subscribe(gossip.sink())
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: undefined }) as const)).subscribe(gossip.sink())
+// @ts-expect-error -- a lease is a string
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 1 }) as const)).subscribe(gossip.sink())
+// @ts-expect-error -- without `as const` the key is any string
+jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine' }))).subscribe(gossip.sink())
+gossip.updates$.subscribe(gossip.sink())
+jobs$.subscribe(gossip.sink('lease:main', { ttlMs: 5000 }))
+jobs$.pipe(map((key) => ({ key, value: 1, expiresAt: new Date() }))).subscribe(createGossip({ cluster: 'any' }).sink())
