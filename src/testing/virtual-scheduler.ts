@@ -8,6 +8,24 @@ const { scheduler: eventLoop, setTimeout: realDelay } = timers
 
 const autoStepMs = 5
 
+/** Time waits for this many turns of the event loop in a row. Work that yields more often may be polling for a later time. */
+const maxBusyTurns = 10_000
+
+/** How many immediates belong to virtual schedulers, which must not wait for each other. */
+let ownImmediates = 0
+
+const nextTurn = async (): Promise<void> => {
+  ownImmediates += 1
+  await eventLoop.yield()
+  ownImmediates -= 1
+}
+
+/** Whether other work waits for the next turn of the event loop. Runtimes other than Node may not tell. */
+const hasYieldingWork = (): boolean => {
+  const resources = (process as Partial<NodeJS.Process>).getActiveResourcesInfo?.() ?? []
+  return resources.filter((resource) => resource === 'Immediate').length > ownImmediates
+}
+
 /**
  * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.
  * Scheduling costs O(log n) in a binary heap. The virtual scheduler of RxJS sorts its whole queue each time.
@@ -32,6 +50,8 @@ export class VirtualScheduler implements SchedulerLike {
   #leader: { readonly now: () => number; readonly setAlarm: () => void } | undefined
   /** How many calls of `advanceUntil` run. */
   #advancing = 0
+  /** In how many turns in a row other work has yielded. */
+  #busyTurns = 0
 
   /** Milliseconds since the scheduler was made. */
   now(): number {
@@ -53,7 +73,7 @@ export class VirtualScheduler implements SchedulerLike {
     this.advanceTo(this.#nowMs + ms)
   }
 
-  /** Like `advanceBy`, but lets promises settle before each timer and after the last one. */
+  /** Like `advanceBy`, but waits for promises and `setImmediate` before each timer and after the last one. */
   async advanceByAsync(ms: number): Promise<void> {
     await this.advanceUntil(() => false, ms)
   }
@@ -64,11 +84,13 @@ export class VirtualScheduler implements SchedulerLike {
     const endMs = this.#nowMs + withinMs
     this.#advancing += 1
     try {
-      do {
-        await eventLoop.yield()
+      while (true) {
+        await nextTurn()
         if (condition()) return true
-      } while (this.#runNext(endMs))
-      return false
+        this.#busyTurns = hasYieldingWork() ? this.#busyTurns + 1 : 0
+        if (this.#busyTurns > 0 && this.#busyTurns <= maxBusyTurns) continue
+        if (!this.#runNext(endMs)) return false
+      }
     } finally {
       this.#advancing -= 1
     }

@@ -9,7 +9,8 @@ import { blockWith } from './support.js'
 /** Without their imports and type arguments, these blocks are plain JavaScript. */
 function runBlock(path: string, text: string): unknown {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  const imports = { ...rxjs, ...testing, ...protocol, TestScheduler, assert, expect }
+  const imports = { ...rxjs, ...testing, ...protocol, TestScheduler, assert, expect, jest }
+  Object.defineProperty(imports, 'Date', { get: () => Date }) // a marble test replaces it
   return runInNewContext(`(async () => {${code}})()`, imports)
 }
 
@@ -17,7 +18,7 @@ test.each([
   ['README.md', 'withCluster('],
   ['docs/guides/testing-faults.md', 'runUntil('],
   ['docs/guides/testing-marbles.md', 'withCluster('],
-  ['docs/guides/testing-marbles.md', 'testScheduler.run('],
+  ['docs/guides/testing-marbles.md', 'useFakeTimers('],
   ['docs/reference/protocol-streams.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', async (path, text) => {
   await expect(runBlock(path, text)).resolves.toBeUndefined()

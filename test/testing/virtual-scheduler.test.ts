@@ -195,3 +195,33 @@ test('the values of a stream on the virtual scheduler can be collected synchrono
   scheduler.advanceTo(1000)
   expect(all).toHaveLength(1000)
 })
+
+describe('asynchronous time', () => {
+  test('stands still while work only yields to the event loop', async () => {
+    const scheduler = new VirtualScheduler()
+    const endsMs: number[] = []
+    const work = async (): Promise<void> => {
+      for (let row = 0; row < 100; row++) await new Promise(setImmediate)
+      endsMs.push(scheduler.now())
+    }
+    interval(10, scheduler).subscribe(() => void work())
+    await scheduler.advanceByAsync(30)
+    expect(endsMs).toEqual([10, 20, 30])
+  })
+
+  test('waits only once for work that polls for a later time', async () => {
+    const scheduler = new VirtualScheduler()
+    interval(1, scheduler).subscribe()
+    const advancing = scheduler.advanceByAsync(100)
+    let turns = 0
+    for (; scheduler.now() < 100; turns++) await new Promise(setImmediate)
+    await advancing
+    expect(turns).toBe(10_100)
+  })
+
+  test('does not wait for another virtual scheduler', async () => {
+    const condition = jest.fn(() => false)
+    await Promise.all([1, 2].map(() => new VirtualScheduler().advanceUntil(condition, 10)))
+    expect(condition).toHaveBeenCalledTimes(2)
+  })
+})

@@ -31,15 +31,9 @@ export const readDiagram = (
   columnMs: number,
   values: Readonly<Record<string, unknown>> = {},
 ): Diagram => {
-  if (!(columnMs > 0)) throw new RangeError(`columnMs must be positive, not ${columnMs} ms`)
-  if (marbles.includes('^') || marbles.includes('!')) {
-    throw new SyntaxError(`"${marbles}": "^" and "!" are not supported, because a diagram begins when the cluster does`)
-  }
-  /** A subclass, so that the frame length of other TestSchedulers does not change. */
-  class Marbles extends TestScheduler {
-    static override frameTimeFactor = columnMs
-  }
-  const parse = (text: string) => Marbles.parseMarbles(text, undefined, undefined, undefined, true)
+  if (/[!^]/.test(marbles))
+    throw new SyntaxError(`"${marbles}": draw "^" and "!" in a diagram of their own: expectStream(stream$, '-^--!')`)
+  const parse = (text: string) => parserFor(columnMs).parseMarbles(text, undefined, undefined, undefined, true)
   const moments = parse(`${marbles} `).map(({ frame, notification }): Moment => {
     if (notification.kind === 'C') return { atMs: frame, kind: 'complete', value: undefined, symbol: '|' }
     if (notification.kind === 'E') return { atMs: frame, kind: 'error', value: values['#'], symbol: '#' }
@@ -48,6 +42,20 @@ export const readDiagram = (
   })
   const end = parse(/[|#]/.test(marbles) ? `${marbles} ` : `${marbles} |`).at(-1)
   return { moments, lengthMs: end?.frame ?? 0 }
+}
+
+/** Reads a diagram like `--^---!`. Without `^` the subscription begins at 0, and without `!` it ends at `Infinity`. */
+export const readSubscription = (marbles: string, columnMs: number): { fromMs: number; untilMs: number } => {
+  const { subscribedFrame, unsubscribedFrame } = parserFor(columnMs).parseMarblesAsSubscriptions(`${marbles} `, true)
+  return { fromMs: subscribedFrame === Infinity ? 0 : subscribedFrame, untilMs: unsubscribedFrame }
+}
+
+/** Returns a subclass, so that the frame length of other TestSchedulers does not change. */
+const parserFor = (columnMs: number): typeof TestScheduler => {
+  if (!(columnMs > 0)) throw new RangeError(`columnMs must be positive, not ${columnMs} ms`)
+  return class extends TestScheduler {
+    static override frameTimeFactor = columnMs
+  }
 }
 
 interface Comparison {

@@ -1,10 +1,10 @@
-import { type Observable, Subscription } from 'rxjs'
+import { Observable, type SchedulerLike, Subject, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 import type { Schema } from '../../api/schema.js'
 import { isThenable } from '../../lib/arguments.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
-import { compare, type Diagram, type Moment, readDiagram } from './diagram.js'
+import { compare, type Diagram, type Moment, readDiagram, readSubscription } from './diagram.js'
 
 /** How a cluster is set up before its time line begins. */
 export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
@@ -22,6 +22,8 @@ export interface WithClusterOptions<S extends object = Schema> extends Simulated
 export interface ExpectOptions {
   /** Each value may come up to this much later than drawn. Default: within its column. */
   readonly withinMs?: number
+  /** When the subscription begins and ends, such as `--^---!`. Default: it lasts for the whole test. */
+  readonly subscription?: string
   /** The name of the stream in error messages. */
   readonly label?: string
 }
@@ -44,8 +46,8 @@ const asyncCallback =
  * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
  * advances to the end of the longest diagram. A mismatch throws an `Error` that shows both diagrams.
  *
- * Operators like `debounceTime` run in the same virtual time, without a scheduler argument, as in `TestScheduler.run`. The function is
- * synchronous and works with any test runner. At time 0 the nodes know each other.
+ * The nodes, the operators of RxJS, `Date.now()` and `new Date()` share one virtual clock until the call ends. The function is
+ * synchronous and works with any test runner. When the diagrams begin, the nodes know each other.
  *
  * @example
  * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
@@ -61,15 +63,19 @@ export const withCluster = <S extends object = Schema>(
   const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
   cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
   if (settled) cluster.runUntilSettled()
+  // `Date` has whole milliseconds, so `Date.now() + 1000` would otherwise lie just before its column.
+  cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
   const testScheduler = new TestScheduler(() => undefined) // the stage compares the events
-  const stage = new ClusterStage(cluster, columnMs)
+  testScheduler.frame = cluster.now()
+  const stage = new ClusterStage(cluster, testScheduler, columnMs)
   testScheduler.run(({ flush }) => {
     stage.subscriptions.add(cluster.follow(testScheduler, Infinity))
+    stage.subscriptions.add(simulateDate(() => Math.floor(cluster.now())))
     try {
       // TypeScript accepts an async function where the return type is void.
       const drawing: (stage: ClusterStage<S>) => unknown = draw
       if (isThenable(drawing(stage))) throw new TypeError(asyncCallback)
-      testScheduler.maxFrames = stage.lengthMs
+      testScheduler.maxFrames = testScheduler.now() + stage.lengthMs
       testScheduler.schedule(() => undefined, stage.lengthMs) // time passes even if no timer is left
       flush()
     } finally {
@@ -78,6 +84,19 @@ export const withCluster = <S extends object = Schema>(
   })
   const failures = stage.checks.flatMap((check) => check() ?? [])
   if (failures.length > 0) throw new Error(failures.join('\n\n'))
+}
+
+/** Lets `Date.now()` and `new Date()` read another clock, until the result is unsubscribed. */
+const simulateDate = (now: () => number): Subscription => {
+  const original = Date
+  globalThis.Date = new Proxy(original, {
+    get: (target, name): unknown => (name === 'now' ? now : Reflect.get(target, name)),
+    construct: (target, args, subclass) =>
+      Reflect.construct(target, args.length > 0 ? args : [now()], subclass) as Date,
+  })
+  return new Subscription(() => {
+    globalThis.Date = original
+  })
 }
 
 /** The helpers that `withCluster` passes to its callback. */
@@ -93,30 +112,63 @@ export class ClusterStage<S extends object = Schema> {
   /** @internal */
   constructor(
     readonly cluster: SimulatedCluster<S>,
+    private readonly scheduler: SchedulerLike,
     private readonly columnMs: number,
   ) {
-    this.#startMs = cluster.scheduler.now()
+    this.#startMs = scheduler.now()
   }
 
   /** What happens when: each letter of the diagram names a function to call. May be called several times. */
   readonly timeline = (marbles: string, actions: Readonly<Record<string, () => unknown>>): void => {
-    const { moments, lengthMs } = readDiagram(marbles, this.columnMs)
-    this.lengthMs = Math.max(this.lengthMs, lengthMs)
-    for (const { atMs, symbol = '' } of moments.filter(({ kind }) => kind === 'next')) {
+    for (const { atMs, symbol = '' } of this.#read(marbles).filter(({ kind }) => kind === 'next')) {
       const action = actions[symbol]
       if (typeof action !== 'function') throw new TypeError(`"${marbles}": no action is given for "${symbol}"`)
-      this.cluster.scheduler.schedule(() => void action(), atMs)
+      this.#afterDrawing(() => this.scheduler.schedule(() => void action(), atMs))
     }
   }
 
-  /** Subscribes at once. The events are compared after the timeline has ended. */
-  readonly expectStream = (stream$: Observable<unknown>, options: ExpectOptions = {}): StreamExpectation => {
+  /** A stream whose diagram begins anew with each subscription. `#` stands for `error`. */
+  readonly cold = <T = string>(
+    marbles: string,
+    values?: Readonly<Record<string, T>>,
+    error: unknown = 'error',
+  ): Observable<T> => {
+    const moments = this.#read(marbles, values)
+    return new Observable<T>((subscriber) => {
+      const emit = ({ kind, value }: Moment): void => {
+        if (kind === 'next') subscriber.next(value as T)
+        else if (kind === 'error') subscriber.error(error)
+        else subscriber.complete()
+      }
+      for (const moment of moments) subscriber.add(this.scheduler.schedule(() => emit(moment), moment.atMs))
+    })
+  }
+
+  /**
+   * A stream that emits whether or not it has subscribers. If the diagram has a `^`, the test begins in that column.
+   *
+   * @example hot('-x-y', { x: 0.3, y: 0.7 }).subscribe(cluster.gossip('a').sink('load'))
+   */
+  readonly hot = <T = string>(
+    marbles: string,
+    values?: Readonly<Record<string, T>>,
+    error?: unknown,
+  ): Observable<T> => {
+    const fromStart$ = this.cold(marbles.replace(/^.*?\^/, '-'), values, error)
+    const subject = new Subject<T>()
+    this.#afterDrawing(() => fromStart$.subscribe(subject))
+    return subject.asObservable()
+  }
+
+  /**
+   * Subscribes to a stream, whose events are compared after the timeline has ended. A string is short for `{ subscription }`.
+   *
+   * @example expectStream(gossip.status$, '--^--!').toBe('--r', { r: 'ready' })
+   */
+  readonly expectStream = (stream$: Observable<unknown>, options: ExpectOptions | string = {}): StreamExpectation => {
+    if (typeof options === 'string') return this.expectStream(stream$, { subscription: options })
     const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
-    const { scheduler } = this.cluster
-    const received: Moment[] = []
-    const take = (kind: Moment['kind']) => (value?: unknown) =>
-      received.push({ atMs: scheduler.now() - this.#startMs, kind, value })
-    this.subscriptions.add(stream$.subscribe({ next: take('next'), error: take('error'), complete: take('complete') }))
+    const received = this.#collect(stream$, options.subscription)
     let drawn: Diagram | undefined
     this.checks.push(() =>
       drawn === undefined
@@ -130,5 +182,34 @@ export class ClusterStage<S extends object = Schema> {
         this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
       },
     }
+  }
+
+  /** Returns a list that grows with each event of the stream. */
+  #collect(stream$: Observable<unknown>, subscriptionMarbles = '^'): readonly Moment[] {
+    const { fromMs, untilMs } = readSubscription(subscriptionMarbles, this.columnMs)
+    this.lengthMs = Math.max(this.lengthMs, untilMs === Infinity ? fromMs : untilMs)
+    const received: Moment[] = []
+    const take = (kind: Moment['kind']) => (value?: unknown) =>
+      received.push({ atMs: this.scheduler.now() - this.#startMs, kind, value })
+    const subscription = new Subscription()
+    const subscribe = (): void =>
+      subscription.add(stream$.subscribe({ next: take('next'), error: take('error'), complete: take('complete') }))
+    this.subscriptions.add(subscription)
+    this.scheduler.schedule(() => subscription.unsubscribe(), untilMs)
+    if (fromMs === 0) subscribe()
+    else this.scheduler.schedule(subscribe, fromMs)
+    return received
+  }
+
+  /** Reads the diagram of an input, and lets the test last until its end. */
+  #read(marbles: string, values?: Readonly<Record<string, unknown>>): readonly Moment[] {
+    const { moments, lengthMs } = readDiagram(marbles, this.columnMs, values)
+    this.lengthMs = Math.max(this.lengthMs, lengthMs)
+    return moments
+  }
+
+  /** Inputs start after the callback has returned, so that `^` and `!` precede the inputs of their column, as in RxJS. */
+  #afterDrawing(start: () => unknown): void {
+    this.scheduler.schedule(() => void start())
   }
 }

@@ -3,7 +3,19 @@
 import type { Gossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
-import { debounceTime, interval, map, of, sampleTime, timeInterval, timeout, timer } from 'rxjs'
+import {
+  debounceTime,
+  filter,
+  interval,
+  map,
+  of,
+  sampleTime,
+  switchMap,
+  timeInterval,
+  timeout,
+  timer,
+  timestamp,
+} from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 
 interface Values {
@@ -22,11 +34,9 @@ describe('inside withCluster', () => {
   const inSeconds = { nodes: ['a', 'b'], columnMs: 1000 }
 
   test('debounceTime runs in the time of the cluster', () => {
-    withCluster<Values>(inSeconds, ({ cluster, timeline, expectStream }) => {
-      timeline('                                             -s--t---', {
-        s: () => cluster.gossip('a').set('load', 1),
-        t: () => cluster.gossip('a').set('load', 2),
-      })
+    withCluster<Values>(inSeconds, ({ cluster, hot, expectStream }) => {
+      const load$ = hot('                                    -a--b---', { a: 1, b: 2 })
+      load$.subscribe(cluster.gossip('a').sink('load'))
       expectStream(calmLoad$(cluster.gossip('b'))).toBe('    --a--b--', { a: 1, b: 2 })
     })
   })
@@ -38,6 +48,36 @@ describe('inside withCluster', () => {
       timeline('                    -----p-----', { p: () => cluster.network.partition(['a']) })
       expectStream(load$).toBe('    ---a-b---(s|)', { a: 0, b: 1, s: 'silent' })
     })
+  })
+
+  test('a timer fires at a date that it takes from an expiry', () => {
+    withCluster<Values>(inSeconds, ({ cluster, timeline, expectStream }) => {
+      const endingSoon$ = cluster.gossip('b').updates$.pipe(
+        filter((update) => update.kind === 'set'),
+        switchMap(({ expiresAt }) => timer(new Date(Number(expiresAt) - 2000))),
+      )
+      timeline('                        -s------', { s: () => cluster.gossip('a').set('load', 1, Date.now() + 5000) })
+      expectStream(endingSoon$).toBe('  ----w---', { w: 0 })
+    })
+  })
+
+  test('RxJS, Date and the nodes read one clock', () => {
+    withCluster(inSeconds, ({ cluster, expectStream }) => {
+      const clocks$ = timer(2000).pipe(
+        map(() => [Date.now(), new Date().getTime(), cluster.now()]),
+        timestamp(),
+      )
+      const dueMs = cluster.now() + 2000
+      expectStream(clocks$).toBe('--(c|)', { c: { timestamp: dueMs, value: [dueMs, dueMs, dueMs] } })
+    })
+  })
+
+  test('an action that throws fails the test, and Date is real again', () => {
+    const realDate = Date
+    expect(() =>
+      withCluster(inSeconds, ({ cluster, timeline }) => timeline('-x', { x: () => cluster.crash('z') })),
+    ).toThrow('z does not run')
+    expect(Date).toBe(realDate)
   })
 
   test('a failed test leaves the operators in real time', async () => {

@@ -1,5 +1,10 @@
-import { bufferCount, map, NEVER, takeUntil, timer } from 'rxjs'
-import { type ClusterStage, withCluster, type WithClusterOptions } from '../../../src/testing/index.js'
+import { bufferCount, interval, map, NEVER, switchMap, takeUntil, timer } from 'rxjs'
+import {
+  type ClusterStage,
+  SimulatedCluster,
+  withCluster,
+  type WithClusterOptions,
+} from '../../../src/testing/index.js'
 
 const inSeconds: WithClusterOptions = { nodes: ['a', 'b', 'c'], columnMs: 1000 }
 
@@ -94,6 +99,44 @@ describe('withCluster', () => {
   })
 })
 
+describe('inputs and subscriptions', () => {
+  const alone = { nodes: ['a'], columnMs: 1000 }
+
+  test('a cold stream begins with each subscription', () => {
+    withCluster(alone, ({ hot, cold, expectStream }) => {
+      const inner$ = cold('-x-y|')
+      const outer$ = hot('                                       -o-o|')
+      expectStream(outer$.pipe(switchMap(() => inner$))).toBe('  --x-x-y|')
+    })
+  })
+
+  test('a hot stream begins at its ^, and ends with the given error', () => {
+    withCluster(alone, ({ hot, expectStream }) => {
+      const input$ = hot('      -x-^-y-#', { x: 1, y: 2 }, new Error('broken'))
+      expectStream(input$).toBe('  --y-#', { y: 2, '#': new Error('broken') })
+    })
+  })
+
+  test('a subscription includes the column of ^, and excludes that of !', () => {
+    withCluster(alone, ({ hot, expectStream }) => {
+      expectStream(hot('abcdef'), '--^-!').toBe('--cd--')
+      expectStream(interval(1000), { subscription: '2s !' }).toBe('-a', { a: 0 })
+    })
+  })
+
+  test('a subscription begins before the action of its column', () => {
+    withCluster(alone, ({ cluster, timeline, expectStream }) => {
+      timeline('--s', { s: () => cluster.gossip('a').set('load', 1) })
+      expectStream(cluster.gossip('a').values$('load'), '--^').toBe('--(ab)', { a: { size: 0 }, b: { size: 1 } })
+    })
+  })
+
+  test('the test lasts until the end of a subscription', () => {
+    const failure = failureOf(alone, ({ expectStream }) => expectStream(timer(4000), '^----!').toBe('-'))
+    expect(failure).toMatch(/came at 4s and nothing more was expected/)
+  })
+})
+
 describe('invalid diagrams throw', () => {
   test('a letter without an action', () => {
     expect(failureOf(inSeconds, ({ cluster, timeline }) => timeline('-p-h', { h: () => cluster.network.heal() }))).toBe(
@@ -115,8 +158,8 @@ describe('invalid diagrams throw', () => {
     expect(failureOf(inSeconds, late as (stage: ClusterStage) => void)).toMatch(/must not be async/)
   })
 
-  test('subscription marbles', () => {
-    expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch(/"\^" and "!" are not supported/)
+  test('a subscription in a diagram of events', () => {
+    expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch('in a diagram of their own')
   })
 
   test('nodes that cannot meet [slow]', () => {
@@ -128,20 +171,22 @@ describe('invalid diagrams throw', () => {
 describe('an expiry in a marble test', () => {
   afterEach(() => jest.restoreAllMocks())
 
-  test('takes its time from cluster.now()', () => {
-    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
-      cluster.gossip('a').set('lease', 'me', cluster.now() + 3500)
-      expectStream(cluster.gossip('a').values$('lease')).toBe('s--e-', { s: { size: 1 }, e: { size: 0 } })
+  test('takes its time from Date.now(), also if the cluster was prepared until a fraction of a millisecond', () => {
+    const cluster = new SimulatedCluster()
+    const a = cluster.start('a')
+    cluster.advanceBy(0.5)
+    withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
+      a.set('lease', 'me', Date.now() + 3000)
+      expectStream(a.values$('lease')).toBe('s--e-', { s: { size: 1 }, e: { size: 0 } })
     })
   })
 
-  test('is refused with that advice if it comes from another clock', () => {
+  test('is refused before the test if it comes from the real clock', () => {
     jest.spyOn(Date, 'now').mockReturnValue(Date.UTC(2027, 0, 1) + 123)
-    withCluster({ nodes: ['a'] }, ({ cluster }) => {
-      const expireAt = (atMs: number) => () => cluster.gossip('a').set('lease', 'me', atMs)
-      expect(expireAt(Date.now() + 3000)).toThrow('cluster.now()')
-      expect(expireAt(cluster.scheduler.now() + 3000)).toThrow('cluster.now()')
-      expect(expireAt(cluster.now() + 365 * 86_400_000)).not.toThrow()
-    })
+    const cluster = new SimulatedCluster()
+    const a = cluster.start('a')
+    expect(() => a.set('lease', 'me', Date.now() + 3000)).toThrow('cluster.now()')
+    expect(() => a.set('lease', 'me', cluster.scheduler.now() + 3000)).toThrow('cluster.now()')
+    expect(() => a.set('lease', 'me', cluster.now() + 365 * 86_400_000)).not.toThrow()
   })
 })

@@ -65,7 +65,7 @@ test.each(Object.entries(runners))(
       timeout: 120_000,
     })
     const results = read(stdout)
-    expect(results).toHaveLength(18)
+    expect(results).toHaveLength(20)
     expect(results.filter(([title, error]) => title.startsWith('wrong') === (error === undefined))).toEqual([])
     // A wrong test must fail by its expectation, and not because it hangs or has a bug.
     expect(

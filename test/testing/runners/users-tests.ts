@@ -4,7 +4,7 @@ import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
-import { firstValueFrom } from 'rxjs'
+import { firstValueFrom, timer } from 'rxjs'
 
 export interface Runner {
   readonly test: (title: string, run: () => Promise<void>) => void
@@ -42,6 +42,12 @@ const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>>
       startShop().cluster.settle(new Promise(() => undefined), 1000),
       /has not settled after 1000 ms/,
     )
+  },
+  'a marble test has one clock': async () => {
+    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
+      expectEqual(new Date().getTime(), cluster.now())
+      expectStream(timer(new Date(Date.now() + 3000))).toBe('---(t|)', { t: 0 })
+    })
   },
   'wrong response': async () => {
     const { cluster, price$ } = startShop()
