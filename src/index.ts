@@ -32,7 +32,7 @@ export type {
   ValuesOptions,
   Writable,
 } from './api/types.js'
-export { ofKey } from './api/of-key.js'
+export { ofKey } from './lib/of-key.js'
 export type { Stats } from './core/stats.js'
 export type { Traffic } from './api/traffic.js'
 export type {

@@ -1,5 +1,5 @@
 import { filter, type OperatorFunction } from 'rxjs'
-import { matchesKey } from '../lib/key-family.js'
+import { matchesKey } from './key-family.js'
 
 /** The members of the union `U` that may have one of the keys `K`. */
 type WithKey<U extends { readonly key: string }, K> = U extends unknown

@@ -1,0 +1,42 @@
+// What `updates$` emits, on a node and in a browser.
+import type { PeerName } from '../core/state/messages/message.js'
+
+interface UpdateBase<K> {
+  /** The name of the peer that owns the key. */
+  readonly peer: PeerName
+  readonly key: K
+  /** The owner's version: ascending for one process of a peer. `expired` repeats the version of its `set`. */
+  readonly version: number
+}
+
+/** A peer published a value. */
+export interface SetUpdate<K, V> extends UpdateBase<K> {
+  readonly kind: 'set'
+  readonly value: V
+  /** The value that this update replaces, if there was one. */
+  readonly previous: V | undefined
+  /** When it expires, Unix ms by this node's wall clock; `undefined` for never. */
+  readonly expiresAt: number | undefined
+  /** Set if the value was there before the subscription. */
+  readonly isInitial?: true
+  readonly reason?: undefined
+}
+
+/** A peer's value is gone. `deleted`: its owner removed it. `expired`: its time has run out, or its owner's process is gone. */
+export interface GoneUpdate<K, V> extends UpdateBase<K> {
+  readonly kind: 'deleted' | 'expired'
+  readonly value: undefined
+  readonly previous: V | undefined
+  readonly expiresAt: undefined
+  readonly isInitial?: undefined
+  /**
+   * Set if the value ended early. It `expired`, because its owner has `restarted` or is `forgotten`: `peers` then has the new process, or
+   * none. Or it counts as `deleted`, because a value that is `invalid` by this node's schema has replaced it.
+   */
+  readonly reason?: 'restarted' | 'forgotten' | 'invalid'
+}
+
+/** A change of one key of one peer; testing `key` (and `kind`) narrows the value. */
+export type Update<V extends object> = {
+  [K in keyof V & string]: SetUpdate<K, V[K]> | GoneUpdate<K, V[K]>
+}[keyof V & string]
