@@ -17,6 +17,12 @@ export interface Watcher {
 export const watchers: readonly Watcher[] = [
   { title: 'node --watch', framework: 'http', file: 'main.mjs', nodeArgs: ['--watch', 'main.mjs'] },
   {
+    title: 'nodemon',
+    framework: 'http',
+    file: 'main.mjs',
+    nodeArgs: ['node_modules/nodemon/bin/nodemon.js', '--quiet', 'main.mjs'],
+  },
+  {
     title: 'tsx watch',
     framework: 'http',
     file: 'main.mts',

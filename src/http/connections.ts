@@ -1,23 +1,29 @@
 import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
-import { ignoreElements, interval, type Observable, tap } from 'rxjs'
+import { ignoreElements, interval, map, type Observable, startWith, takeWhile, tap } from 'rxjs'
 import { hasMethod } from '../lib/arguments.js'
 
 const sweepIntervalMs = 100
 /** A client that has just connected gets this long to begin its request. */
 const firstRequestMs = 1000
+/** How long a response counts as running after its client has gone. Many handlers never end such a response. */
+const abandonedGraceMs = 10_000
+const maxNamedRequests = 5
 
 /** `instanceof` would load `node:http` into every process. */
 export const isHttpServer = (value: unknown): value is HttpServer => hasMethod(value, 'closeAllConnections')
 
 /**
  * Lets an HTTP server finish. Its `close` waits for all connections, and three kinds would stay: one that is kept alive after a
- * running request, a spare one that a browser has opened, and an endless stream of server-sent events.
+ * running request, a spare one that a browser has opened, and an endless stream of server-sent events. It does not wait for a
+ * handler whose client has gone.
  */
 export class HttpConnections {
   /** Each open connection, and its latest response. */
   readonly #open = new Map<Socket, ServerResponse | undefined>()
+  /** The responses that lost their connection before they ended. */
+  readonly #abandoned = new Set<ServerResponse>()
   #keepsAlive = true
 
   /** Returns `undefined` for anything but a server for HTTP/1. */
@@ -28,7 +34,7 @@ export class HttpConnections {
   private constructor(private readonly server: HttpServer) {
     server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
       this.#open.set(socket, undefined)
-      socket.once('close', () => this.#open.delete(socket))
+      socket.once('close', () => this.#forget(socket))
     })
     server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
       if (this.#open.has(socket)) this.#open.set(socket, response)
@@ -59,21 +65,61 @@ export class HttpConnections {
       this.server.closeIdleConnections()
       for (const [socket, response] of this.#open) {
         const isSpare = socket.bytesRead === 0 && passedMs >= firstRequestMs
-        if (isSpare || (passedMs >= eventStreamGraceMs && isEventStream(response))) socket.destroy()
+        if (isSpare || (passedMs >= eventStreamGraceMs && isResumable(response))) socket.destroy()
       }
     }
     return interval(sweepIntervalMs).pipe(tap(sweep), ignoreElements())
   }
 
-  destroy(): void {
+  /** Resolves when no handler is running. It polls, because a response without a connection emits no event at its end. */
+  untilAnswered(): Promise<void> {
+    const running$ = interval(sweepIntervalMs).pipe(
+      startWith(0),
+      map(() => this.#responses.some(isRunning)),
+    )
+    return running$.pipe(takeWhile(Boolean)).forEach(() => undefined)
+  }
+
+  /** Closes all connections. If that cuts off requests, `warn` gets a message that names them. */
+  cutOff(warn: (message: string) => void): void {
+    const unfinished = [...this.#responses.filter(isRunning), ...[...this.#open.values()].filter(isStillSending)]
     for (const socket of this.#open.keys()) socket.destroy()
     this.server.closeAllConnections()
+    this.#open.clear()
+    this.#abandoned.clear()
+    if (unfinished.length === 0) return
+    const names = unfinished.slice(0, maxNamedRequests).map(requestNameOf).join(', ')
+    warn(
+      `the shutdown has cut off HTTP requests (${unfinished.length} in all): ${names}; end them sooner, or raise "timeoutMs"`,
+    )
+  }
+
+  get #responses(): (ServerResponse | undefined)[] {
+    return [...this.#open.values(), ...this.#abandoned]
+  }
+
+  #forget(socket: Socket): void {
+    const response = this.#open.get(socket)
+    this.#open.delete(socket)
+    if (!isRunning(response)) return
+    this.#abandoned.add(response)
+    setTimeout(() => this.#abandoned.delete(response), abandonedGraceMs).unref()
   }
 }
 
-const isStillSending = (response: ServerResponse | undefined): boolean =>
+/** Leaves out the query, which may hold a token. */
+const requestNameOf = ({ req }: ServerResponse): string => `${req.method} ${req.url?.split('?')[0]}`
+
+const isRunning = (response: ServerResponse | undefined): response is ServerResponse =>
+  response?.writableEnded === false && !isResumable(response)
+
+const isStillSending = (response: ServerResponse | undefined): response is ServerResponse =>
   response?.writableEnded === true && !response.writableFinished
 
-/** `getHeader` does not know the headers that were passed to `writeHead`, so this reads what was sent. */
-const isEventStream = (response: ServerResponse | undefined): boolean =>
-  /^content-type: text\/event-stream/im.test((response as { _header?: string | null } | undefined)?._header ?? '')
+/**
+ * A browser reconnects to an event stream that answers a GET, but no client can resume the answer to a POST. `getHeader` does not know
+ * the headers that were passed to `writeHead`, so this reads what was sent.
+ */
+const isResumable = (response: ServerResponse | undefined): boolean =>
+  response?.req.method === 'GET' &&
+  /^content-type: text\/event-stream/im.test((response as { _header?: string | null })._header ?? '')

@@ -3,7 +3,6 @@ import {
   exhaustMap,
   filter,
   from,
-  fromEvent,
   map,
   merge,
   NEVER,
@@ -14,13 +13,13 @@ import {
   timeout,
   timer,
 } from 'rxjs'
-import { isLoneLocalNode } from '../api/lone-local-node.js'
 import type { Gossip } from '../api/types.js'
 import { aFlag, aFunction, checkNode, checkOptions, hasMethod, numberIn, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { stackOf } from '../lib/show.js'
 import { HttpConnections, isHttpServer } from './connections.js'
 import { exitAfterOutput, ignoreUncaughtLifecycleErrors$ } from './process-exit.js'
+import { defaultDelayMs, defaultSignals$, signal$ } from './signals.js'
 
 /** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */
 export interface HttpServer {
@@ -48,17 +47,19 @@ export interface ShutdownOptions {
    * How long the server goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer needs
    * to notice that.
    *
-   * @defaultValue `3000` after SIGTERM. It is `0` after any other signal, and for a node on a loopback address that has no live peer.
+   * @defaultValue `3000` after SIGTERM, and after SIGINT without a terminal. Under PM2, it is a fifth of the kill timeout, up to
+   * `6000`. It is `0` after Ctrl-C or another signal, and for a node on a loopback address that has no live peer.
    */
   readonly delayMs?: number | undefined
   /**
-   * How long to wait for running requests, the work of the node and the cleanup, after `delayMs`. Longer requests are cut off.
+   * How long to wait for running requests, the work of the node and the cleanup, after `delayMs`. Longer requests are cut off and
+   * reported. A request whose client has gone counts as running until its response ends, but for at most 10 s after the client went.
    *
    * @defaultValue `25000`, so that both times end before Kubernetes kills the process
    */
   readonly timeoutMs?: number | undefined
   /**
-   * How long open streams of server-sent events may go on once the server closes. Then browsers reconnect to another process.
+   * How long event streams that answer a GET may go on once the server closes. Then browsers reconnect to another process.
    *
    * @defaultValue `1000`
    */
@@ -66,12 +67,11 @@ export interface ShutdownOptions {
   /**
    * The signals that begin the shutdown.
    *
-   * @defaultValue `['SIGTERM', 'SIGINT']`
+   * @defaultValue SIGTERM and SIGINT, and also SIGUSR2 and SIGHUP unless the process has another listener for them
    */
   readonly signals?: readonly `SIG${string}`[] | undefined
   /**
    * Closes the server, and resolves when it has closed. Give it if a framework or WebSockets take part, like `() => io.close()`.
-   * Requests that still run when it has resolved or failed can be cut off.
    *
    * @defaultValue It calls `server.close`.
    */
@@ -99,9 +99,6 @@ const rules = {
 /** The shutdowns that have begun. A process with several nodes exits only after the last one. */
 const shutdowns = new Set<Promise<void>>()
 
-/** The default of `delayMs` after SIGTERM. Watchers send that signal at each saved file. */
-export const sigtermDelayMs = (gossip: Gossip): number => (isLoneLocalNode(gossip) ? 0 : 3000)
-
 /**
  * Shuts down the process at SIGTERM or Ctrl-C, without losing work. Call it before `gossip.start()`. It takes these steps:
  *
@@ -122,12 +119,14 @@ export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}):
   if (hasMethod(options, 'listen'))
     throw new ConfigError('pass the server as an option: shutDownOnSignal(gossip, { server })')
   checkOptions('shutDownOnSignal', options, rules)
-  const { server, cleanup, exit = true, signals = ['SIGTERM', 'SIGINT'] } = options
+  const { server, cleanup, exit = true, signals } = options
   const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000, closeServer = () => server && close(server) } = options
   const connections = HttpConnections.of(server)
 
   const finishRequestsAndLeave = async (): Promise<void> => {
-    const closed = Promise.resolve().then(closeServer)
+    const closed = Promise.resolve()
+      .then(closeServer)
+      .finally(() => connections?.untilAnswered())
     gossip.delayLeave('HTTP requests', closed)
     // A node that has stopped on its own waits for nothing, but the requests still get their time.
     const served$ = from(closed).pipe(
@@ -136,12 +135,12 @@ export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}):
     )
     const left = gossip.leave({ timeoutMs }).catch((cause: unknown) => reportFailure('leave()', stackOf(cause)))
     await Promise.all([served$.forEach(() => undefined), left])
-    connections?.destroy()
+    connections?.cutOff((message) => print('warning', message))
   }
 
   const shutDown = async (signal: string): Promise<void> => {
     connections?.endKeepAlive()
-    await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? sigtermDelayMs(gossip) : 0))])
+    await Promise.all([gossip.drain(), delay(delayMs ?? defaultDelayMs(gossip, signal))])
     const deadlineMs = performance.now() + timeoutMs
     await finishRequestsAndLeave()
     const remainingMs = Math.round(deadlineMs - performance.now())
@@ -156,7 +155,7 @@ export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}):
   }
 
   // The listeners stay until the end, because npm passes on a Ctrl-C that the process has got already.
-  const signals$ = merge(...signals.map((signal) => fromEvent(process, signal, () => signal)))
+  const signals$ = signals === undefined ? defaultSignals$ : merge(...signals.map(signal$))
   signals$.pipe(exhaustMap(handleSignal), take(1)).subscribe()
 }
 
@@ -184,7 +183,11 @@ const runCleanup = (cleanup: () => unknown, timeoutMs: number): Promise<void> =>
 }
 
 const reportFailure = (step: string, reason: string): void => {
-  // eslint-disable-next-line no-console -- the node has stopped, so `diagnostics$` has completed
-  console.error(`grapevine-rx error: ${step} has failed during the shutdown: ${reason}`)
+  print('error', `${step} has failed during the shutdown: ${reason}`)
   process.exitCode = 1
+}
+
+const print = (severity: 'warning' | 'error', message: string): void => {
+  // eslint-disable-next-line no-console -- the node has stopped, so `diagnostics$` has completed
+  console.error(`grapevine-rx ${severity}: ${message}`)
 }

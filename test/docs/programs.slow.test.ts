@@ -1,10 +1,12 @@
 // Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { execa } from 'execa'
-import { filter, firstValueFrom } from 'rxjs'
+import { filter, firstValueFrom, timer } from 'rxjs'
 import { createGossip, type Peer } from '../../src/index.js'
 import { generateKey } from '../../src/network/security/keyring.js'
 import { closeAll } from '../network/transport/sockets.js'
@@ -80,7 +82,8 @@ test('the server of the Docker guide becomes ready, names no member in its metri
   await ada.prints('pod-bob left')
 })
 
-test('the server of the PM2 recipe loses no request in a reload, and its old processes leave', async () => {
+/** Starts two processes of the PM2 recipe, and lets `run` reload them. Resolves to the way in which a peer saw the old ones end. */
+const underPm2 = async (flags: string[], run: (port: number, reload: () => Promise<unknown>) => Promise<unknown>) => {
   const port = await reservePorts()
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
   const code = blockWith('docs/guides/networks.md', '// app.mjs')
@@ -97,18 +100,38 @@ test('the server of the PM2 recipe loses no request in a reload, and its old pro
     [...peers.values()].filter(({ isReady }) => isReady).length === 2
   try {
     await peer.start()
-    const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/networks.md')) ?? []
-    await pm2('start', join(folder, 'app.mjs'), '-i', '2', ...flags.split(' '), `--node-args=${sourceFlags.join(' ')}`)
+    await pm2('start', join(folder, 'app.mjs'), '-i', '2', ...flags, `--node-args=${sourceFlags.join(' ')}`)
     await firstValueFrom(peer.peers$.pipe(filter(areReady)))
-    const load = startLoad(port)
-    await load.untilBodies(2)
-    await pm2('reload', 'app')
-    await load.untilBodies(4)
-    const { bodies, errors } = await load.stop()
-    expect([errors, bodies.length]).toEqual([[], 4])
-    expect(events.filter((kind) => kind === 'left' || kind === 'failed')).toEqual(['left', 'left'])
+    await run(port, () => pm2('reload', 'app'))
+    return events.filter((kind) => kind === 'left' || kind === 'failed')
   } finally {
     await Promise.all([pm2('kill'), peer.stop()])
     rmSync(folder, { recursive: true })
   }
+}
+
+test('the server of the PM2 recipe loses no request in a reload, closes no idle connection early, and leaves', async () => {
+  const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/networks.md')) ?? []
+  const ends = await underPm2(flags.split(' '), async (port, reload) => {
+    const load = startLoad(port)
+    await load.untilBodies(2)
+    const [lastResponse] = await Promise.all([lastResponseOfSlowClient(port), reload()])
+    await load.untilBodies(4)
+    const { bodies, errors } = await load.stop()
+    expect([errors, bodies.length]).toEqual([[], 4])
+    expect(lastResponse).toContain('Connection: close')
+  })
+  expect(ends).toEqual(['left', 'left'])
 }, 120_000)
+
+test('with the defaults of PM2, idle processes leave before they are killed', async () => {
+  expect(await underPm2([], (_, reload) => reload())).toEqual(['left', 'left'])
+}, 120_000)
+
+/** Sends a request every 4 s on one connection, until the server closes it. */
+const lastResponseOfSlowClient = async (port: number): Promise<string | undefined> => {
+  const socket = connect(port, '127.0.0.1')
+  const requests = timer(0, 4000).subscribe(() => socket.write('GET / HTTP/1.1\r\nHost: shop\r\n\r\n'))
+  const responses = await text(socket).finally(() => requests.unsubscribe())
+  return responses.split('HTTP/1.1 ').at(-1)
+}

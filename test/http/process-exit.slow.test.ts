@@ -46,6 +46,44 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
   await next(peer.peers$, (peers) => [...peers.values()].some(({ status }) => status === 'left'))
 })
 
+test.each(['SIGUSR2', 'SIGHUP'] as const)('%s shuts down a process with two nodes', async (signal) => {
+  const worker = startNode([...workerArgs, 'second node'])
+  await worker.prints('has joined')
+  expect(await worker.end(signal)).toEqual({ exitCode: 0 })
+  expect(worker.output).toContain(cleanedUp)
+})
+
+test('SIGHUP begins no shutdown if the application has added a listener for it', async () => {
+  const worker = startNode([...workerArgs, 'own listener'])
+  await worker.prints('has joined')
+  worker.kill('SIGHUP')
+  expect(await worker.prints('reloaded')).toContain('reloaded when ready')
+})
+
+test('SIGUSR2 still ends a process in which another library acts only as the sole listener', async () => {
+  const worker = startNode([...workerArgs, 'signal-exit'])
+  await worker.prints('has joined')
+  expect(await worker.end('SIGUSR2')).toEqual({ signal: 'SIGUSR2' })
+})
+
+test('SIGINT without a terminal keeps the delay', async () => {
+  const worker = startNode([...workerArgs, 'in a network'])
+  await worker.prints('has joined')
+  const startMs = performance.now()
+  await worker.end('SIGINT')
+  expect(performance.now() - startMs).toBeGreaterThan(2990)
+})
+
+test('Ctrl-C in a terminal skips the delay [needs Linux]', async () => {
+  const command = [process.execPath, ...workerArgs, 'in a network'].map((word) => `'${word}'`).join(' ')
+  const terminal = startProcess('script', ['--quiet', '--command', `exec ${command}`, '/dev/null'])
+  await terminal.prints('has joined')
+  const startMs = performance.now()
+  terminal.child.stdin?.write('\x03')
+  await terminal.prints(cleanedUp)
+  expect(performance.now() - startMs).toBeLessThan(2990)
+})
+
 const namespaceFlags = ['--map-root-user', '--pid', '--kill-child']
 const isLinuxCi = process.platform === 'linux' && 'CI' in process.env
 const testWithNamespace = isLinuxCi || succeeds('unshare', ...namespaceFlags, 'true') ? test : test.skip

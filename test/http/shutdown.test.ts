@@ -2,7 +2,8 @@ import { once } from 'node:events'
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
-import { sigtermDelayMs } from '../../src/http/shutdown.js'
+import { setTimeout as delay } from 'node:timers/promises'
+import { defaultDelayMs } from '../../src/http/signals.js'
 import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
 import { record } from '../support/virtual-cluster.js'
 
@@ -15,15 +16,19 @@ const prepare = async (options?: ShutdownOptions) => {
   )
   await gossip.start()
   /** Listens, and resolves when the server has got a request. */
-  const request = async () => {
+  const request = async (method = 'GET') => {
     await once(server.listen(0, '127.0.0.1'), 'listening')
-    const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
-    const body = once(sent, 'response').then(([response]) => text(response as IncomingMessage), String)
+    const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port, method, path: '/pay?token=1' })
+    const body = once(sent, 'response')
+      .then(([response]) => text(response as IncomingMessage))
+      .catch(String)
     const [, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
-    return { response, body }
+    return { response, body, sent }
   }
   return { gossip, server, ended, request }
 }
+
+afterEach(() => jest.restoreAllMocks())
 
 test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
   const close = jest.fn(() => Promise.resolve())
@@ -38,10 +43,48 @@ test('a repeated signal changes nothing, and the listeners are removed at the en
 test('a request that outlasts the timeout is reported and cut off', async () => {
   const { gossip, ended, request } = await prepare({ timeoutMs: 50 })
   const messages = record(gossip.diagnostics$, ({ message }) => message)
+  const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
   const { body } = await request()
   process.emit('SIGURG')
   await ended
   expect([await body, messages]).toEqual(['Error: socket hang up', [expect.stringContaining('runs: HTTP requests;')]])
+  expect(printed.mock.calls).toEqual([[expect.stringContaining('cut off HTTP requests (1 in all): GET /pay;')]])
+})
+
+test.each([
+  ['GET', 'Error: aborted'],
+  ['POST', 'first last'],
+])('the client of an event stream that answers a %s during a shutdown gets "%s" [slow]', async (method, expected) => {
+  const { ended, request } = await prepare({ eventStreamsMs: 0 })
+  const { response, body } = await request(method)
+  response.writeHead(200, { 'Content-Type': 'text/event-stream' }).write('first ')
+  process.emit('SIGURG')
+  await Promise.race([ended, delay(1000)])
+  response.end('last')
+  await ended
+  expect(await body).toBe(expected)
+})
+
+test('the node stays until a handler whose client has gone ends its response', async () => {
+  const { gossip, server, ended, request } = await prepare()
+  const { response, sent } = await request('POST')
+  sent.destroy()
+  process.emit('SIGURG')
+  await once(server, 'close')
+  await delay(50) // the rest of the handler's work
+  expect(gossip.status).toBe('draining')
+  response.end()
+  await ended
+})
+
+test('a response that has lost its client and never ends holds the shutdown for 10 s, not for the timeout [slow]', async () => {
+  const { ended, request } = await prepare({ timeoutMs: 3_600_000 })
+  const { sent } = await request()
+  const startMs = performance.now()
+  sent.destroy()
+  process.emit('SIGURG')
+  await ended
+  expect(performance.now() - startMs).toBeGreaterThan(9900)
 })
 
 test('a running request finishes although the node has stopped before', async () => {
@@ -89,7 +132,16 @@ test.each([
   [3000, { host: '0.0.0.0' }],
   [3000, { advertise: '10.0.0.1' }],
 ])('a node without a peer waits for %i ms after SIGTERM with the options %j', (delayMs, options) => {
-  expect(sigtermDelayMs(createGossip({ cluster: 'test', ...options }))).toBe(delayMs)
+  expect(defaultDelayMs(createGossip({ cluster: 'test', ...options }), 'SIGTERM', {})).toBe(delayMs)
+})
+
+test.each([
+  [320, {}],
+  [2000, { PM2_KILL_TIMEOUT: '10000' }],
+  [6000, { kill_timeout: '35000' }],
+])('under PM2, a node waits for %i ms with the settings %j', (delayMs, settings) => {
+  const gossip = createGossip({ cluster: 'test', host: '0.0.0.0' })
+  expect(defaultDelayMs(gossip, 'SIGTERM', { pm_id: '0', ...settings })).toBe(delayMs)
 })
 
 test.each<[string, object]>([

@@ -4,7 +4,11 @@ import { NEVER } from 'rxjs'
 import { createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
 
 const [scenario = '', ...seeds] = process.argv.slice(2)
-const gossip = createGossip({ cluster: 'test', seeds })
+const gossip = createGossip({
+  cluster: 'test',
+  seeds,
+  advertise: scenario === 'in a network' ? '192.0.2.1' : undefined,
+})
 const keepAlive = setInterval(() => undefined, 1000)
 
 const cleanup = async (): Promise<void> => {
@@ -32,6 +36,10 @@ const options: Record<string, ShutdownOptions> = {
 if (scenario === 'second node') shutDownOnSignal(createGossip({ cluster: 'other' }))
 if (scenario === 'endless start') gossip.delayReady('migration', NEVER)
 shutDownOnSignal(gossip, options[scenario] ?? { cleanup })
+if (scenario === 'own listener')
+  process.once('SIGHUP', () => setImmediate(() => console.log(`reloaded when ${gossip.status}`)))
+// execa uses signal-exit while it has a subprocess.
+if (scenario === 'signal-exit') void (await import('execa')).execa('sleep', ['60'])
 
 await gossip.start()
 await gossip.joined()

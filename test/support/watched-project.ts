@@ -10,7 +10,7 @@ export interface WatchedProject {
   remove(): void
 }
 
-/** Creates a temporary project with Vite and the command line of NestJS. It also finds all packages of the repository. */
+/** Creates a temporary project with Vite, nodemon and the command line of NestJS. It also finds all packages of the repository. */
 export const createWatchedProject = (): WatchedProject => {
   const parent = mkdtempSync(join(tmpdir(), 'grapevine-rx-watch-'))
   symlinkSync(resolve('node_modules'), join(parent, 'node_modules'), 'junction')

@@ -12,12 +12,11 @@ export interface ModuleShutdownOptions extends Pick<ShutdownOptions, 'eventStrea
    * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
    * needs to notice that.
    *
-   * @defaultValue `3000` after SIGTERM. It is `0` after another signal or a plain `app.close()`, and for a node on a loopback address
-   * that has no live peer.
+   * @defaultValue That of `shutDownOnSignal`: usually `3000` in a deploy, and `0` after Ctrl-C. It is `0` after a plain `app.close()`.
    */
   readonly delayMs?: number | undefined
   /**
-   * How long to wait for running jobs, calls and requests between nodes, after `delayMs`.
+   * How long to wait for running jobs, calls and HTTP requests, after `delayMs`. Longer ones are cut off and reported.
    *
    * @defaultValue `25_000`
    */

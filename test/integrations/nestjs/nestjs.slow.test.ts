@@ -62,7 +62,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     ...parameters: Parameters<Scenarios[K]>
   ): Promise<unknown> => {
     if (runner?.child.connected !== true)
-      runner = forkNode(join(folder, 'scenarios/main.mjs'), [], { nodeOptions: nssocketFlags })
+      runner = forkNode(join(folder, 'scenarios/main.mjs'), [], { nodeOptions: nssocketFlags, stdio: 'pipe' })
     const [answer] = await runner.request<unknown[]>([name, ...parameters])
     return answer
   }
@@ -232,10 +232,24 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
   })
 
-  it('delays its shutdown by default only after SIGTERM, and not as a lone node on loopback', async () => {
+  it.each(['Express', 'Fastify'] as const)('with %s, waits for a handler whose client has gone', async (platform) => {
+    expect(await observe('abandonedRequest', platform)).toEqual(['charged', 'recorded', 'onApplicationShutdown'])
+  })
+
+  it.each(['Express', 'Fastify'] as const)(
+    'with %s, cuts off and reports a request at the timeout',
+    async (platform) => {
+      expect(await observe('overdueRequest', platform)).toEqual({
+        answer: 'cut off',
+        warnings: [expect.stringContaining('cut off HTTP requests (1 in all): POST /hang;')],
+      })
+    },
+  )
+
+  it('delays its shutdown by default only after a signal, and not as a lone node on loopback', async () => {
     expect(await observe('delaysShutdown', 'SIGTERM', '127.0.0.1')).toBe(false)
     expect(await observe('delaysShutdown', 'SIGTERM')).toBe(true)
-    expect(await observe('delaysShutdown', 'SIGINT')).toBe(false)
+    expect(await observe('delaysShutdown', 'SIGINT')).toBe(true)
     expect(await observe('delaysShutdown')).toBe(false)
   })
 

@@ -1,11 +1,12 @@
 import { gate, logged, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
-import { Controller, Get, Inject, type MessageEvent, Sse } from '@nestjs/common'
+import { Controller, Get, Inject, type MessageEvent, Post, Sse } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
 import { type EventEmitter, once } from 'node:events'
 import { connect } from 'node:net'
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
 import { GossipHealthIndicator, GossipModule, GossipService, MessagesService } from 'grapevine-rx/nestjs'
 import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
@@ -114,6 +115,57 @@ export const shutdown = async (platform: Platform) => {
   witness.close()
   await Promise.all([stays.app.close(), seed.leave()])
   return result
+}
+
+const startShop = async (platform: Platform, timeoutMs?: number) => {
+  const steps: string[] = []
+  const entered = gate()
+
+  @Controller()
+  class Shop {
+    @Post('pay')
+    async pay(): Promise<string> {
+      steps.push('charged')
+      entered.open()
+      await delay(500)
+      steps.push('recorded')
+      return 'paid'
+    }
+
+    @Post('hang')
+    hang(): Observable<never> {
+      entered.open()
+      return NEVER
+    }
+
+    onApplicationShutdown(): void {
+      steps.push('onApplicationShutdown')
+    }
+  }
+
+  const imports = [GossipModule.forRoot({ cluster: 'nest', shutdown: { timeoutMs } })]
+  const adapter = platform === 'Express' ? new ExpressAdapter() : new FastifyAdapter()
+  const app = await NestFactory.create(moduleOf({ imports, controllers: [Shop] }), adapter, quiet)
+  await app.listen(0, '127.0.0.1')
+  return { app, url: await app.getUrl(), steps, entered }
+}
+
+export const abandonedRequest = async (platform: Platform) => {
+  const { app, url, steps, entered } = await startShop(platform)
+  const client = connect(Number(new URL(url).port), '127.0.0.1')
+  client.write('POST /pay HTTP/1.1\r\nHost: shop\r\n\r\n')
+  await entered.passed
+  client.destroy()
+  await app.close()
+  return steps
+}
+
+export const overdueRequest = async (platform: Platform) => {
+  const { app, url, entered } = await startShop(platform, 1000)
+  const answer = fetch(`${url}/hang`, { method: 'POST' }).catch(() => 'cut off')
+  await entered.passed
+  await app.close()
+  return { answer: await answer, warnings: logged.splice(0) }
 }
 
 /** The seed belongs to another cluster, so the node never joins. */
