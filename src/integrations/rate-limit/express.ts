@@ -1,7 +1,18 @@
 import type { Gossip } from '../../index.js'
-import { type Closable, Counters, type RateLimitOptions } from './counters.js'
-import { type FixedWindow, fixedWindow } from './fixed-window.js'
-import type { Reading } from './algorithm.js'
+import {
+  type Algorithm,
+  clear,
+  type Command,
+  groupsAfter,
+  hitsOf,
+  latestOf,
+  sinceOf,
+  withGroup,
+  write,
+} from './counter.js'
+import type { Present } from './limiter.js'
+import { finite } from './protocol.js'
+import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
 /** The requests of a client in its current window, and the end of that window. */
 interface ClientInfo {
@@ -21,11 +32,47 @@ export interface RateLimitStore extends Closable {
   resetKey(key: string): Promise<void>
 }
 
+/**
+ * The algorithm of the library's memory store: a window begins with its first hit. All its hits are recorded at that time, so they
+ * expire together. `sinceMs` is the end of the previous window, or the time of a reset.
+ */
+export const fixedWindow: Algorithm = {
+  add(counter, writer, { atMs, hits }, { windowMs }) {
+    let sinceMs = sinceOf(counter)
+    const open = groupsAfter(counter, atMs - windowMs)
+    if (atMs < sinceMs || (open.length === 0 && hits <= 0)) return
+    if (open.length === 0)
+      sinceMs = Math.max(sinceMs, latestOf(groupsAfter(counter, -Infinity)) + windowMs, atMs - windowMs)
+    // A hit that is reported late may be older than the one that has opened the window.
+    for (const group of open) group.atMs = Math.min(group.atMs, atMs)
+    const startMs = open.length === 0 ? atMs : latestOf(open)
+    const share = write(counter, writer, sinceMs)
+    share.groups = withGroup(share.groups, { atMs: startMs, hits: Math.max(hits, -hitsOf(open)) }, windowMs)
+  },
+  apply(counter, writer, command, nowMs) {
+    if (command.kind === 'read') return 0
+    if (command.kind === 'reset') {
+      const cleared = hitsOf(groupsAfter(counter, nowMs - command.windowMs))
+      clear(counter)
+      write(counter, writer, nowMs)
+      return -cleared
+    }
+    const hits = command.kind === 'increment' ? 1 : -1
+    this.add(counter, writer, { atMs: nowMs, hits }, command)
+    return hits
+  },
+}
+
 /** The library compares `resetTime` with `Date.now()`, so it is on that clock, whatever the clock of the owner shows. */
-const infoOf = ({ counter, nowMs }: Reading<FixedWindow>): ClientInfo => ({
-  totalHits: counter.hits,
-  resetTime: new Date(Date.now() + counter.endsMs - nowMs),
-})
+const present: Present<ClientInfo | undefined> = (counter, { windowMs }, addedHits, nowMs) => {
+  const open = groupsAfter(counter, nowMs - windowMs)
+  if (open.length === 0) return undefined
+  // The sum is too low if both sides of a partition have taken back the same hit.
+  const totalHits = Math.max(hitsOf(open), addedHits)
+  return { totalHits, resetTime: new Date(Date.now() + latestOf(open) + windowMs - nowMs) }
+}
+
+const storeKind = { factory: 'createRateLimitStore', prefix: 'rate-limit', algorithm: fixedWindow, present }
 
 /**
  * A store for one limiter of `express-rate-limit`. The stores with the same name count together in all processes.
@@ -36,29 +83,27 @@ const infoOf = ({ counter, nowMs }: Reading<FixedWindow>): ClientInfo => ({
  * @example app.use(rateLimit({ limit: 10, windowMs: 60_000, store: createRateLimitStore(gossip, 'api') }))
  */
 export const createRateLimitStore = (gossip: Gossip, name: string, options: RateLimitOptions = {}): RateLimitStore => {
-  const counters = new Counters(gossip, name, options, fixedWindow)
+  const { limiter, closable } = openRateLimit(gossip, name, options, storeKind)
   let windowMs = 60_000
-  let fixedLimit: number | undefined
+  let limit = 0
   // The library's memory store also takes a number from a `keyGenerator`, such as the id of a user.
-  const add = (key: unknown, hits: number, limit?: number): Promise<Reading<FixedWindow>> =>
-    counters.count(String(key), { kind: 'add', hits, windowMs }, limit)
+  const count = (key: unknown, kind: Command['kind']) =>
+    limiter.count(String(key), { kind, windowMs, limit, blockMs: 0 })
   return {
-    ...counters.closable,
+    ...closable,
     prefix: name,
-    init: (limiter) => {
-      windowMs = limiter.windowMs
-      fixedLimit = typeof limiter.limit === 'number' ? limiter.limit : undefined
+    init: (settings) => {
+      windowMs = Math.ceil(finite(settings.windowMs))
+      limit = typeof settings.limit === 'number' ? finite(settings.limit) : 0
     },
-    get: async (key) => {
-      const reading = await add(key, 0)
-      return reading.counter.endsMs > reading.nowMs ? infoOf(reading) : undefined
-    },
-    increment: async (key) => infoOf(await add(key, 1, fixedLimit)),
+    get: async (key) => count(key, 'read'),
+    // A window of 0 ms has ended already.
+    increment: async (key) => (await count(key, 'increment')) ?? { totalHits: 1, resetTime: new Date() },
     decrement: async (key) => {
-      await add(key, -1)
+      await count(key, 'decrement')
     },
-    resetKey: async (key: unknown) => {
-      await counters.count(String(key), { kind: 'reset', windowMs })
+    resetKey: async (key) => {
+      await count(key, 'reset')
     },
   }
 }

@@ -4,6 +4,6 @@
  * @see docs/guides/rate-limit.md
  * @module
  */
-export type { RateLimitOptions } from './counters.js'
+export type { RateLimitOptions } from './rate-limit.js'
 export { createRateLimitStore, type RateLimitStore } from './express.js'
 export { createThrottlerStorage, type GossipThrottlerStorage } from './throttler.js'

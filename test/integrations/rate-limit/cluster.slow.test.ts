@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { ConfigError, type Diagnostic, type Gossip, LifecycleError } from 'grapevine-rx'
 import { createRateLimitStore, createThrottlerStorage, type RateLimitOptions } from 'grapevine-rx/rate-limit'
@@ -116,30 +115,6 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     await askSteadily(12)
     expect(counts()).toEqual([40])
   })
-})
-
-test('ever new keys fill a fixed number of counters, and take none from a client that has one', async () => {
-  const cluster = new SimulatedCluster()
-  const gossip = cluster.start('a')
-  const store = createRateLimitStore(gossip, 'api')
-  const reports: string[] = []
-  gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'rate-limit-local' && reports.push(message))
-  cluster.advanceBy(5000)
-  // Keys of one bucket, which stands for all.
-  const keys: string[] = []
-  for (let i = 0; keys.length < 34; i++) {
-    if (createHash('sha256').update(String(i)).digest().readUInt16BE() % 16_384 === 0) keys.push(String(i))
-  }
-  const hitsOf = async (keys: readonly string[]): Promise<number[]> => {
-    const infos = Promise.all(keys.map((key) => store.increment(key)))
-    await cluster.advanceByAsync(10)
-    return [...new Set((await infos).map(({ totalHits }) => totalHits))]
-  }
-  expect([await hitsOf(keys.slice(0, 32)), reports]).toEqual([[1], []])
-  expect([await hitsOf(keys.slice(32)), reports]).toEqual([[1], [expect.stringContaining('no room')]])
-  expect(await hitsOf(keys)).toEqual([2])
-  cluster.advanceBy(60_000)
-  expect([await hitsOf(keys.slice(32)), reports.length]).toEqual([[1], 1])
 })
 
 test('a missing name, a second store of one name and an invalid option are refused', () => {

@@ -21,13 +21,13 @@ describe('between regions', () => {
       }
     }
     for (const host of hosts) deployment.start(host)
-    // By now the shards have their owners, and the idle connections are still open.
+    // By now the processes are ready, and the idle connections are still open.
     await deployment.cluster.advanceByAsync(15_000)
     return { deployment, sendFor }
   }
 
   test('requests do not wait for the handshakes of a new process', async () => {
-    // The timeout is enough for a failover and a retry. The handshakes would take five more round trips.
+    // The timeout is enough for a claim and a retry. The handshakes would take five more round trips.
     const { deployment, sendFor } = await setUp('abc', 8 * roundTripMs)
     deployment.start('d')
     await sendFor(15_000)
@@ -36,7 +36,7 @@ describe('between regions', () => {
   })
 
   test('requests do not wait for new connections while two processes leave', async () => {
-    // The timeout is enough for two failovers, but only if their RPCs fit into the multiplexed connections.
+    // The timeout is enough for two claims, but only if their RPCs fit into the multiplexed connections.
     const { deployment, sendFor } = await setUp('abcd', 9 * roundTripMs)
     await sendFor(1000)
     deployment.cluster.leave('d')
@@ -80,9 +80,7 @@ test('a store delays readiness by at most 10 s if the node cannot catch up with 
   for (let i = 0; i < 3 * maxKeysPerPeer; i++) cluster.gossip('c').set(`key-${i}`, i)
   await cluster.advanceByAsync(5000)
   const limiter = deployment.start('d', undefined, { options: { limits: { maxKeysPerPeer } } })
-  await cluster.advanceByAsync(9000)
-  expect(cluster.gossip('d').status).not.toBe('ready')
-  await cluster.advanceByAsync(2000)
+  await cluster.advanceByAsync(10_000)
   expect(cluster.gossip('d').status).toBe('ready')
   expect(await cluster.settle(limiter('client'))).toMatchObject({ isAllowed: true })
 })

@@ -69,7 +69,7 @@ describe.each(kinds)('the %s store', (kind) => {
     expect(lastHits(limited)).toEqual([5])
   })
 
-  test('keeps the higher count of each key when a partition heals [slow]', async () => {
+  test('adds up the counts of both sides when a partition heals [slow]', async () => {
     const limited = new LimitedCluster(kind, ten)
     limited.cluster.network.partition(['a'], ['b', 'c'])
     await limited.send('', '', 15_000)
@@ -78,7 +78,7 @@ describe.each(kinds)('the %s store', (kind) => {
     limited.cluster.network.heal()
     await limited.send('', '', 15_000)
     await sendAll(limited, 'c', 1000)
-    expect(lastHits(limited)).toEqual([4])
+    expect(lastHits(limited)).toEqual([5])
   })
 
   test.each([0, 2500])('reports an owner that answers alone %i ms after its isolation [slow]', async (afterMs) => {

@@ -47,12 +47,12 @@ export class LimitedCluster extends SimulatedDeployment<Limiter> {
   constructor(kind: (typeof kinds)[number], limit: Limit, latencyMs = 5) {
     super(({ gossip }) => limiters[kind](gossip, limit), {
       link: { latencyMs },
-      diagnosticKinds: /^(rate-limit|entities)/,
+      diagnosticKinds: /^rate-limit/,
     })
     this.startAll('abc', 5000)
   }
 
-  /** The kinds of the diagnostics of rate limits and entities. */
+  /** The kinds of the diagnostics of rate limits. */
   get reports(): string[] {
     return this.diagnostics.map(({ kind }) => kind)
   }
