@@ -64,6 +64,9 @@ export type { PeerName, Status } from './core/state/messages/message.js'
 // The end of an HTTP server.
 export { type HttpServer, type ShutdownOptions, shutDownOnSignal } from './http/shutdown.js'
 
+// Incidents for tests.
+export { record, type RecordOptions } from './api/record.js'
+
 // The cluster for browsers.
 export { clusterFeed, type ClusterFeedOptions } from './feed/cluster-feed.js'
 export type { MapFeedOptions } from './feed/maps.js'

@@ -90,6 +90,8 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly rounds$ = this.streams.effects$('round').pipe(map(({ round }) => round))
   readonly heartbeats$ = this.streams.effects$('heartbeat').pipe(map(({ heartbeat }) => heartbeat))
   readonly phi$ = this.#phiSamples()
+  /** The effects of each step, for `record`. */
+  readonly steps$ = this.streams.steps$
 
   get name(): PeerName {
     return this.config.name ?? this.node?.own.name ?? formatAddress(this.address)

@@ -10,6 +10,7 @@ type InternalMember =
   | 'monitoredDiagnostics$'
   | 'node'
   | 'rawUpdates$'
+  | 'steps$'
   | 'trafficCounter'
   | 'visibleValue'
 

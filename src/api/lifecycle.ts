@@ -67,6 +67,11 @@ const stoppedWhileStarting = (): Error => new LifecycleError('stopped while star
 /** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
 const transportOwners = new WeakMap<Transport, object>()
 
+/** Makes the core of a node. `replay` passes a function whose core gets its peers from a recording. */
+export type CreateNode = (...parts: ConstructorParameters<typeof GossipNode>) => GossipNode
+
+const createGossipNode: CreateNode = (...parts) => new GossipNode(...parts)
+
 export interface NodeParts {
   readonly driver: Driver
   readonly streams: Streams
@@ -193,7 +198,7 @@ export abstract class Lifecycle implements GossipLifecycle {
   }
 
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
-  run(bound: Address, choice?: AddressChoice): void {
+  run(bound: Address, choice?: AddressChoice, createNode = createGossipNode): void {
     const { config, environment, driver } = this
     const { random } = environment
     const place = { advertised: advertisedAddress(config, bound, choice?.host), bound }
@@ -201,7 +206,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     refuseTooSmallMessages(config, place.advertised)
     const now = environment.clock()
     const identity = identityOf(config, place, random, now)
-    const node = new GossipNode({ settings: config.settings, random, sizes: jsonSizes }, identity, now)
+    const node = createNode({ settings: config.settings, random, sizes: jsonSizes }, identity, now)
     this.#channels = this.createChannels(node, bound)
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.

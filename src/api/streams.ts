@@ -64,6 +64,9 @@ export class Streams {
   readonly #monitoredDiagnostics = new Subject<Diagnostic>()
   /** For subscribers inside the library, which must not turn the printer off. */
   readonly monitoredDiagnostics$ = this.#monitoredDiagnostics.asObservable()
+  readonly #steps = new Subject<readonly Effect[]>()
+  /** Emits before all other streams, so a subscriber never gets a step whose result it has already read. */
+  readonly steps$ = this.#steps.asObservable()
   readonly #effectsByKind = new KeyedSubject<Effect>()
   readonly #changesByKey = new KeyedSubject<KeyChange>()
   /** By change, so that a subscription costs nothing when other keys change. */
@@ -119,6 +122,7 @@ export class Streams {
   emit(effects: readonly Effect[] = []): void {
     for (const effect of effects) this.#noteChange(effect)
     this.#noteChangeOfSelf()
+    this.#steps.next(effects)
     for (const { subscriber, read } of this.#takeDue()) if (!subscriber.closed) subscriber.next(read())
     for (const effect of withLosses(effects)) this.#emitEvent(effect)
   }
@@ -126,6 +130,7 @@ export class Streams {
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
   complete(): void {
     this.#isComplete = true
+    this.#steps.complete()
     for (const change of this.#followers.keys()) this.change(change)
     for (const { subscriber } of this.#takeDue()) subscriber.complete()
     for (const events of [this.#updates, this.#losses, this.#effectsByKind, this.#changesByKey]) events.complete()

@@ -2,6 +2,7 @@ import type { AllOptions } from '../api/options/options.js'
 import type { InputsOf, Schema, ValuesOf } from '../api/schema.js'
 import type { FlatOptions } from '../api/options/config.js'
 import type { GossipEnvironment } from '../api/environment.js'
+import type { CreateNode } from '../api/lifecycle.js'
 import type { Gossip } from '../api/types.js'
 import type { LinkRule } from './link.js'
 
@@ -44,4 +45,6 @@ export interface NodeOptions<S extends object = Schema> {
   readonly options?: Partial<AllOptions<S extends Schema ? S : Schema>>
   /** @internal Overrides the cluster's `settings` for this node. */
   readonly settings?: FlatOptions
+  /** @internal Replaces the core of the node. */
+  readonly createNode?: CreateNode
 }

@@ -36,6 +36,7 @@ const nodeOptionNames = Object.keys({
   clockOffsetMs: 0,
   options: 0,
   settings: 0,
+  createNode: 0,
 } satisfies Record<keyof NodeOptions, 0>)
 
 /** The port of a simulated node, unless its options set another. Its host is its name. */
@@ -160,7 +161,7 @@ export class SimulatedCluster<S extends object = Schema> {
     const port = ports.find((port) => this.network.transportAt({ host, port }) === undefined) ?? known.address.port
     try {
       known.address = transport.bind(gossip.sessions(), { host, port })
-      gossip.run(known.address)
+      gossip.run(known.address, undefined, known.nodeOptions.createNode)
       known.peerName = gossip.name
     } catch (cause) {
       this.crash(name)
@@ -187,7 +188,8 @@ export class SimulatedCluster<S extends object = Schema> {
   runUntilSettled(): void {
     const others = this.names.length - 1
     const isSettled = (): boolean => this.names.every((name) => this.node(name).peers.live.size === others)
-    if (this.runUntil(isSettled, settleWithinMs) !== undefined) return
+    // A replayed node is alone in its cluster, but has peers.
+    if (others === 0 || this.runUntil(isSettled, settleWithinMs) !== undefined) return
     throw new Error(`the nodes do not know each other after ${settleWithinMs / 1000} s: let them reach a seed`)
   }
 

@@ -1,0 +1,151 @@
+import * as t from 'io-ts'
+import { concatMap, filter, map, type Observable, startWith, take, takeWhile } from 'rxjs'
+import { type Instant, wallTimeOf } from '../core/lib/clock.js'
+import { deepFreeze, type Json } from '../core/lib/json.js'
+import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
+import type { Effect } from '../core/state/journal.js'
+import { aFunction, anything, checkNode, checkOptions, checkValue, numberIn } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
+import { Format } from '../lib/format.js'
+import { matchesKey } from '../lib/key-family.js'
+import { internalsOf, type NodeInternals } from './internals.js'
+import { isReserved } from './typed-values.js'
+import type { Gossip, Peer } from './types.js'
+
+/** What a recording contains. It always has the names, addresses and events of the peers, and never the keys of a namespace. */
+export interface RecordOptions {
+  /** The keys whose values are recorded, or families such as `'lease:*'`. `[]` records only the membership. */
+  readonly keys: readonly string[] | 'all'
+  /** Returns what is recorded in place of a value. It gets the frozen JSON, before the schema has decoded it. */
+  readonly redact?: ((value: Json, key: string) => Json) | undefined
+  /**
+   * The stream completes before the line that would exceed this size.
+   *
+   * @defaultValue 16 MiB
+   */
+  readonly maxBytes?: number | undefined
+}
+
+export const recordingFormat = new Format('recording', 1)
+
+export type RecordedUpdate = Omit<JsonUpdate, 'previous'>
+
+/** One line of a recording: what one step of the node has changed. The first line has the whole state instead. */
+export interface RecordedStep {
+  /** Only in the first line. */
+  readonly format?: number
+  /** The node that recorded. Only in the first line, and not for an observer. */
+  readonly self?: Peer | undefined
+  /** The time since the first line, on the monotonic clock. */
+  readonly ms: number
+  /** Unix ms by the wall clock, to which `expiresAt` and `since` refer. That clock may jump. */
+  readonly at: number
+  /** The peers that have changed, as they are after the step. */
+  readonly peers: readonly Peer[]
+  readonly events: readonly (MembershipEvent | RecordedUpdate)[]
+}
+
+/**
+ * Records what a node sees of its peers, for `replay` of `grapevine-rx/testing`. Emits lines of JSON, each with its line break.
+ *
+ * Cold: each subscription begins with the current state, as soon as the node runs. The stream completes at `maxBytes`, or when the
+ * node stops. It errors if `redact` throws, or if that state alone exceeds `maxBytes`.
+ *
+ * @throws `ConfigError` for a missing or invalid option; `LifecycleError` if the node has stopped.
+ * @see docs/guides/incidents.md
+ * @example await record(gossip, { keys: ['lease:*'] }).forEach((line) => file.write(line))
+ */
+export function record(gossip: Gossip, options: RecordOptions): Observable<string> {
+  checkNode('record', gossip)
+  checkOptions('record', options, { keys: anything, redact: aFunction, maxBytes: numberIn(1) })
+  checkValue('option "keys"', options.keys, t.union([t.literal('all'), t.array(t.string)], `'all' or a list of keys`))
+  const { maxBytes = 16 * 2 ** 20 } = options
+  const internals = internalsOf(gossip)
+  return gossip.members$.pipe(
+    filter(() => internals.node !== undefined),
+    take(1),
+    concatMap(() => linesWithin$(maxBytes, new Recorder(internals, options).steps$())),
+  )
+}
+
+const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Observable<string> => {
+  let bytes = 0
+  const fits = (line: string, index: number): boolean => {
+    bytes += Buffer.byteLength(line)
+    if (index === 0 && bytes > maxBytes)
+      throw new ConfigError(`the current state alone has ${bytes} bytes: record fewer keys, or raise "maxBytes"`)
+    return bytes <= maxBytes
+  }
+  return steps$.pipe(
+    map((step) => `${JSON.stringify(step)}\n`),
+    takeWhile(fits),
+  )
+}
+
+/** Makes the steps of one recording. */
+class Recorder {
+  /** The JSON of each peer as it was last recorded. */
+  #peers = new Map<string, string>()
+
+  constructor(
+    private readonly gossip: NodeInternals,
+    private readonly options: RecordOptions,
+  ) {}
+
+  steps$(): Observable<RecordedStep> {
+    const { gossip } = this
+    const { clock } = gossip.namespace('record')
+    const start = clock()
+    const header = { format: recordingFormat.version, self: gossip.members.get(gossip.name) }
+    const state = { peers: this.#takeChangedPeers(), events: [...this.#currentValues(start)] }
+    const timeOf = (now: Instant) => ({
+      ms: Math.round(now.monotonicMs - start.monotonicMs),
+      at: Math.round(now.wallMs),
+    })
+    return gossip.steps$.pipe(
+      map((effects) => ({
+        peers: effects.some(({ kind }) => kind === 'peers') ? this.#takeChangedPeers() : [],
+        events: effects.flatMap((effect) => this.#eventsOf(effect)),
+      })),
+      filter(({ peers, events }) => peers.length > 0 || events.length > 0),
+      map((changes) => ({ ...timeOf(clock()), ...changes })),
+      startWith({ ...header, ...timeOf(start), ...state }),
+    )
+  }
+
+  /** Compares `since` on the monotonic clock, because on the wall clock it varies between two readings. */
+  #takeChangedPeers(): Peer[] {
+    const peers = [...this.gossip.peers.values()]
+    const before = this.#peers
+    const jsonOf = (peer: Peer) =>
+      JSON.stringify({ ...peer, since: this.gossip.node?.peers.get(peer.name)?.statusSinceMs })
+    this.#peers = new Map(peers.map((peer) => [peer.name, jsonOf(peer)]))
+    return peers.filter(({ name }) => this.#peers.get(name) !== before.get(name))
+  }
+
+  *#currentValues(now: Instant): Iterable<RecordedUpdate> {
+    for (const peer of this.gossip.peers.keys()) {
+      for (const { key, kind, value, version, deadlineMs } of this.gossip.node?.peers.get(peer)?.entries ?? []) {
+        const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+        if (kind === 'set' && this.#includes(key)) yield this.#redacted({ kind, peer, key, value, version, expiresAt })
+      }
+    }
+  }
+
+  #eventsOf(effect: Effect): RecordedStep['events'] {
+    if (effect.kind === 'membership') return [effect.event]
+    return effect.kind === 'update' && this.#includes(effect.update.key) ? [this.#redacted(effect.update)] : []
+  }
+
+  #includes(key: string): boolean {
+    const { keys } = this.options
+    return !isReserved(key) && (keys === 'all' || keys.some((name) => matchesKey(name, key)))
+  }
+
+  /** Also leaves out `previous`, which would show the value before its redaction. */
+  #redacted({ kind, peer, key, value, version, expiresAt }: RecordedUpdate): RecordedUpdate {
+    const { redact } = this.options
+    const shown = value === undefined || redact === undefined ? value : (redact(deepFreeze(value), key) ?? null)
+    return { kind, peer, key, value: shown, version, expiresAt }
+  }
+}

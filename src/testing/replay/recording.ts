@@ -1,0 +1,104 @@
+import * as t from 'io-ts'
+import { type RecordedStep, recordingFormat } from '../../api/record.js'
+import { checkValue, where } from '../../lib/arguments.js'
+import { ConfigError } from '../../lib/errors.js'
+import { versionOf } from '../../lib/format.js'
+import { show } from '../../lib/show.js'
+
+export type Recording = readonly [first: RecordedStep, ...later: RecordedStep[]]
+
+const names = t.array(t.string)
+const identity = { address: t.type({ host: t.string, port: t.number }), generation: t.number }
+const membership = { ...identity, peer: t.string, at: t.number }
+const update = { peer: t.string, key: t.string, version: t.number, expiresAt: t.union([t.number, t.undefined]) }
+
+const Failure = t.type({
+  ...membership,
+  kind: t.literal('failed'),
+  phi: t.number,
+  silentForMs: t.number,
+  evidence: t.type({ unansweredBy: names, unreachableFrom: names }),
+})
+
+const Event = t.union([
+  Failure,
+  t.type({ ...membership, kind: t.keyof({ joined: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }) }),
+  t.type({ ...update, kind: t.literal('set'), value: where('JSON', (value) => value !== undefined) }),
+  t.type({ ...update, kind: t.keyof({ deleted: 0, expired: 0 }), value: t.undefined }),
+])
+
+const Peer = t.type({
+  ...identity,
+  name: t.string,
+  status: t.keyof({ alive: 0, failed: 0, left: 0 }),
+  since: t.number,
+  roles: names,
+  zone: t.string,
+  isReady: t.boolean,
+  isDraining: t.boolean,
+  lastFailure: t.union([Failure, t.undefined]),
+})
+
+const Step = t.type({
+  self: t.union([Peer, t.undefined]),
+  ms: t.Int,
+  at: t.Int,
+  peers: t.array(Peer),
+  events: t.array(Event),
+})
+
+/** Throws a `ConfigError` that names the first damaged line. Leaves out a last line that a crash has cut off. */
+export const readRecording = (text: string): Recording => {
+  checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
+  const lines = text.split('\n').map(parseLine)
+  if (lines.at(-1) === undefined) lines.pop()
+  const version = versionOf(lines[0])
+  if (version === undefined) throw new ConfigError('line 1 does not begin a recording; pass all lines of record()')
+  if (version !== recordingFormat.version) {
+    const unreadable = { subject: 'line 1 of the recording', version, consequence: 'it cannot be replayed' }
+    throw new ConfigError(recordingFormat.explain(unreadable))
+  }
+  const recording = lines.map(decodeStep) as unknown as Recording // the codec has checked what a replay reads
+  checkOrder(recording)
+  return recording
+}
+
+const parseLine = (line: string): unknown => {
+  try {
+    return JSON.parse(line)
+  } catch {
+    return undefined
+  }
+}
+
+const damaged = (index: number, problem: string): ConfigError =>
+  new ConfigError(`line ${index + 1} of the recording ${problem}; repair it, or keep only the lines before it`)
+
+const decodeStep = (json: unknown, index: number): t.TypeOf<typeof Step> => {
+  if (!t.UnknownRecord.is(json)) throw damaged(index, 'is not a JSON object')
+  if (index > 0 && 'format' in json) throw damaged(index, 'begins another recording')
+  const step = Step.decode(json)
+  if ('right' in step) return step.right
+  throw damaged(index, `has an invalid field ${show(step.left[0]?.context[1]?.key)}`)
+}
+
+/** Finds lines that were moved, repeated or removed, where they would corrupt the copy of a peer. */
+const checkOrder = (recording: Recording): void => {
+  const lastVersions = new Map(recording[0].peers.map(({ name }) => [name, 0]))
+  for (const [index, { ms, peers, events }] of recording.entries()) {
+    const checkKnown = (peer: string): void => {
+      if (!lastVersions.has(peer)) throw damaged(index, `names the peer ${show(peer)}, which has not joined`)
+    }
+    if (ms < (recording[index - 1]?.ms ?? 0)) throw damaged(index, 'is older than the line before it')
+    for (const event of events) {
+      const { kind, peer } = event
+      if (kind === 'joined' || kind === 'restarted') lastVersions.set(peer, 0)
+      checkKnown(peer)
+      if (kind === 'forgotten') lastVersions.delete(peer)
+      if (kind !== 'set') continue
+      if (event.version <= (lastVersions.get(peer) ?? 0)) throw damaged(index, `repeats a version of ${show(peer)}`)
+      lastVersions.set(peer, event.version)
+    }
+    for (const { name } of peers) checkKnown(name)
+  }
+}

@@ -1,0 +1,122 @@
+import type { RecordedStep, RecordedUpdate } from '../../api/record.js'
+import type { Peer } from '../../api/types.js'
+import type { Input } from '../../core/inputs.js'
+import type { Instant } from '../../core/lib/clock.js'
+import { GossipNode } from '../../core/node.js'
+import { expireDue } from '../../core/replication/upkeep.js'
+import type { MembershipEvent } from '../../core/state/events.js'
+import type { Effect } from '../../core/state/journal.js'
+import type { Entry } from '../../core/state/maps/entry.js'
+import { drainingKey, rolesKey, startingKey, zoneKey } from '../../core/state/maps/peer-state.js'
+import { initialState, type NodeState } from '../../core/state/node-state.js'
+import type { Replica } from '../../core/state/peers/replica.js'
+import { forget, introduce } from '../../core/state/peers/status-changes.js'
+import type { Recording } from './recording.js'
+
+/** The entries in which a peer describes itself. A recording lacks their versions, so they get versions below those of all values. */
+const memberKeys = [rolesKey, zoneKey, startingKey, drainingKey] as const
+
+/**
+ * A core whose peers come from a recording. The getters and streams read `peers`, which the recording feeds. The protocol keeps its
+ * own, empty table, so it neither contacts nor suspects the recorded peers.
+ */
+export class ReplayedNode extends GossipNode {
+  override readonly peers: NodeState['peers']
+  readonly #state: NodeState
+  readonly #now = { monotonicMs: 0, wallMs: 0, awakeMs: 0 }
+  readonly #startMs: number
+  #nextIndex = 1
+
+  constructor(
+    private readonly recording: Recording,
+    ...[environment, identity, now]: ConstructorParameters<typeof GossipNode>
+  ) {
+    super(environment, identity, now)
+    const settings = { ...environment.settings, maxPeers: Infinity }
+    this.#state = initialState({ ...environment, settings, now: this.#now }, identity)
+    this.peers = this.#state.peers
+    this.#startMs = now.monotonicMs
+    for (const peer of recording[0].peers) this.#introduce(peer.name, peer)
+    this.#apply(recording[0])
+    this.#state.journal.take() // subscribers get the first line as the current state
+  }
+
+  override get nextWakeMs(): number {
+    return Math.min(super.nextWakeMs, this.#nextChangeMs)
+  }
+
+  override step(input: Input, now: Instant): readonly Effect[] {
+    if (input.kind !== 'wake' || now.monotonicMs < this.#nextChangeMs) return super.step(input, now)
+    const step = this.recording[this.#nextIndex]
+    this.#nextIndex += 1
+    this.#now.monotonicMs = now.monotonicMs
+    if (step === undefined) expireDue(this.#state)
+    else this.#apply(step)
+    return this.#state.journal.take()
+  }
+
+  /** After the last line, values still expire, as `updates$` has announced. */
+  get #nextChangeMs(): number {
+    const step = this.recording[this.#nextIndex]
+    return step === undefined ? this.#state.deadlines.earliestMs : this.#startMs + step.ms
+  }
+
+  #apply({ ms, at, peers, events }: RecordedStep): void {
+    const wallToMonotonicMs = this.#startMs + ms - at
+    for (const event of events) {
+      if ('key' in event) this.#applyUpdate(event, (event.expiresAt ?? Infinity) + wallToMonotonicMs)
+      else this.#applyMembership(event)
+    }
+    for (const peer of peers) this.#applyPeer(peer, peer.since + wallToMonotonicMs)
+  }
+
+  #applyUpdate({ kind, peer, key, value, version, expiresAt }: RecordedUpdate, deadlineMs: number): void {
+    const { entries } = this.#replicaOf(peer)
+    const before = entries.get(key)
+    if (value !== undefined) entries.put({ key, version, kind, value, deadlineMs, bytes: 0 })
+    else if (before !== undefined) entries.drop(before)
+    const update = { peer, key, kind, value, previous: before?.value, version, expiresAt }
+    this.#state.journal.emit({ kind: 'update', update })
+  }
+
+  #applyMembership(event: MembershipEvent): void {
+    this.#now.wallMs = event.at
+    if (event.kind === 'joined' || event.kind === 'restarted') this.#introduce(event.peer, event)
+    else if (event.kind === 'forgotten') forget(this.#state, this.#replicaOf(event.peer))
+    else this.#state.journal.emit({ kind: 'membership', event })
+  }
+
+  #introduce(name: string, { address, generation }: Pick<Peer, 'address' | 'generation'>): void {
+    const empty = { heartbeat: 0, ageMs: 0, fromVersion: 0, toVersion: 0, senderMaxVersion: 0, gcVersion: 0 }
+    const replica = introduce(this.#state, { ...empty, name, address, generation, status: 'alive', entries: [] }, name)
+    for (const [index, key] of memberKeys.entries()) {
+      const version = index - memberKeys.length
+      replica.entries.put({ key, version, kind: 'set', value: null, deadlineMs: Infinity, bytes: 0 })
+    }
+    replica.maxVersion = Infinity // the copy lacks no write
+  }
+
+  #applyPeer({ name, address, status, lastFailure, roles, zone, isReady, isDraining }: Peer, sinceMs: number): void {
+    const replica = this.#replicaOf(name)
+    this.peers.setStatus(replica, status, sinceMs)
+    replica.address = address
+    replica.lastFailure = lastFailure
+    replica.catchUp = { version: 0 }
+    const values = {
+      [rolesKey]: roles,
+      [zoneKey]: zone,
+      [startingKey]: !isReady && !isDraining,
+      [drainingKey]: isDraining,
+    }
+    for (const key of memberKeys) {
+      const entry = replica.entries.get(key) as Entry
+      replica.entries.replace(entry, { ...entry, value: values[key] })
+    }
+    this.#state.journal.emit({ kind: 'peers' })
+  }
+
+  /** `readRecording` has checked that each peer has joined. */
+  #replicaOf(name: string): Replica {
+    return this.peers.get(name) as Replica
+  }
+}
