@@ -3,7 +3,7 @@ import type { Json } from '../../index.js'
 import { checkOptions, hasMethod, where } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { EntityError } from '../errors.js'
-import { checkId, encodeCall, errorOf, type FailureDetails, invalidInput } from '../runtime/commands.js'
+import { checkId, encodeCall, errorOf, type FailureDetails, invalidInput, type Result } from '../runtime/commands.js'
 import { toJsonString } from '../runtime/json-string.js'
 import { isInBackloggedHandler } from '../runtime/outbox/attempt.js'
 import { aTimeout, type EntitySettings } from '../settings.js'
@@ -20,6 +20,19 @@ export interface CommandRequest {
   readonly options: DispatchOptions | undefined
   readonly origin: CommandOrigin
   readonly traceparent?: string | undefined
+}
+
+/** A call of `dispatch` that has no result yet. */
+export interface PendingCommand {
+  /** Its encoded `CommandCall`. */
+  readonly json: string
+  /** The time of the call, by the scheduler. */
+  readonly startMs: number
+  readonly timeoutMs: number
+  /** Is called once. */
+  readonly settle: (result: Result) => void
+  /** Whether an owner may have applied it, or still may. */
+  mayHaveRun: boolean
 }
 
 const maxKeyBytes = 255

@@ -1,5 +1,6 @@
 /** The failures that the calling node detects by itself. */
 import { show } from '../../lib/show.js'
+import type { FailedCall } from '../../storage/store-client.js'
 import type { EntitiesContext } from '../context.js'
 import type { FailureDetails } from '../runtime/commands.js'
 
@@ -14,11 +15,11 @@ export const overloaded: LocalFailure = {
   cause: 'too many commands wait before it; it was not applied',
 }
 
-/** A call has timed out. The message names the most likely reason. */
-export const unavailable = (context: EntitiesContext, timeoutMs = context.timeoutMs): LocalFailure => ({
-  code: 'UNAVAILABLE',
-  cause: whyUnavailable(context, timeoutMs),
-})
+/** A call has timed out. The message names the failure of the store, or else the most likely reason. */
+export const timedOut = (timeoutMs: number, failure: FailedCall | undefined, context: EntitiesContext): LocalFailure =>
+  failure === undefined
+    ? { code: 'UNAVAILABLE', cause: whyUnavailable(context, timeoutMs) }
+    : { code: 'STORE_FAILED', cause: failure.reason }
 
 const whyUnavailable = ({ placement, role }: EntitiesContext, timeoutMs: number): string => {
   const [incompatiblePeer] = placement.incompatiblePeers

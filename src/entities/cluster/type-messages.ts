@@ -1,17 +1,10 @@
 import { map, type Observable, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type PeerName } from '../../index.js'
-import { maxTimerMs } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import { createFeatureMessages } from '../../messages/create-messages.js'
 import { maxEnvelopeBytes } from '../../messages/delivery/envelope.js'
 import type { Caller, Messages, RequestHandler, StreamHandler } from '../../messages/index.js'
 import type { Topic } from './rpcs.js'
-
-/**
- * By default, a request waits until its peer or its connection fails. A retry to a slow peer would only queue behind
- * the original request, and add to the overload.
- */
-const untilFailureMs = maxTimerMs
 
 export const messagesNamespace = 'entities'
 
@@ -61,7 +54,7 @@ export class TypeMessages {
     return this.#shared.messages.ready()
   }
 
-  request$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>, timeoutMs = untilFailureMs): Observable<R> {
+  request$<Q, R>(peer: PeerName, topic: Topic<Q, R>, request: NoInfer<Q>, timeoutMs: number): Observable<R> {
     const response$ = this.#shared.messages.request(peer, this.#fullNameOf(topic), request, { timeoutMs })
     return response$.pipe(map((json) => (topic.response.is(json) ? json : this.#reject(peer, topic))))
   }

@@ -1,16 +1,13 @@
 /** Lists dead letters for the command line and the dashboard. */
-import { catchError, EMPTY, exhaustMap, Observable, Subject } from 'rxjs'
-import { openChannels } from '../../api/channels.js'
-import { internalsOf } from '../../api/internals.js'
+import { exhaustMap, type Observable, Subject } from 'rxjs'
 import type { Gossip } from '../../index.js'
 import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
 import type { EntityError } from '../errors.js'
 import { deadLetterService, type DeadLetterSummary, type SummaryPage } from './dead-letter-summary.js'
+import { serveObservers$ } from './observers.js'
 
 const pageSize = 100
-/** The contents of a request have no meaning. */
-const maxRequestBytes = 1024
 
 /** Reads the dead letters only as far as the pages are consumed. It yields at least one page, and never throws. */
 export async function* summaryPages(deadLetters: DeadLetters): AsyncGenerator<SummaryPage, undefined> {
@@ -35,18 +32,9 @@ const summaryOf = ({ key, id, event, kind, reason, attempts, atMs }: DeadLetter)
   return { key, id, source, kind, reason, attempts, atMs }
 }
 
-/** Answers observers while it has a subscriber. No member can connect to an observer, so it cannot use messages. */
+/** Answers observers while it has a subscriber. Each request gets the next page. */
 export const serveDeadLetters$ = (gossip: Gossip, type: string, deadLetters: DeadLetters): Observable<never> =>
-  new Observable<never>(() => {
-    const channels = openChannels(internalsOf(gossip), {
-      service: deadLetterService(type),
-      maxFrameBytes: maxRequestBytes,
-      accept: (channel) => acceptObserver(channel, deadLetters),
-    })
-    // The messages of the entities fail for the same reasons as these channels, and report them.
-    channels.listening.catch(() => undefined)
-    return channels.close
-  }).pipe(catchError(() => EMPTY))
+  serveObservers$(gossip, deadLetterService(type), (channel) => acceptObserver(channel, deadLetters))
 
 const acceptObserver = (channel: Channel, deadLetters: DeadLetters): ChannelEvents => {
   const pages = summaryPages(deadLetters)

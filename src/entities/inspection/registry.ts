@@ -10,13 +10,12 @@ export interface EntityTypeRegistry {
   /** A counter outlives the `close` of its entities, so its totals only rise. */
   readonly counters: Map<string, CommandCounter>
   readonly effectCounters: Map<string, EffectCounter>
-  /** Contains only the types that have not been closed. */
-  readonly lookUps: Map<string, { report$(id: string): Observable<EntityReport> }>
-  /** Contains only the types that have not been closed. */
-  readonly effects: Map<string, TypeEffects>
+  readonly openTypes: Map<string, OpenType>
 }
 
-export interface TypeEffects {
+/** An entity type that has not been closed. */
+export interface OpenType {
+  readonly lookUp: { report$(id: string): Observable<EntityReport> }
   readonly handlerConcurrency: number
   readonly deadLetters: DeadLetters & { find(key: string): Promise<DeadLetter | undefined> }
   /**
@@ -29,12 +28,7 @@ export interface TypeEffects {
 const registries = new WeakMap<Gossip, EntityTypeRegistry>()
 
 export const registryOf = (gossip: Gossip): EntityTypeRegistry => {
-  const registry = registries.get(gossip) ?? {
-    counters: new Map(),
-    effectCounters: new Map(),
-    lookUps: new Map(),
-    effects: new Map(),
-  }
+  const registry = registries.get(gossip) ?? { counters: new Map(), effectCounters: new Map(), openTypes: new Map() }
   registries.set(gossip, registry)
   return registry
 }

@@ -5,12 +5,17 @@ import type { RpcBatcher } from '../cluster/rpc-batcher.js'
 import type { TypeMessages } from '../cluster/type-messages.js'
 import type { Reports } from '../reports.js'
 import type { EntitySettings } from '../settings.js'
-import type { Abandonment } from './outbox/dead-letter-storage.js'
+import type { DeadLetter } from '../dead-letter-types.js'
 import type { EffectCounter } from './outbox/effect-counter.js'
 import type { Semaphore } from './semaphore.js'
 import type { SendSystemCommand } from './system-commands.js'
 import type { DispatchOptions } from '../types.js'
-import type { WaitingEvent } from './record-parts.js'
+import type { WaitingEvent } from './record.js'
+
+/** Why an event is given up. */
+export interface Abandonment extends Pick<DeadLetter, 'reason' | 'attempts'> {
+  readonly thrown: unknown
+}
 
 /** The part of `EntitiesContext` from which the relay and the timer guard are built. */
 export interface RuntimeContext extends EntitySettings, Pick<Namespace, 'clock' | 'scheduler' | 'random'> {

@@ -10,7 +10,7 @@ export const quarantineAfterCrashes = 4
 
 const isolations = new WeakMap<Gossip, Semaphore>()
 
-/** Lets one suspect run at a time. All entity types of a node share it, because they crash together. */
+/** Lets one possible poison event or timer run at a time. All entity types of a node share it, because they crash together. */
 export const isolationOf = (gossip: Gossip): Semaphore => {
   const isolation = isolations.get(gossip) ?? new Semaphore(() => 1)
   isolations.set(gossip, isolation)

@@ -10,7 +10,7 @@ import { sendJson, urlOf } from './http.js'
 type EntityHandler = (inspected: { readonly gossip: Gossip }, response: ServerResponse, key: string) => Promise<void>
 
 export const entity: EntityHandler = async ({ gossip }, response) => {
-  const lookUp = ofRequestedType(registryOf(gossip).lookUps, response)
+  const { lookUp } = ofRequestedType(registryOf(gossip).openTypes, response)
   const id = urlOf(response.req).searchParams.get('id') ?? ''
   await lookUp
     .report$(id)
@@ -20,7 +20,7 @@ export const entity: EntityHandler = async ({ gossip }, response) => {
 
 /** Sends only the first page, because a database may hold any number of dead letters. */
 export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
   for await (const page of summaryPages(deadLetters)) {
     sendJson(response, 'error' in page ? 503 : 200, page)
     return
@@ -28,7 +28,7 @@ export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
 }
 
 export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
   if (response.req.method === 'DELETE') return confirm(deadLetters.discard(key), response, key)
   const letter = await deadLetters.find(key).catch(failWith(503))
   if (letter === undefined) throw new HttpError(404, `there is no dead letter ${show(key)}`)
@@ -36,7 +36,7 @@ export const deadLetter: EntityHandler = async ({ gossip }, response, key) => {
 }
 
 export const retryDeadLetter: EntityHandler = ({ gossip }, response, key) => {
-  const { deadLetters } = ofRequestedType(registryOf(gossip).effects, response)
+  const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
   return confirm(deadLetters.retry(key), response, key)
 }
 

@@ -1,7 +1,7 @@
 import { fromEvent, map, NEVER, take, timer } from 'rxjs'
 import { Refusal } from '../../../src/entities/errors.js'
 import { applyProgress } from '../../../src/entities/runtime/outbox/progress.js'
-import type { DeliveryState } from '../../../src/entities/runtime/record-parts.js'
+import type { DeliveryState } from '../../../src/entities/runtime/record.js'
 import { Semaphore } from '../../../src/entities/runtime/semaphore.js'
 import type { AnyOptions } from '../../../src/entities/settings.js'
 import type { EventContext } from '../../../src/entities/types.js'
@@ -84,9 +84,9 @@ describe('a claim', () => {
   test('is held until its outcome is committed, and an outage releases the claims that have not started', () => {
     const { runtime, relay, logAfter } = setUp({ handlerConcurrency: 1 })
     for (const id of ['x', 'y', 'z']) runtime.emit(id, 'pay')
-    runtime.isBackendDown = true
+    runtime.isStoreDown = true
     expect([logAfter(1000), relay.holds(runtime.recordOf().delivery.claim?.id)]).toEqual([['pay x'], true])
-    runtime.isBackendDown = false
+    runtime.isStoreDown = false
     expect([logAfter(5000).sort(), relay.isIdle]).toEqual([['pay y', 'pay z'], true])
   })
 
@@ -121,11 +121,11 @@ describe('a claim', () => {
     const { runtime, inherit, logAfter } = setUp({ handlerTimeoutMs: 5000 }, () => NEVER)
     inherit('x', {})
     runtime.runnerAnswer = { kind: 'refused' }
-    runtime.edit({ delivery: { claim, crashes: 1, suspectUpTo: 1 } })
+    runtime.edit({ delivery: { claim, crashes: 1, poisonUpTo: 1 } })
     expect([logAfter(10_000), runtime.recordOf().delivery]).toMatchObject([['pay x'], { claim, failures: 1 }])
     const end = { kind: 'failed', sequence: 1, attempt: 1, retryInMs: 10 } as const
     const { delivery } = applyProgress(runtime.recordOf(), { claimId: claim.id, end }, 10_000)
-    expect(delivery).toEqual({ failures: 1, retryAtMs: 10_010, suspectUpTo: 1 })
+    expect(delivery).toEqual({ failures: 1, retryAtMs: 10_010, poisonUpTo: 1 })
   })
 
   test('counts no failure against the next event if a former runner has delivered the failed one', () => {
@@ -164,7 +164,7 @@ describe('a claim', () => {
     runtime.runnerAnswer = { kind: 'refused' }
     Object.assign(runtime.placement, placement)
     expect([logAfter(ms), logAfter(1)]).toEqual([[], ['pay x']])
-    expect(runtime.recordOf().delivery).toMatchObject({ failures: 2, crashes: 2, suspectUpTo: 1 })
+    expect(runtime.recordOf().delivery).toMatchObject({ failures: 2, crashes: 2, poisonUpTo: 1 })
   })
 
   test('survives one failed question, even if a pause of the owner has made it slow', () => {
@@ -316,19 +316,19 @@ describe('after crashes,', () => {
     [3, 1],
   ])('here %i, a process with two handlers claims %i of three entities at a time', (crashes, count) => {
     const { inherit, claimed, logAfter } = setUp({ handlerConcurrency: 2 })
-    for (const id of ['x', 'y', 'z']) inherit(id, { crashes, suspectUpTo: 1 })
+    for (const id of ['x', 'y', 'z']) inherit(id, { crashes, poisonUpTo: 1 })
     expect([claimed().length, logAfter(400).length]).toEqual([count, 3])
   })
 
   test('each success of a suspect is committed before the next event starts', () => {
     const { inherit, logAfter } = setUp()
-    inherit('x', { crashes: 1, suspectUpTo: 2 }, ['mail', 'mail', 'mail', 'mail'])
+    inherit('x', { crashes: 1, poisonUpTo: 2 }, ['mail', 'mail', 'mail', 'mail'])
     expect([0, 1, 1].map((ms) => logAfter(ms).length)).toEqual([1, 1, 2])
   })
 
   test('here 4, the event is quarantined without a call, and the next one runs', () => {
     const { runtime, inherit, logAfter } = setUp()
-    inherit('x', { crashes: 4, suspectUpTo: 2 }, ['pay', 'mail'])
+    inherit('x', { crashes: 4, poisonUpTo: 2 }, ['pay', 'mail'])
     expect([logAfter(10), runtime.deadLetters]).toMatchObject([['mail x'], [{ kind: 'pay', reason: 'quarantined' }]])
   })
 })

@@ -21,12 +21,11 @@ import { isThenable } from '../../../lib/arguments.js'
 import { inEmptyContext } from '../../../lib/async-context.js'
 import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
 import { show } from '../../../lib/show.js'
-import type { Abandonment } from './dead-letter-storage.js'
+import type { Abandonment, RuntimeContext } from '../context.js'
 import { Refusal } from '../../errors.js'
 import type { EntityEvent, EventContext } from '../../types.js'
 import { quarantineAfterCrashes } from '../quarantine.js'
-import type { RuntimeContext } from '../context.js'
-import type { WaitingEvent } from '../record-parts.js'
+import type { WaitingEvent } from '../record.js'
 
 export interface Attempt {
   readonly id: string

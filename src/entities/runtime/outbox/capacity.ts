@@ -5,15 +5,15 @@ import type { RuntimeContext } from '../context.js'
 
 /** How many entities a process claims ahead for each kind, so that fast handlers need not wait for a commit each time. */
 export const prefetchCount = 1000
-/** A database keeps the rest of a backlog, and the poller offers it later. */
-export const maxWaitersWithDatabase = 5000
+/** The store keeps the rest of a backlog, and the poller offers it later. */
+const maxWaiters = 5000
 const isolateAfterCrashes = 2
 
 interface KindLimits {
   readonly handlers: Semaphore
   readonly claims: Semaphore
   /** For events that have met a crash. They are not claimed ahead, so a second crash counts against few of them. */
-  readonly suspectClaims: Semaphore
+  readonly poisonClaims: Semaphore
 }
 
 /** The first waiting event of an entity. */
@@ -57,9 +57,8 @@ export class Capacity {
 
   /** Wakes the entity when there is room for its event. */
   enqueue(candidate: Candidate): void {
-    const { store } = this.context
     const claims = this.#claimsFor(candidate)
-    if (store !== undefined && claims.waiterCount >= maxWaitersWithDatabase) return
+    if (claims.waiterCount >= maxWaiters) return
     claims.reserve(this.#keyOf(candidate), wake$(candidate.id, this.context))
   }
 
@@ -69,9 +68,9 @@ export class Capacity {
   }
 
   #claimsFor({ kind, crashes }: Candidate): Semaphore {
-    const { claims, suspectClaims } = this.#limitsOf(kind)
+    const { claims, poisonClaims } = this.#limitsOf(kind)
     if (crashes === 0 || !this.isOpen()) return claims
-    return crashes < isolateAfterCrashes ? suspectClaims : this.context.isolation
+    return crashes < isolateAfterCrashes ? poisonClaims : this.context.isolation
   }
 
   #keyOf({ id }: Candidate): string {
@@ -83,7 +82,7 @@ export class Capacity {
     const limits = this.#byKind.get(kind) ?? {
       handlers: new Semaphore(() => handlerConcurrency),
       claims: new Semaphore(() => (this.isOpen() ? handlerConcurrency + prefetchCount : 0)),
-      suspectClaims: new Semaphore(() => handlerConcurrency),
+      poisonClaims: new Semaphore(() => handlerConcurrency),
     }
     this.#byKind.set(kind, limits)
     return limits

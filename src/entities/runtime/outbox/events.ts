@@ -1,6 +1,5 @@
 /** The events in the outbox of one entity, and the bounds of that outbox. */
-import type { EntityRecord } from '../record.js'
-import type { NewEvent, WaitingEvent } from '../record-parts.js'
+import type { EntityRecord, NewEvent, WaitingEvent } from '../record.js'
 import type { RetryPolicy } from '../../../lib/retry.js'
 
 /** An outbox of this many characters accepts no further event. The limit is low because each write of a row carries its outbox. */
@@ -11,7 +10,7 @@ export const maxEventsLengthForHandlers = 8 * maxEventsLength
 export const lengthOfEvents = (events: readonly WaitingEvent[]): number =>
   events.reduce((sum, { key, json, traceparent = '' }) => sum + key.length + json.length + traceparent.length, 0)
 
-/** Sequence numbers follow the clock, so they keep rising when an id is used again after its record was evicted. */
+/** Sequence numbers follow the clock, so they keep rising when an id is used again after its row was purged. */
 export const appendEvents = (record: EntityRecord, events: readonly NewEvent[], nowMs: number): EntityRecord => {
   const atMs = Math.floor(nowMs)
   const first = Math.max(record.lastSequence + 1, atMs * 1000)

@@ -1,8 +1,7 @@
 /** How the report of a runner changes the outbox of an entity. */
 import * as t from 'io-ts'
 import { struct } from '../../cluster/rpcs.js'
-import type { EntityRecord } from '../record.js'
-import { type DeliveryState, noDelivery } from '../record-parts.js'
+import { type DeliveryState, type EntityRecord, noDelivery } from '../record.js'
 
 /** What has happened under a claim. Applying the same progress twice changes nothing. */
 export const Progress = struct(
@@ -39,8 +38,8 @@ const withoutEventsUpTo = (sequence: number | undefined, record: EntityRecord): 
   const index = record.events.findIndex((event) => event.sequence === sequence)
   if (index === -1) return record
   const events = record.events.slice(index + 1)
-  const { claim, suspectUpTo } = record.delivery
-  return { ...record, events, delivery: events.length === 0 ? noDelivery : { claim, suspectUpTo } }
+  const { claim, poisonUpTo } = record.delivery
+  return { ...record, events, delivery: events.length === 0 ? noDelivery : { claim, poisonUpTo } }
 }
 
 const deliveryAfter = (
@@ -48,7 +47,7 @@ const deliveryAfter = (
   { delivery, events, lastSequence }: EntityRecord,
   nowMs: number,
 ): DeliveryState => {
-  const { claim, failures = 0, crashes = 0, suspectUpTo } = delivery
+  const { claim, failures = 0, crashes = 0, poisonUpTo } = delivery
   switch (end.kind) {
     case 'released':
       return delivery
@@ -59,9 +58,9 @@ const deliveryAfter = (
         claim,
         failures: Math.max(failures, end.attempt),
         retryAtMs: Math.ceil(nowMs + end.retryInMs),
-        suspectUpTo,
+        poisonUpTo,
       }
     case 'crashed':
-      return { ...delivery, crashes: crashes + 1, suspectUpTo: lastSequence }
+      return { ...delivery, crashes: crashes + 1, poisonUpTo: lastSequence }
   }
 }
