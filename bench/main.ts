@@ -54,18 +54,13 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
-  entities: {
-    description: 'commands beside Redis, and the moves of a million entities (Linux, needs redis-server)',
-    page: 'docs/reference/benchmarks.md',
-    load: () => import('./entities/main.js'),
-  },
   rooms: {
     description: 'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server)',
     page: 'docs/reference/benchmarks.md',
     load: () => import('./rooms/main.js'),
   },
   'entity-store': {
-    description: 'entities with a store, beside a transaction for each command (needs postgresql)',
+    description: 'entities, beside a transaction for each command (needs postgresql)',
     page: 'docs/reference/benchmarks.md',
     load: () => import('./entity-store/main.js'),
   },

@@ -30,6 +30,10 @@ export class GuardedStore {
     return this.#call$(() => this.store.setUp?.())
   }
 
+  release$(): Observable<unknown> {
+    return this.#call$(() => this.store.release?.())
+  }
+
   load$(type: string, ids: readonly string[], knownVersions?: ReadonlyMap<string, number>): Observable<LoadedRows> {
     return this.#items$(() => this.store.load(type, ids, knownVersions)).pipe(map(loadedRowsOf))
   }

@@ -7,7 +7,8 @@
 export type { Awaitable } from '../lib/awaited.js'
 export type { PostgresPool } from './postgres-driver.js'
 export { postgresStore, type PostgresStoreOptions } from './postgres.js'
-export { type SqliteDatabase, sqliteStore } from './sqlite.js'
+export type { SqliteDatabase } from './sqlite-driver.js'
+export { sqliteStore } from './sqlite.js'
 export { storeSeeds } from './store-seeds.js'
 export {
   type DueRow,

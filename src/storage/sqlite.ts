@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { defer, firstValueFrom, type Observable, of, retry, throwError, timer } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { checkOptions, checkValue, hasMethod, where } from '../lib/arguments.js'
@@ -5,6 +6,7 @@ import { systemRandom } from '../lib/random.js'
 import { reasonOf } from '../lib/show.js'
 import { maxRowVersion } from './row-version.js'
 import { checkSchemaVersion, tablesFormat } from './schema-version.js'
+import { openSqlite, type SqliteDatabase, type SqliteFile } from './sqlite-driver.js'
 import {
   type DueRow,
   NotSavedError,
@@ -16,24 +18,20 @@ import {
   type UnchangedRow,
 } from './store.js'
 
-/** The part of a `DatabaseSync` of `node:sqlite`, or of a `Database` of better-sqlite3, that the store uses. */
-export interface SqliteDatabase {
-  exec(sql: string): unknown
-  prepare(sql: string): { all(...values: (string | number | null)[]): unknown[] }
-}
-
 /**
- * A store in SQLite, for the processes of one machine. Give it a connection of its own: it runs transactions, and sets `synchronous` and
- * `busy_timeout`. The connection stays yours: close it after the node has left.
+ * A store in SQLite, for the processes of one machine.
  *
- * @throws `ConfigError` if the first argument is not a database, or an option is invalid.
+ * @param database The path of a file. The store opens or creates it with `node:sqlite`, or else with better-sqlite3, and closes it
+ * when the node has stopped. You may pass an open connection instead, and close that yourself. Use it for nothing else, because the
+ * store runs transactions, and sets `synchronous` and `busy_timeout`.
+ * @throws `ConfigError` if an argument is invalid, neither driver is installed, or the file cannot be opened.
  * @see docs/guides/database.md
- * @example const store = sqliteStore(new DatabaseSync('app.db'))
+ * @example const store = sqliteStore('app.db')
  */
-export const sqliteStore = (database: SqliteDatabase, options: StoreOptions = {}): SqlStore => {
+export const sqliteStore = (database: string | SqliteDatabase, options: StoreOptions = {}): SqlStore => {
   checkValue('the first argument of sqliteStore', database, aDatabase)
   checkOptions('sqliteStore', options, storeOptionRules)
-  const connection = new Connection(database)
+  const connection = new Connection(typeof database === 'string' ? resolve(database) : database)
   return {
     ...options,
     setUpSql,
@@ -43,10 +41,13 @@ export const sqliteStore = (database: SqliteDatabase, options: StoreOptions = {}
     save: (type, writes) => whenUnlocked(() => connection.save(type, writes)),
     due: (types, nowMs, limit) => whenUnlocked(() => types.flatMap((type) => connection.due(type, nowMs, limit))),
     list: (type, afterId, limit) => whenUnlocked(() => connection.selectIds(list, type, afterId, limit)),
+    release: () => connection.release(),
   }
 }
 
-const aDatabase = where('a database of node:sqlite or better-sqlite3', (value) => hasMethod(value, 'prepare'))
+const aDatabase = where('the path of a file, or a database of node:sqlite or better-sqlite3', (value) =>
+  typeof value === 'string' ? value !== '' && value !== ':memory:' : hasMethod(value, 'prepare'),
+)
 
 /** The retries take about 2 s in all. */
 const lockBackoff = { firstMs: 1, maxMs: 8 }
@@ -67,14 +68,25 @@ class Connection {
   /** A statement is prepared at its first use, because the table may not exist before. */
   readonly #statements = new Map<string, ReturnType<SqliteDatabase['prepare']>>()
   #isSynchronous = false
+  /** The file that this connection has opened itself. */
+  #file: SqliteFile | undefined
 
-  constructor(private readonly database: SqliteDatabase) {
-    database.exec('PRAGMA busy_timeout = 0')
+  constructor(private readonly source: string | SqliteDatabase) {
+    if (typeof source === 'string') this.#open()
+    else source.exec(failWhenLocked)
+  }
+
+  /** Closes the file. The next call opens it again, because another node of this process may still use the store. */
+  release(): void {
+    this.#file?.close()
+    this.#file = undefined
+    this.#statements.clear()
+    this.#isSynchronous = false
   }
 
   setUp(): void {
-    this.database.exec('PRAGMA journal_mode = WAL')
-    if (this.select(findTables).length === 0) this.#inTransaction(() => this.database.exec(setUpSql))
+    this.#open().exec('PRAGMA journal_mode = WAL')
+    if (this.select(findTables).length === 0) this.#inTransaction(() => this.#open().exec(setUpSql))
     checkSchemaVersion('the SQLite database', this.select<{ version: number }>(readVersion)[0]?.version)
   }
 
@@ -90,7 +102,7 @@ class Connection {
   }
 
   select<Row>(sql: string, ...values: (string | number | null)[]): Row[] {
-    const statement = this.#statements.get(sql) ?? this.database.prepare(sql)
+    const statement = this.#statements.get(sql) ?? this.#open().prepare(sql)
     this.#statements.set(sql, statement)
     return statement.all(...values) as Row[]
   }
@@ -118,19 +130,28 @@ class Connection {
     return this.#inTransaction(() => writes.flatMap(write))
   }
 
+  #open(): SqliteDatabase {
+    if (typeof this.source !== 'string') return this.source
+    if (this.#file === undefined) {
+      this.#file = openSqlite(this.source)
+      this.#file.exec(failWhenLocked)
+    }
+    return this.#file
+  }
+
   /** Only a failed commit leaves in doubt what was written. */
   #inTransaction<T>(work: () => T): T {
     let isCommitting = false
     try {
       this.#syncEachCommit()
-      this.database.exec('BEGIN IMMEDIATE')
+      this.#open().exec('BEGIN IMMEDIATE')
     } catch (error) {
       throw new NotSavedError(error)
     }
     try {
       const result = work()
       isCommitting = true
-      this.database.exec('COMMIT')
+      this.#open().exec('COMMIT')
       return result
     } catch (error) {
       this.#rollBack()
@@ -140,13 +161,13 @@ class Connection {
 
   /** With a write-ahead log, better-sqlite3 would lose the last commits in a power cut. The setting needs a lock, so it may fail. */
   #syncEachCommit(): void {
-    if (!this.#isSynchronous) this.database.exec('PRAGMA synchronous = FULL')
+    if (!this.#isSynchronous) this.#open().exec('PRAGMA synchronous = FULL')
     this.#isSynchronous = true
   }
 
   #rollBack(): void {
     try {
-      this.database.exec('ROLLBACK')
+      this.#open().exec('ROLLBACK')
     } catch {
       // After some errors, such as a full disk, SQLite has rolled back by itself.
     }
@@ -173,6 +194,8 @@ CREATE TRIGGER IF NOT EXISTS grapevine_renew_version AFTER UPDATE ON grapevine_r
   UPDATE grapevine_rows SET version = 1 + abs(random() % ${maxRowVersion}), saved_at = CURRENT_TIMESTAMP WHERE rowid = new.rowid;
 END;
 CREATE TABLE IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
+
+const failWhenLocked = 'PRAGMA busy_timeout = 0'
 
 const findTables = `SELECT 1 FROM sqlite_master WHERE name = 'grapevine_schema_version'`
 

@@ -5,6 +5,7 @@ import {
   merge,
   type Observable,
   of,
+  onErrorResumeNext,
   retry,
   switchMap,
   take,
@@ -81,6 +82,8 @@ export class StoreClient {
     this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
 
     const checks = identityChecks.get(gossip) ?? new WeakMap<Store, IdentityCheck>()
+    // A node that has stopped can report no failure.
+    if (!checks.has(store)) onErrorResumeNext(gossip.status$, this.#store.release$()).subscribe()
     this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
     identityChecks.set(gossip, checks.set(store, this.#identity))
 

@@ -18,6 +18,8 @@ export interface Store extends StoreOptions {
    * and stops the features that use the store.
    */
   setUp?(): Awaitable<unknown>
+  /** A node that has used the store calls this when it has stopped. Other nodes of the process may still make calls. */
+  release?(): Awaitable<unknown>
   /**
    * Returns the rows that exist, tombstones included, in any order. It must see each earlier commit, so it cannot read from a replica.
    *
@@ -124,8 +126,9 @@ export class NotSavedError extends GossipError {
 /** The fields of a row that `due` never returns. */
 export const neverDue = { dueMs: null, eventKind: null, eventDueMs: null } as const
 
-export const aStore = where('a store such as postgresStore(pool), with the methods load, save, due and list', (value) =>
-  ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
+export const aStore = where(
+  'a store such as postgresStore(pool) or sqliteStore("app.db"), with the methods load, save, due and list',
+  (value) => ['load', 'save', 'due', 'list'].every((method) => hasMethod(value, method)),
 )
 
 export const storeOptionRules = { shareWith: aString, adoptFrom: aString }

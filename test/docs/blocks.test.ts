@@ -7,7 +7,6 @@ import { optionsOf } from '../../src/cli/commands/simulate.js'
 import { createProgram } from '../../src/cli/program.js'
 import { parseFlags as parseChaosFlags } from '../chaos/chaos-test.js'
 import { parseFlags as parseHistoriesFlags } from '../histories/flags.js'
-import { parseFlags as parseModelFlags } from '../model/flags.js'
 import { parseFlags as parseSoakFlags } from '../soak/flags.js'
 import { parseFlags as parseFuzzFlags } from '../fault-simulation/fuzz/flags.js'
 import { type Block, blocksOf, codeSpans, pages, read } from './support.js'
@@ -31,7 +30,6 @@ const scripts: Readonly<Record<string, (args: readonly string[]) => unknown>> = 
   chaos: (args) => parseChaosFlags(args, new Command().exitOverride()),
   soak: (args) => parseSoakFlags(args, new Command().exitOverride()),
   histories: (args) => parseHistoriesFlags(args, new Command().exitOverride()),
-  model: (args) => parseModelFlags(args, new Command().exitOverride()),
   fuzz: (args) => parseFuzzFlags(args, new Command().exitOverride()),
 }
 

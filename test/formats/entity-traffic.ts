@@ -10,27 +10,11 @@ export interface Exchange {
   readonly response: Json
 }
 
-type Send = (peer: string, topic: Topic, request: never) => Observable<unknown>
-
-/** The numbers that depend on a clock or on chance, and what stands for them in the examples. */
-const fixedNumbers: Readonly<Record<string, number>> = {
-  epoch: 1_700_000_000_000,
-  fromEpoch: 1_700_000_000_000,
-  atMs: 1_700_000_000_000,
-  branch: 7,
-  sequence: 1_700_000_000_000_000,
-  lastSequence: 1_700_000_000_000_000,
-  changedAgoMs: 20,
-  usedAgoMs: 20,
-  forMs: 20,
-  ageMs: 20,
-  loadMs: 20,
-  dueInMs: 20,
-}
+type Send = (peer: string, topic: Topic, request: never, timeoutMs: number) => Observable<unknown>
 
 const fixed = (key: string, value: unknown): unknown => {
-  if (typeof value === 'number')
-    return key === 'number' && value > 1000 ? 1_700_000_000_000_000 : (fixedNumbers[key] ?? value)
+  if (key === 'number') return 1_700_000_000_000_000
+  if (key === 'storeId') return 'the id of the store'
   if (typeof value !== 'string') return value
   return value
     .replace(/^[\da-f]+ (?=\w:7000$)/, '9f2c41d07be3 ')
@@ -50,8 +34,10 @@ export class EntityTraffic {
     const record = (topic: string, request: unknown, response: unknown): void => this.#record(topic, request, response)
     for (const method of ['request$', 'stream$'] as const) {
       const send = Reflect.get(prototype, method) as Send
-      const spy: Send = function (this: TypeMessages, peer, topic, request) {
-        return send.call(this, peer, topic, request).pipe(tap((response) => record(topic.name, request, response)))
+      const spy: Send = function (this: TypeMessages, peer, topic, request, timeoutMs) {
+        return send
+          .call(this, peer, topic, request, timeoutMs)
+          .pipe(tap((response) => record(topic.name, request, response)))
       }
       jest.spyOn(prototype, method).mockImplementation(spy as never)
     }

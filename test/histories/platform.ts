@@ -47,7 +47,6 @@ export class Platform {
     private readonly history: History,
     private readonly run: Run,
     private readonly actEveryMs: number,
-    private readonly leaveTimeoutMs?: number,
   ) {}
 
   start(wish: Start = {}): Process {
@@ -114,7 +113,7 @@ export class Platform {
       if (process.endMs !== Infinity) return
       process.leaveMs = this.history.nowMs
       this.history.note(`${process.id} begins to leave`)
-      void process.gossip.leave({ timeoutMs: this.leaveTimeoutMs })
+      void process.gossip.leave()
     })
   }
 

@@ -21,13 +21,10 @@ export const runHistory = async (workload: Workload, seed: number): Promise<Hist
   return history
 }
 
-const runWorkload = async (
-  history: History,
-  { begin, actEveryMs, settleMs, leaveTimeoutMs }: Workload,
-): Promise<void> => {
+const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Workload): Promise<void> => {
   const { cluster } = history
   const run = begin(history)
-  const platform = new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs))
+  const platform = new Platform(history, run, actEveryMs)
   let hasDeployed = false
   const scenario = runScenario(history, platform)
     .then(() => {

@@ -9,8 +9,6 @@ export interface Workload {
   readonly actEveryMs: number
   /** The time between the last call of `act` and the call of `check`. No fault lasts into it. */
   readonly settleMs: number
-  /** The `timeoutMs` of each `leave` on links of this latency, if the guide of the workload tells users to change it. */
-  readonly leaveTimeoutMs?: (latencyMs: number) => number | undefined
   /** Called once for each history, before the first process starts. */
   readonly begin: (history: History) => Run
 }

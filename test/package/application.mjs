@@ -1,7 +1,8 @@
 // Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
-import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
+import { createEntities } from 'grapevine-rx/entities'
+import { memoryStore } from 'grapevine-rx/testing'
 import { inspect } from 'grapevine-rx/inspector'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -24,16 +25,16 @@ const networks = {
 
 const first = (stream$, fits) => firstValueFrom(stream$.pipe(filter(fits)))
 
-async function start(name, seeds, { transport, options }) {
+async function start(name, seeds, store, { transport, options }) {
   const gossip = createGossip({ cluster: 'package', name, seeds, ...options }, { transport: transport(name) })
   gossip.diagnostics$.subscribe(({ severity, message }) => {
-    if (severity === 'error') console.error(message) // warnings are expected, because the last node has no backup
+    if (severity === 'error') console.error(message) // warnings are expected, because the last node cannot hand its data over
   })
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
   const counters = createEntities(gossip, 'counter', {
-    store: replicatedMemory(),
+    store,
     initial: 0,
     commands: { add: (n) => ({ state: n + 1, reply: n + 1 }) },
   })
@@ -50,8 +51,9 @@ async function openDashboard(gossip) {
 }
 
 async function use(network) {
-  const ada = await start('ada', [], network)
-  const bob = await start('bob', [`127.0.0.1:${ada.gossip.address.port}`], network)
+  const store = memoryStore()
+  const ada = await start('ada', [], store, network)
+  const bob = await start('bob', [`127.0.0.1:${ada.gossip.address.port}`], store, network)
 
   const update = first(bob.gossip.updates$, ({ key }) => key === 'greeting')
   ada.gossip.set('greeting', 'hello')

@@ -20,35 +20,10 @@ export const breakingChanges: readonly BreakingChange[] = [
     feature: 'shared map',
   },
   {
-    change: 'one more RPC in a failover',
-    edits: [
-      {
-        file: 'entities/replicated/failover/failover.ts',
-        before: 'this.#install$({ config, branch, sources }),',
-        after: `merge(...replicasIn(replicaSet).map((to) => rpcs.ask$(to, { ...acceptRpc, name: 'reserve' }, config))),
-          this.#install$({ config, branch, sources }),`,
-      },
-      {
-        file: 'entities/replicated/shards/shard-host.ts',
-        before: 'rpcs.answer(runRpc,',
-        after: `rpcs.answer({ ...acceptRpc, name: 'reserve' }, (_, respond) => respond({ kind: 'done' }))
-          rpcs.answer(runRpc,`,
-      },
-    ],
+    change: 'the next version of the row of an entity',
+    edits: [{ file: 'entities/rows/row.ts', before: "'entity-row', 1", after: "'entity-row', 2" }],
     stage: 'upgrade of a',
-    feature: 'entities with a backup',
-  },
-  {
-    change: 'other bits of the hash in shardOf',
-    edits: [
-      {
-        file: 'entities/cluster/replica-set.ts',
-        before: 'mixed(fnv(id)) % shardCount',
-        after: 'mixed(fnv(id)) >>> 26',
-      },
-    ],
-    stage: 'upgrade of a',
-    feature: 'entities with a backup',
+    feature: 'entities',
   },
   {
     change: 'one more state of the record of a job',

@@ -1,7 +1,6 @@
 // What each feature promises during a deploy. Each check remembers what it has done, so a later stage finds what a deploy has lost.
 import { setTimeout as delay } from 'node:timers/promises'
 import { io, type Socket } from 'socket.io-client'
-import type { CounterType } from './application/entities.js'
 import { watchedId } from './application/setting.js'
 import { type Fleet, names } from './fleet.js'
 import type { Replica } from './replica.js'
@@ -120,7 +119,7 @@ const jobs = (fleet: Fleet): Check => {
   }
 }
 
-const entities = (fleet: Fleet, type: CounterType): Check => {
+const entities = (fleet: Fleet): Check => {
   const ids = [...keys, watchedId]
   const alarmIds = keys.slice(0, 6)
   const alarms: string[] = []
@@ -128,7 +127,7 @@ const entities = (fleet: Fleet, type: CounterType): Check => {
 
   /** If an entity existed twice or lost a command, its replies would not be the next numbers. */
   const addEverywhere = async (): Promise<void> => {
-    const replies = await fleet.each((replica) => replica.call('dispatch', type, ids, 'add'))
+    const replies = await fleet.each((replica) => replica.call('dispatch', ids, 'add'))
     const next = replies.map((_, i) => count + i + 1)
     count += replies.length
     const isWrong = (_: string, i: number): boolean => !next.every((one) => replies.some((own) => own[i] === one))
@@ -137,7 +136,7 @@ const entities = (fleet: Fleet, type: CounterType): Check => {
 
   /** An event may arrive again, but a timer that fired twice would give it a second key. */
   const rungAlarms = (): string[] => {
-    const events = fleet.noted<Record<'id' | 'label' | 'key', string>>(`event of ${type}`)
+    const events = fleet.noted<Record<'id' | 'label' | 'key', string>>('entity event')
     return [...new Map(events.map(({ id, label, key }) => [`${id} ${key}`, `${id} ${label}`])).values()]
   }
 
@@ -145,19 +144,19 @@ const entities = (fleet: Fleet, type: CounterType): Check => {
     async duringLeave() {
       const label = String(count)
       alarms.push(...alarmIds.map((id) => `${id} ${label}`))
-      await Promise.all([fleet.running[0]!.call('dispatch', type, alarmIds, 'arm', label), addEverywhere()])
+      await Promise.all([fleet.running[0]!.call('dispatch', alarmIds, 'arm', label), addEverywhere()])
     },
     async atRest() {
       const newest = fleet.running.at(-1)!
-      await newest.call('dispatch', type, [watchedId, 'removed'], 'enlarge')
-      await newest.call('dispatch', type, ['removed'], 'remove')
+      await newest.call('dispatch', [watchedId, 'removed'], 'enlarge')
+      await newest.call('dispatch', ['removed'], 'remove')
       await addEverywhere()
       await fleet.each(async (replica) => {
-        expect(await replica.call('dispatch', type, alarmIds, 'refuse')).toEqual(alarmIds.map(() => 'REFUSED'))
-        expect(await replica.call('readCounts', type, alarmIds)).toEqual(alarmIds.map(() => count))
-        await eventually(() => expect(replica.noted(`state of ${type}`).at(-1)).toBe(count))
+        expect(await replica.call('dispatch', alarmIds, 'refuse')).toEqual(alarmIds.map(() => 'REFUSED'))
+        expect(await replica.call('readCounts', alarmIds)).toEqual(alarmIds.map(() => count))
+        await eventually(() => expect(replica.noted('entity state').at(-1)).toBe(count))
       })
-      expectSameItems(await newest.call('entityIds', type), ids)
+      expectSameItems(await newest.call('entityIds'), ids)
       await eventually(() => expectSameItems(rungAlarms(), alarms))
     },
   }
@@ -255,8 +254,7 @@ export const checksOf = (fleet: Fleet): Readonly<Record<string, Check>> => ({
   'shared map': sharedMap(fleet),
   'file of a map': mapFile(fleet),
   jobs: jobs(fleet),
-  'entities with a backup': entities(fleet, 'backed-up'),
-  'entities with a store': entities(fleet, 'stored'),
+  entities: entities(fleet),
   'rate limits': rateLimits(fleet),
   'Socket.IO': socketIo(fleet),
   'NestJS calls': nestCalls(fleet),

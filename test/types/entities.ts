@@ -1,20 +1,14 @@
 // Compiled by `npm run typecheck`, never run: the commands of entities type their inputs, replies, timers and events.
 import { createGossip, type Json } from 'grapevine-rx'
-import {
-  type CommandOutcome,
-  type Commands,
-  createEntities,
-  type Entities,
-  replicatedMemory,
-  type ReplyOf,
-} from 'grapevine-rx/entities'
+import { type CommandOutcome, type Commands, createEntities, type Entities, type ReplyOf } from 'grapevine-rx/entities'
+import { memoryStore } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import type { Observable } from 'rxjs'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip<{ load: number }>({ cluster: 'shop' })
-const store = replicatedMemory()
+const store = memoryStore()
 
 interface Game {
   readonly players: readonly string[]

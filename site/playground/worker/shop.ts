@@ -1,6 +1,7 @@
-import { createEntities, type EntityError, replicatedMemory } from 'grapevine-rx/entities'
+import { createEntities, type EntityError } from 'grapevine-rx/entities'
 import { createJobs, type JobEvent } from 'grapevine-rx/jobs'
-import type { SimulatedCluster } from 'grapevine-rx/testing'
+import type { Store } from 'grapevine-rx/storage'
+import { memoryStore, type SimulatedCluster } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
 import type { Marble } from '../run/frame.js'
 import type { Values } from './recording.js'
@@ -16,9 +17,9 @@ const jobStyles: Record<JobEvent['kind'], Pick<Marble, 'label' | 'tone'>> = {
   aborted: { label: '×', tone: 'bad' },
 }
 
-const createShows = (cluster: SimulatedCluster<Values>, name: string) =>
+const createShows = (cluster: SimulatedCluster<Values>, name: string, store: Store) =>
   createEntities(cluster.gossip(name), 'show', {
-    store: replicatedMemory(),
+    store,
     initial: 0,
     commands: { buy: (sold) => ({ state: sold + 1, reply: sold + 1 }) },
   })
@@ -29,6 +30,8 @@ export class Shop {
   readonly jobEvents: Marble[] = []
   /** The result of each `buy`. */
   readonly replies: Marble[] = []
+  /** Stands in for a database that all nodes can reach. */
+  readonly #store = memoryStore()
   readonly #shows = new Map<string, ReturnType<typeof createShows>>()
 
   constructor(
@@ -37,7 +40,7 @@ export class Shop {
   ) {}
 
   startOn(name: string): void {
-    this.#shows.set(name, createShows(this.cluster, name))
+    this.#shows.set(name, createShows(this.cluster, name, this.#store))
     const jobs = createJobs(this.cluster.gossip(name))
     jobs.schedule(report.name, report.schedule, () => timer(report.durationMs, this.cluster.time(name)))
     jobs.runs$.subscribe(({ kind, attempt }) => {

@@ -16,7 +16,7 @@ export const testSource = (run: Run, simulation: Simulation): string => {
   })
   return `// playground.test.cjs
 // npm install --save-dev grapevine-rx rxjs jest && npx jest --testMatch '**/playground.test.cjs'
-const { SimulatedCluster } = require('grapevine-rx/testing')${run.hasShop ? shopImports : ''}
+const { ${run.hasShop ? 'memoryStore, ' : ''}SimulatedCluster } = require('grapevine-rx/testing')${run.hasShop ? shopImports : ''}
 
 test('${run.watched} sees what it saw in the playground', async () => {
   const names = ${listOf(namesOf(run))}
@@ -42,18 +42,19 @@ ${indented(stepsOf(run), '  ')}
 }
 
 const shopImports = `
-const { createEntities, replicatedMemory } = require('grapevine-rx/entities')
+const { createEntities } = require('grapevine-rx/entities')
 const { createJobs } = require('grapevine-rx/jobs')
 const { timer } = require('rxjs')`
 
 const shopSource = `
 
+  const store = memoryStore()
   const shows = {}
   const jobEvents = []
   const replies = []
   const startShop = (name) => {
     shows[name] = createEntities(cluster.gossip(name), 'show', {
-      store: replicatedMemory(),
+      store,
       initial: 0,
       commands: { buy: (sold) => ({ state: sold + 1, reply: sold + 1 }) },
     })

@@ -8,7 +8,8 @@ import { PassThrough } from 'node:stream'
 import { count, filter, firstValueFrom, from, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/entities/index.js'
+import { memoryStore } from '../../../src/testing/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
@@ -115,8 +116,8 @@ test('get prints one value or all, and reports an unknown member or key', async 
 test('entity names the process that runs the commands, also through a seed without the entities', async () => {
   const { ada, bob, flags } = await twoNodes()
   const commands = { put: (_: string, item: string) => ({ state: item }) }
-  await createEntities(bob, 'cart', { store: replicatedMemory(), initial: '', commands }).dispatch('17', 'put', 'tea')
-  await createEntities(bob, 'menu', { store: replicatedMemory(), initial: '', commands, showStates: true }).dispatch(
+  await createEntities(bob, 'cart', { store: memoryStore(), initial: '', commands }).dispatch('17', 'put', 'tea')
+  await createEntities(bob, 'menu', { store: memoryStore(), initial: '', commands, showStates: true }).dispatch(
     '17',
     'put',
     'tea\u009b',
@@ -125,9 +126,9 @@ test('entity names the process that runs the commands, also through a seed witho
   const { status, out, err } = await run(['entity', 'cart', '17', ...flags])
   expect({ status, err }).toEqual({ status: 0, err: '' })
   expect(out.split('\n')).toEqual([
-    expect.stringMatching(/^cart 17 is in shard \d+, says bob\.$/),
-    '  Owner     bob, which serves it',
-    '! Backup    none, so a crash of the owner loses the entity',
+    'cart 17 as bob sees it:',
+    '  Owner     bob',
+    expect.stringMatching(/ Store {5}has answered bob in /),
     '  Commands  none waits',
     '  Timers    none',
     '  Events    none waits',
@@ -146,7 +147,7 @@ test('entity names the process that runs the commands, also through a seed witho
 test('dead-letters lists all pages through a seed without the type, and shows no event or error', async () => {
   const { ada, bob, flags } = await twoNodes()
   const orders = createEntities(bob, 'order', {
-    store: replicatedMemory(),
+    store: memoryStore(),
     initial: 0,
     commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'secret' }] }) },
     onEvent: { charge: () => Promise.reject(new Refusal('secret')) },

@@ -12,7 +12,6 @@ const memberOf = (name: string, rest?: Partial<TopMember>): TopMember => ({
   uptimeMs: 5000,
   values: {},
   share: undefined,
-  shards: {},
   ...rest,
 })
 const nowMs = 1_000_000
@@ -56,21 +55,12 @@ test('top shows rates from two answers, none for a member that has stopped answe
     { name: 'report', kind: 'schedule', nextRunAt: new Date(nowMs - 200), lastRun: undefined },
     { name: 'backup', kind: 'schedule', nextRunAt: new Date(nowMs + 7000), lastRun: { ...lastRun, state: 'failed' } },
   ]
-  const shards = {
-    room: { owned: 20, backedUp: 5, withoutBackup: 0 },
-    cart: { owned: 1, backedUp: 0, withoutBackup: 0 },
-  }
-  const screen = screenOf(
-    view,
-    [memberOf('ada', { share: '100 %', shards }), memberOf('bob', { isDraining: true })],
-    100,
-    12,
-  )
+  const screen = screenOf(view, [memberOf('ada', { share: '100 %' }), memberOf('bob', { isDraining: true })], 100, 12)
   expect(screen.filter(Boolean)).toEqual([
     'shop: 1 draining, 1 ready, as seen by ada',
-    'NAME  STATUS    UPTIME  LAG    MSG/S  REQ/S  ERRORS  RELAYED  OWNS   SHARDS',
+    'NAME  STATUS    UPTIME  LAG    MSG/S  REQ/S  ERRORS  RELAYED  OWNS',
     'bob   draining  5 s',
-    'ada   ready     5 s     1.5 s  100    20     3       1        100 %  21',
+    'ada   ready     5 s     1.5 s  100    20     3       1        100 %',
     'JOB     NEXT RUN  LAST RUN',
     'backup  in 7 s    failed 3 s ago on bob: no\\ndisk',
     'report  due now   none yet',

@@ -11,7 +11,7 @@ const noteAll = async (games: StoredGames, host: string): Promise<unknown[]> => 
   ...new Set(await Promise.all(ids.map((id) => games.note(host, id, host)))),
 ]
 
-describe('with a store, no committed command is lost or doubled, and none waits for a quorum, when', () => {
+describe('no committed command is lost or doubled when', () => {
   test('all processes are killed', async () => {
     const games = new StoredGames()
     await games.settle(noteAll(games, 'a'))

@@ -320,7 +320,7 @@ describe('after crashes,', () => {
     expect([claimed().length, logAfter(400).length]).toEqual([count, 3])
   })
 
-  test('each success of a suspect is committed before the next event starts', () => {
+  test('each success of a possible poison event is committed before the next event starts', () => {
     const { inherit, logAfter } = setUp()
     inherit('x', { crashes: 1, poisonUpTo: 2 }, ['mail', 'mail', 'mail', 'mail'])
     expect([0, 1, 1].map((ms) => logAfter(ms).length)).toEqual([1, 1, 2])

@@ -7,7 +7,7 @@ import { EMPTY, from, NEVER, type Observable, switchMap, tap, throwError, timer 
 import type { History, Process } from '../history.js'
 import { isClockFault } from '../plan.js'
 import { type Auction, isLate } from './auctions.js'
-import { type BackendFaults, type EffectChecker, handlerOptions, isFinal } from './effect-checker.js'
+import { type FaultEvidence, type EffectChecker, handlerOptions, isFinal } from './effect-checker.js'
 
 const commonBehaviours = ['is instant', 'is slow', 'dispatches'] as const
 const rareBehaviours = ['fails once', 'always fails', 'refuses', 'hangs once', 'ignores its timeout'] as const
@@ -44,9 +44,8 @@ export class Accounts {
 
   constructor(
     private readonly history: History,
-    private readonly suspect: History['violate'],
     private readonly effects: EffectChecker,
-    private readonly faults: BackendFaults,
+    private readonly faults: Pick<FaultEvidence, 'mayWait'>,
   ) {
     history.expectedWarnings.add('entities-event-failed').add('entities-dead-letter')
   }
@@ -79,14 +78,15 @@ export class Accounts {
 
   /** A read may wake a forgotten event, so only the calls before `settledMs` count as deliveries. */
   async check(client: Client, letters: readonly DeadLetter[], settledMs: number): Promise<void> {
-    const { suspect } = this
+    const { history } = this
     const lists = await Promise.all(ids.map(async (id) => (await client.read(id))?.bids ?? []))
     const committed = new Set(lists.flat())
-    if (committed.size < lists.flat().length) suspect('a command is applied once', 'an account has a token twice')
+    if (committed.size < lists.flat().length)
+      history.violate('a command is applied once', 'an account has a token twice')
     for (const token of this.#acknowledgedTokens)
-      if (!committed.has(token)) suspect('a committed command keeps its place', `event ${token}`)
+      if (!committed.has(token)) history.violate('a committed command keeps its place', `event ${token}`)
     for (const token of this.#seen.keys())
-      if (!committed.has(token)) suspect('only a committed event starts', `event ${token}`)
+      if (!committed.has(token)) history.violate('only a committed event starts', `event ${token}`)
     lists.forEach((tokens, i) => this.#checkOrder(ids[i]!, tokens, settledMs))
     this.#checkDeadLetters(letters)
   }
@@ -101,8 +101,8 @@ export class Accounts {
       const calls = this.effects.callsOf(key)
       const endMs = Math.min(...calls.filter(isFinal).map((call) => call.endMs))
       if (calls.some(({ startMs }) => startMs < previous.endMs || sequence <= previous.sequence))
-        this.suspect('the events of an entity keep their order', detail)
-      if (mustEnd && endMs > settledMs) this.suspect('each event is delivered or becomes a dead letter', detail)
+        this.history.violate('the events of an entity keep their order', detail)
+      if (mustEnd && endMs > settledMs) this.history.violate('each event is delivered or becomes a dead letter', detail)
       previous = { endMs, sequence }
     }
   }
@@ -111,14 +111,14 @@ export class Accounts {
     const finalCallsOf = (key: string) => this.effects.callsOf(key).filter(isFinal)
     for (const { key, id, reason, attempts } of letters) {
       if (!finalCallsOf(key).some(({ outcome, attempt }) => outcome === reason && attempt === attempts))
-        this.suspect('only a refusal or a last failure makes a dead letter', `${id}: ${reason}`)
+        this.history.violate('only a refusal or a last failure makes a dead letter', `${id}: ${reason}`)
     }
     for (const [token, { key }] of this.#seen) {
       const calls = finalCallsOf(key)
       if (calls.length === 0 || calls.some(({ outcome }) => outcome === 'succeeded')) continue
-      if (!letters.some((letter) => letter.key === key)) this.suspect('a dead letter is kept', `event ${token}`)
+      if (!letters.some((letter) => letter.key === key)) this.history.violate('a dead letter is kept', `event ${token}`)
       if (!calls.some(({ process }) => process.diagnostics.some(({ kind }) => kind === 'entities-dead-letter')))
-        this.suspect('a dead letter is reported', `event ${token}`)
+        this.history.violate('a dead letter is reported', `event ${token}`)
     }
     this.history.count('dead letters', letters.length)
   }
@@ -132,7 +132,7 @@ export class Accounts {
     const seen = this.#seen.get(token) ?? { key, sequence }
     this.#seen.set(token, seen)
     if (seen.key !== key || seen.sequence !== sequence)
-      this.suspect('an event keeps its key and its sequence number', `event ${token}`)
+      this.history.violate('an event keeps its key and its sequence number', `event ${token}`)
   }
 
   #behave$(process: Process, { behaviour }: AccountEvent, context: Context): Observable<unknown> {
@@ -163,7 +163,7 @@ export class Accounts {
     const receipt = this.#newEvent('receipt', 'is instant')
     const checkError = (error: unknown): void => {
       if (!isLate(error) || !this.faults.mayWait(process, calledMs))
-        this.suspect('a handler can dispatch', `${process.id}: ${String(error)}`)
+        this.history.violate('a handler can dispatch', `${process.id}: ${String(error)}`)
     }
     return from(dispatch(id, 'emit', [receipt])).pipe(tap({ error: checkError }))
   }

@@ -76,10 +76,8 @@ export class Auctions {
   readonly #refusedTokens = new Set<number>()
   readonly #lastStates = new Map<Process, Map<string, Auction>>()
 
-  /** @param suspect Reports a broken promise, which only a reported loss may excuse. */
   constructor(
     private readonly history: History,
-    private readonly suspect: History['violate'],
     private readonly effects: EffectChecker,
     private readonly wasRolledBack: (bids: readonly number[]) => boolean,
   ) {}
@@ -125,28 +123,29 @@ export class Auctions {
   }
 
   check(): void {
-    const { history, suspect } = this
+    const { history } = this
     // A wrong clock may set a timer to a time after the end of the history.
     const mustEnd = history.fault === undefined || !isClockFault(history.fault.kind)
     const longestBids = new Map<number, readonly number[]>()
     for (const [auction, deliveries] of this.#deliveries) {
       const { step, hasSucceeded } = deliveries.get(Math.max(...deliveries.keys()))!
       longestBids.set(auction, step.bids)
-      if (mustEnd && (step.name !== 'remove' || !hasSucceeded)) suspect('each timer fires', `auction ${auction}`)
+      if (mustEnd && (step.name !== 'remove' || !hasSucceeded))
+        history.violate('each timer fires', `auction ${auction}`)
       if (step.bids.some((token) => this.#refusedTokens.has(token)))
-        suspect('a refused command is not applied', `auction ${auction}`)
+        history.violate('a refused command is not applied', `auction ${auction}`)
       this.#shown.push(...[...deliveries.values()].map((delivery) => delivery.step.bids))
     }
     const allBids = [...longestBids.values()].flat()
-    if (new Set(allBids).size < allBids.length) suspect('a command is applied once', 'a bid is in two places')
+    if (new Set(allBids).size < allBids.length) history.violate('a command is applied once', 'a bid is in two places')
     for (const bids of [...this.#shown, ...this.#watched.filter((one) => !this.wasRolledBack(one))]) {
       const final = longestBids.get(bids[0]!) ?? []
       if (bids.some((token, i) => final[i] !== token))
-        suspect('each confirmed command has its event', `${bids.join()} is not the start of ${final.join()}`)
+        history.violate('each confirmed command has its event', `${bids.join()} is not the start of ${final.join()}`)
     }
     for (const process of history.running) {
       for (const [id, { bids }] of this.#lastStates.get(process) ?? [])
-        if (mustEnd && bids.length > 0) suspect('state$ shows a deletion', `${process.id}, ${id}`)
+        if (mustEnd && bids.length > 0) history.violate('state$ shows a deletion', `${process.id}, ${id}`)
     }
     history.count('auctions', this.#deliveries.size)
     history.count('events', this.#keys.size)
@@ -170,10 +169,11 @@ export class Auctions {
     const deliveries = this.#deliveries.get(auction) ?? new Map<number, Delivery>()
     this.#deliveries.set(auction, deliveries)
     if (step.number > 1 && deliveries.get(step.number - 1)?.hasSucceeded !== true)
-      this.suspect('an event starts after its predecessor has succeeded', detail)
+      this.history.violate('an event starts after its predecessor has succeeded', detail)
     const known = deliveries.get(step.number)
     if (known !== undefined) {
-      if (known.key !== key) this.suspect('only a confirmed change has an event, and a timer fires once', detail)
+      if (known.key !== key)
+        this.history.violate('only a confirmed change has an event, and a timer fires once', detail)
       return known
     }
     if (this.#keys.has(key)) this.history.violate('each event has a key of its own', detail)

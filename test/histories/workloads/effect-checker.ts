@@ -2,7 +2,7 @@
 import { type EventContext, Refusal } from 'grapevine-rx/entities'
 import { defer, NEVER, type Observable, tap } from 'rxjs'
 import { isDisturbed, transitMs } from '../disturbance.js'
-import type { History, Process } from '../history.js'
+import type { History, Process, Timed } from '../history.js'
 import { isClockFault } from '../plan.js'
 import { seconds } from '../report.js'
 
@@ -29,12 +29,14 @@ export interface HandlerCall extends About {
   outcome: 'running' | 'succeeded' | 'failed' | 'refused'
 }
 
-/** What the checker needs to know about the faults of a backend. */
-export interface BackendFaults {
+/** A process has tried to save the row of an entity. */
+export type Write = Timed<{ readonly id: string; readonly process: Process }>
+
+/** What the checker needs to find the fault that explains a duplicate. */
+export interface FaultEvidence {
   /** Whether a fault excuses the timeout of a command that this process has sent at this time. */
   readonly mayWait: (process: Process, calledMs: number) => boolean
-  /** The processes that have written the row of an entity in this time. */
-  readonly writersOf?: (id: string, fromMs: number, untilMs: number) => readonly Process[]
+  readonly writes: readonly Write[]
 }
 
 /** Whether no attempt should follow this call. */
@@ -45,11 +47,9 @@ export class EffectChecker {
   readonly #callsByKey = new Map<string, HandlerCall[]>()
   readonly #running = new Set<HandlerCall>()
 
-  /** @param suspect Reports a broken promise, which only a reported loss may excuse. */
   constructor(
     private readonly history: History,
-    private readonly suspect: History['violate'],
-    private readonly faults: BackendFaults,
+    private readonly faults: FaultEvidence,
   ) {}
 
   callsOf(key: string): readonly HandlerCall[] {
@@ -115,11 +115,11 @@ export class EffectChecker {
       if (before.outcome === 'failed' && before.endMs <= call.startMs && before.attempt < call.attempt) {
         const minDelayMs = (handlerOptions.retry.firstDelayMs * 2 ** (before.attempt - 1)) / 2
         const isEarly = call.startMs - before.endMs < minDelayMs && !isClockFault(history.plan.fault.kind)
-        if (isEarly && this.#causeOf(before, call) === undefined) this.suspect('a retry backs off', detail)
+        if (isEarly && this.#causeOf(before, call) === undefined) this.history.violate('a retry backs off', detail)
         continue
       }
       const cause = this.#causeOf(before, call)
-      if (cause === undefined) this.suspect('only a fault repeats an effect', detail)
+      if (cause === undefined) this.history.violate('only a fault repeats an effect', detail)
       else history.count(`effects repeated after ${cause}`)
     }
   }
@@ -128,7 +128,7 @@ export class EffectChecker {
   #causeOf(first: HandlerCall, second: HandlerCall): string | undefined {
     const { history, faults } = this
     const { process } = first
-    // The commit may have to wait for a failover, which takes several round trips.
+    // The commit may have to wait for a new owner, which takes several round trips.
     const committedMs = first.endMs + collectMs + 2 * transitMs(history)
     const mayBeUncommitted = process.endMs <= committedMs || faults.mayWait(process, first.endMs)
     if (process.wasKilled && process.endMs <= second.startMs && mayBeUncommitted) return 'a crash'
@@ -141,12 +141,10 @@ export class EffectChecker {
     const { fault } = history
     if (fault?.kind === 'pause' && runners.some((runner) => fault.victims.includes(runner)))
       if (fault.fromMs <= untilMs && fromMs <= fault.untilMs) return 'a pause'
-    // A third process can revoke the claim of a runner that it cannot reach. In memory, it needs a quorum for that.
-    const minority = fault?.kind === 'partition' ? fault.victims : []
-    const majority = history.processes.filter(({ host }) => !minority.some((victim) => victim.host === host))
-    const owners = faults.writersOf?.(first.id, fromMs, second.startMs) ?? majority
+    // A third process can revoke the claim of a runner that it cannot reach.
+    const writes = faults.writes.filter(({ id, atMs }) => id === first.id && fromMs <= atMs && atMs <= second.startMs)
     const isCutOff = (runner: Process): boolean =>
-      owners.some((owner) => this.#areSeparated(runner, owner, first.startMs, untilMs))
+      writes.some((write) => this.#areSeparated(runner, write.process, first.startMs, untilMs))
     return runners.some(isCutOff) ? 'a partition or an overload' : undefined
   }
 

@@ -20,7 +20,6 @@ export class KeyedRetries {
   constructor(
     private readonly history: History,
     private readonly ids: readonly string[],
-    private readonly suspect: History['violate'],
   ) {}
 
   /** Sends a new request, or retries any earlier one, which may still be in flight. */
@@ -46,7 +45,10 @@ export class KeyedRetries {
   check(id: string, final: readonly number[]): void {
     for (const { token, replies } of this.#requestsFor(id))
       if (replies.some((length) => length !== final.indexOf(token) + 1))
-        this.suspect('a keyed retry gets the first reply', `${id} ← ${token}: ${replies.join()} for ${final.join()}`)
+        this.history.violate(
+          'a keyed retry gets the first reply',
+          `${id} ← ${token}: ${replies.join()} for ${final.join()}`,
+        )
   }
 
   #chooseRequest(id: string): KeyedRequest {

@@ -1,6 +1,7 @@
 // Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
 import { BehaviorSubject, interval, throwError, timer } from 'rxjs'
-import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/entities/index.js'
+import { memoryStore } from '../../../src/testing/index.js'
 import type { GossipOptions } from '../../../src/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { generateKey } from '../../../src/network/security/keyring.js'
@@ -356,7 +357,7 @@ describe('GrapevineReplicaBehind', () => {
 describe('the alerts for side effects', () => {
   const startGames = (options: GameOptions) => {
     const games = createEntities(shop.start('a'), 'game', {
-      store: replicatedMemory(),
+      store: memoryStore(),
       initial,
       commands,
       onEvent: undefined,

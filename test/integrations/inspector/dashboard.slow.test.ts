@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
-import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 import { startBrowser } from '../../support/browser.js'
 import { afterIncident } from './incident.js'
 
@@ -100,7 +100,7 @@ it('the dashboard lists dead letters on a phone, without their events and errors
   const { url } = await inspect(gossip)
   await gossip.start()
   const orders = createEntities(gossip, 'order', {
-    store: replicatedMemory(),
+    store: memoryStore(),
     initial: 0,
     commands: { pay: () => ({ events: [{ kind: 'charge' as const, card: 'confidential' }] }) },
     onEvent: { charge: () => Promise.reject(new Refusal('confidential')) },
@@ -135,11 +135,10 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await shows('cluster-summary div', /Failed requests and commands\s*\d+ of [\d.]+K?\s*\d+ (UNAVAILABLE|TIMEOUT)/)
   await shows('cluster-summary div', /Relayed peers\s*1\s*orders…/)
   await shows('node-map .group', /orders…\w+\s*relayed/)
-  await shows('entity-shards', /basket.*web-0\s*\d+ owned, \d+ backups/)
   await shows('command-table tr', /basket add.*\d+ OUTCOME_UNKNOWN/)
   await page.getByLabel('Id of the entity').fill('17')
   await page.keyboard.press('Enter')
-  await shows('entity-look-up', /basket 17 in shard.*Owner.*which serves it.*Backup.*State\s*2 bytes\s*50/s)
+  await shows('entity-look-up', /basket 17 at.*Owner.*Store.*State\s*2 bytes\s*50/s)
   await shows('key-owners tr', /worker\s*2 of 3, with 50 %/)
   await page.getByLabel('Find the owner of a key').fill('tenant-7')
   const owner = cluster.gossip(names.inspected).owner('tenant-7', { role: 'web' })!

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
-import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities } from '../../../src/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import {
   addSample,
@@ -15,7 +15,7 @@ import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 
 /** The messages that a page gets from now on. */
 const open = (history: History): HistoryMessage[] => {
@@ -81,7 +81,7 @@ describe('the history of the inspector', () => {
     const { cluster, ada, history } = inspected()
     const commands = { add: (state: number) => ({ state }), unused: (state: number) => ({ state }) }
     const carts = createEntities(ada, 'cart', {
-      store: replicatedMemory(),
+      store: memoryStore(),
       initial: 0,
       commands,
       role: 'worker',
@@ -95,26 +95,10 @@ describe('the history of the inspector', () => {
     expect(node.commands).toEqual([{ type: 'cart', name: 'add', results: { UNAVAILABLE: 50 }, durationMs: 25_000 }])
   })
 
-  it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node [slow]', () => {
-    const { cluster, ada, bob, history } = inspected()
-    for (const node of [ada, bob]) {
-      for (const type of ['room', 'cart'])
-        createEntities(node, type, { store: replicatedMemory(), initial: 0, commands: { add: (state) => ({ state }) } })
-    }
-    const { metrics } = nodeMetrics(ada)
-    const read = (count: string) => metrics.find(({ name }) => name === `grapevine.shards.${count}`)!.read()
-    cluster.advanceBy(10_000)
-    const { owners, shards } = snapshotOf(history).node
-    expect(owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
-    const [ofAda, ofBob] = shards.map(([, { room }]) => room!)
-    expect(ofAda).toEqual({ owned: ofBob!.backedUp, backedUp: ofBob!.owned, withoutBackup: 0 })
-    expect(read('owned')).toContainEqual({ attributes: { type: 'room' }, value: ofAda!.owned })
-    expect(read('backed_up')).toHaveLength(2)
-
-    void bob.leave()
-    cluster.advanceBy(10_000)
-    expect(snapshotOf(history).node.shards).toHaveLength(1)
-    expect(read('without_backup')).toContainEqual({ attributes: { type: 'room' }, value: ofAda!.owned + ofBob!.owned })
+  it('shows the members that own keys', () => {
+    const { cluster, history } = inspected()
+    cluster.advanceBy(2000)
+    expect(snapshotOf(history).node.owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
   })
 
   it('lists that a peer has left, but not that it was forgotten', () => {

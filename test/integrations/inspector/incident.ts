@@ -1,11 +1,12 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
 import { catchError, EMPTY, interval, mergeMap } from 'rxjs'
-import { createEntities, Refusal, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import type { Store } from '../../../src/storage/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 
 /** The cluster after the incident. Its time stands still until the caller advances it. */
 export interface Incident {
@@ -41,9 +42,10 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   }
   cluster.runUntilSettled()
   const gossip = cluster.gossip(inspected)
-  const own = await startApplication(cluster, inspected)
-  const other = await startApplication(cluster, crashed)
-  for (const name of all.slice(2, 6)) await startApplication(cluster, name)
+  const store = memoryStore()
+  const own = await startApplication(cluster, store, inspected)
+  const other = await startApplication(cluster, store, crashed)
+  for (const name of all.slice(2, 6)) await startApplication(cluster, store, name)
   cluster.advanceBy(5000)
   own.flags.set('checkout-v2', true)
   own.flags.set('max-basket-items', 50)
@@ -76,7 +78,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   return { cluster, inspector, names: { inspected, crashed, hung, draining } }
 }
 
-const startApplication = async (cluster: SimulatedCluster, name: string) => {
+const startApplication = async (cluster: SimulatedCluster, store: Store, name: string) => {
   const gossip = cluster.gossip(name)
   const jobs = createJobs(gossip)
   jobs.schedule('expire-baskets', '*/20 * * * * *', () => undefined)
@@ -92,7 +94,7 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
     return { state: items + 1 }
   }
   const baskets = createEntities(gossip, 'basket', {
-    store: replicatedMemory(),
+    store,
     initial: 0,
     commands: { add },
     timeoutMs: 2000,

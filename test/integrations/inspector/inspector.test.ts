@@ -11,7 +11,8 @@ import {
   type Gossip,
   LifecycleError,
 } from '../../../src/index.js'
-import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities } from '../../../src/entities/index.js'
+import { memoryStore } from '../../../src/testing/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { unhandledDuring } from '../../support/unhandled.js'
@@ -49,7 +50,7 @@ const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> 
 it('looks up an entity for a reader, and serves the metrics of its commands', async () => {
   const { gossip, inspector } = await inspected({ token })
   const carts = createEntities(gossip, 'cart', {
-    store: replicatedMemory(),
+    store: memoryStore(),
     initial: '',
     commands: { put: (_, item: string) => ({ state: item }) },
   })
@@ -57,7 +58,7 @@ it('looks up an entity for a reader, and serves the metrics of its commands', as
   const get = (path: string, headers = {}) => fetch(inspector.url + path, { headers })
   expect(await (await get('entity?type=cart&id=a%2Fb', login)).json()).toMatchObject({
     owner: 'ada',
-    replica: { isServing: true, durableStorage: { name: null }, contents: { stateBytes: 5, state: null } },
+    contents: { stateBytes: 5, state: null },
   })
   expect((await get('entity?type=cart&id=1')).status).toBe(401)
   expect((await get('entity?type=cart', login)).status).toBe(400)

@@ -117,7 +117,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
   })
 
   it('keeps the node unready if its entities are refused, so that a deploy stops', async () => {
-    expect(await observe('refusedEntities')).toMatch(/a deploy cannot add or remove "store"/)
+    expect(await observe('refusedEntities')).toMatch(/uses another store than this node/)
   })
 
   it('gives the errors of entities their HTTP status, and hides internal messages', async () => {

@@ -9,7 +9,7 @@ import { Refusal } from 'grapevine-rx/entities'
 import { entityTracing } from 'grapevine-rx/opentelemetry'
 import { memoryStore } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
-import { backends, commands, Games } from '../../entities/games.js'
+import { commands, Games } from '../../entities/games.js'
 
 const exporter = new InMemorySpanExporter()
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
@@ -18,49 +18,43 @@ beforeEach(() => exporter.reset())
 
 const spansNamed = (name: string) => exporter.getFinishedSpans().filter((span) => span.name === name)
 
-test.each(backends)(
-  '$backend, each attempt links to its command, also after a crash and as a dead letter',
-  async ({ optionsOf }) => {
-    const news = jest
-      .fn<unknown, [unknown, { readonly key: string }]>()
-      .mockReturnValueOnce(NEVER)
-      .mockImplementationOnce(() => Promise.reject(new Refusal('DECLINED', 'secret')))
-      .mockImplementation(() => Promise.resolve().then(() => tracer.startSpan('query').end()))
-    const games = new Games({
-      ...optionsOf(),
-      onEvent: { news },
-      handlerTimeoutMs: 100,
-      retry: { firstDelayMs: 10_000 },
-      tracing: entityTracing(),
-    })
-    const request = await tracer.startActiveSpan('request', async (span) => {
-      await games.settle(games.latest.dispatch('17', 'announce', ['secret']))
-      return span.spanContext()
-    })
-    await games.cluster.advanceByAsync(2000)
-    games.cluster.crash(games.hostOfOwner('17'))
-    games.startAll(['d'], 2000)
-    await games.cluster.advanceByAsync(30_000)
-    expect(await games.settle(games.latest.deadLetters.retry(news.mock.calls[0]![1].key))).toBe(true)
-    await games.cluster.advanceByAsync(2000)
+test('each attempt links to its command, also after a crash and as a dead letter', async () => {
+  const news = jest
+    .fn<unknown, [unknown, { readonly key: string }]>()
+    .mockReturnValueOnce(NEVER)
+    .mockImplementationOnce(() => Promise.reject(new Refusal('DECLINED', 'secret')))
+    .mockImplementation(() => Promise.resolve().then(() => tracer.startSpan('query').end()))
+  const games = new Games({
+    onEvent: { news },
+    handlerTimeoutMs: 100,
+    retry: { firstDelayMs: 10_000 },
+    tracing: entityTracing(),
+  })
+  const request = await tracer.startActiveSpan('request', async (span) => {
+    await games.settle(games.latest.dispatch('17', 'announce', ['secret']))
+    return span.spanContext()
+  })
+  await games.cluster.advanceByAsync(2000)
+  games.cluster.crash(games.hostOfOwner('17'))
+  games.startAll(['d'], 2000)
+  await games.cluster.advanceByAsync(30_000)
+  expect(await games.settle(games.latest.deadLetters.retry(news.mock.calls[0]![1].key))).toBe(true)
+  await games.cluster.advanceByAsync(2000)
 
-    const [command] = spansNamed('game/announce')
-    expect(command?.parentSpanContext).toEqual(request)
-    const link = { context: { traceId: request.traceId, spanId: command?.spanContext().spanId } }
-    const linked = { parentSpanContext: undefined, links: [link] }
-    const attempts = spansNamed('process game/news')
-    expect(attempts).toMatchObject([
-      { ...linked, attributes: { 'grapevine.attempt': 1 }, status: { code: SpanStatusCode.ERROR } },
-      { ...linked, attributes: { 'grapevine.attempt': 2, 'error.type': 'DECLINED' } },
-      { ...linked, attributes: { 'grapevine.attempt': 1 }, status: { code: SpanStatusCode.UNSET } },
-    ])
-    expect(spansNamed('query')[0]?.parentSpanContext).toEqual(attempts[2]?.spanContext())
-    const contents = exporter
-      .getFinishedSpans()
-      .map(({ attributes, events, status }) => ({ attributes, events, status }))
-    expect(JSON.stringify(contents)).not.toContain('secret')
-  },
-)
+  const [command] = spansNamed('game/announce')
+  expect(command?.parentSpanContext).toEqual(request)
+  const link = { context: { traceId: request.traceId, spanId: command?.spanContext().spanId } }
+  const linked = { parentSpanContext: undefined, links: [link] }
+  const attempts = spansNamed('process game/news')
+  expect(attempts).toMatchObject([
+    { ...linked, attributes: { 'grapevine.attempt': 1 }, status: { code: SpanStatusCode.ERROR } },
+    { ...linked, attributes: { 'grapevine.attempt': 2, 'error.type': 'DECLINED' } },
+    { ...linked, attributes: { 'grapevine.attempt': 1 }, status: { code: SpanStatusCode.UNSET } },
+  ])
+  expect(spansNamed('query')[0]?.parentSpanContext).toEqual(attempts[2]?.spanContext())
+  const contents = exporter.getFinishedSpans().map(({ attributes, events, status }) => ({ attributes, events, status }))
+  expect(JSON.stringify(contents)).not.toContain('secret')
+})
 
 test('the span of a command has an error for a failure, but not for a refusal', async () => {
   const note = (): never => {

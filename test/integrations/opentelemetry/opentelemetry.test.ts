@@ -1,10 +1,10 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { Registry } from 'prom-client'
-import { createEntities, replicatedMemory } from '../../../src/entities/index.js'
+import { createEntities } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 
 class Reader extends MetricReader {
   protected override async onForceFlush(): Promise<void> {}
@@ -22,15 +22,14 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   observe(gossip, meter)
   await inspect(gossip, { registry })
   await gossip.start()
-  // The SDK leaves out a metric without values, so the node has entities. They would publish their shards only seconds later.
+  // The SDK leaves out a metric without values, so the node has entities.
   const rooms = createEntities(gossip, 'room', {
-    store: replicatedMemory(),
+    store: memoryStore(),
     initial: 0,
     commands: { enter: (count) => ({ state: count + 1, events: [{ kind: 'entered' as const }] }) },
     onEvent: { entered: () => undefined },
   })
   await rooms.dispatch('lobby', 'enter')
-  gossip.namespace('entities').set('shards', { room: { owned: 64, backedUp: 0, withoutBackup: 64 } })
 
   const metrics = await collect()
   const names = metrics.map(({ descriptor: { name, unit }, ...metric }) => {

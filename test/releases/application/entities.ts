@@ -1,10 +1,8 @@
 import type { Gossip } from 'grapevine-rx'
-import { type Commands, createEntities, Refusal, replicatedMemory, type ReplicatedMemory } from 'grapevine-rx/entities'
-import { type Store, postgresStore } from 'grapevine-rx/storage'
+import { type Commands, createEntities, Refusal } from 'grapevine-rx/entities'
+import { postgresStore } from 'grapevine-rx/storage'
 import pg from 'pg'
 import { note, patientMs, type Setting, watchedId } from './setting.js'
-
-export type CounterType = 'backed-up' | 'stored'
 
 interface Counter {
   readonly count: number
@@ -29,35 +27,26 @@ const commands = {
   },
 } satisfies Commands<Counter>
 
-const createCounters = (gossip: Gossip, type: CounterType, store: Store | ReplicatedMemory) => {
-  const counters = createEntities(gossip, type, {
+export const useEntities = async (gossip: Gossip, { connectionString }: Setting) => {
+  const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
+  const counters = createEntities(gossip, 'counter', {
     initial,
     commands,
     timers: { ring: ({ alarm }) => alarm?.atMs },
-    onEvent: { rung: ({ label }, { id, key }) => note(`event of ${type}`, { id, label, key }) },
+    onEvent: { rung: ({ label }, { id, key }) => note('entity event', { id, label, key }) },
     store,
     timeoutMs: patientMs,
   })
-  counters.state$(watchedId).subscribe(({ count } = initial) => note(`state of ${type}`, count))
-  return counters
-}
-
-export const useEntities = async (gossip: Gossip, { connectionString }: Setting) => {
-  const store = postgresStore(new pg.Pool({ connectionString, max: 3 }))
-  const byType = {
-    'backed-up': createCounters(gossip, 'backed-up', replicatedMemory()),
-    stored: createCounters(gossip, 'stored', store),
-  }
-  await Promise.all(Object.values(byType).map((counters) => counters.ready()))
+  counters.state$(watchedId).subscribe(({ count } = initial) => note('entity state', count))
+  await counters.ready()
   return {
     /** Resolves with the reply for each id, or the code of its refusal. */
-    dispatch: (type: CounterType, ids: readonly string[], name: keyof typeof commands, label?: string) =>
-      Promise.all(ids.map((id) => byType[type].dispatch(id, name as 'arm', label as string).catch(codeOfRefusal))),
-    readCounts: (type: CounterType, ids: readonly string[]) =>
-      Promise.all(ids.map(async (id) => (await byType[type].read(id))?.count)),
-    entityIds: async (type: CounterType) => {
+    dispatch: (ids: readonly string[], name: keyof typeof commands, label?: string) =>
+      Promise.all(ids.map((id) => counters.dispatch(id, name as 'arm', label as string).catch(codeOfRefusal))),
+    readCounts: (ids: readonly string[]) => Promise.all(ids.map(async (id) => (await counters.read(id))?.count)),
+    entityIds: async () => {
       const ids: string[] = []
-      for await (const id of byType[type].ids()) ids.push(id)
+      for await (const id of counters.ids()) ids.push(id)
       return ids
     },
   }

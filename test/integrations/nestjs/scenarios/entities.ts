@@ -3,7 +3,7 @@ import { Controller, Get, Injectable, type ModuleMetadata, Param } from '@nestjs
 import { APP_FILTER, APP_GUARD, NestFactory } from '@nestjs/core'
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities, type Entities, replicatedMemory, Refusal } from 'grapevine-rx/entities'
+import { createEntities, type Entities, Refusal } from 'grapevine-rx/entities'
 import { memoryStore } from 'grapevine-rx/testing'
 import { createPubSub, type GossipPubSub } from 'grapevine-rx/graphql'
 import {
@@ -37,18 +37,16 @@ export const entities = async () => {
     constructor(@InjectEntities('counter') readonly counters: Entities<number, { add: typeof add }>) {}
   }
 
+  const store = memoryStore()
   const add = (count: number, by: number) => ({ state: count + by, reply: count + by })
   const seed = await startSeed()
   const start = (name: string) => {
     const counters = EntitiesModule.forRootAsync('counter', {
       imports: [moduleOf({ providers: [Settings], exports: [Settings] })],
       inject: [Settings],
-      useFactory: ({ firstCount }: Settings) => ({ store: replicatedMemory(), initial: firstCount, commands: { add } }),
+      useFactory: ({ firstCount }: Settings) => ({ store, initial: firstCount, commands: { add } }),
     })
-    const imports = [
-      counters,
-      EntitiesModule.forRoot('other', { store: replicatedMemory(), initial: 0, commands: { add } }),
-    ]
+    const imports = [counters, EntitiesModule.forRoot('other', { store, initial: 0, commands: { add } })]
     return listen(seed, name, { imports, providers: [Visits] })
   }
   const a = await start('a')
@@ -109,7 +107,7 @@ export const handlerAtShutdown = async (dispatched: 'before the shutdown' | 'aft
 
 /** Why the node of an application is not ready whose entities cannot join those of the cluster. */
 export const refusedEntities = async () => {
-  const options = { store: replicatedMemory(), initial: 0, commands: {} }
+  const options = { store: memoryStore(), initial: 0, commands: {} }
   const seed = await startSeed()
   await createEntities(seed, 'counter', options).ready()
   const imports = [nodeBeside(seed, 'new'), EntitiesModule.forRoot('counter', { ...options, store: memoryStore() })]
