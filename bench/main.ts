@@ -55,7 +55,8 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./shared-map/main.js'),
   },
   rooms: {
-    description: 'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server)',
+    description:
+      'a small change of a large entity with subscribers, beside Redis (Linux, needs redis-server and postgresql)',
     page: 'docs/reference/benchmarks.md',
     load: () => import('./rooms/main.js'),
   },

@@ -2,15 +2,26 @@
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { exampleFolder as cwd, installExample } from '../test/chaos/example.ts'
 import { startBrowser } from '../test/support/browser.ts'
+import { nodeWithSqlite } from '../test/support/processes.ts'
 
 installExample()
 execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })
 
 const browser = await startBrowser()
-const example = spawn(process.execPath, ['start.mjs'], { cwd, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-example-'))
+const env = { ...process.env, DATABASE_URL: '', SQLITE_FILE: join(folder, 'chat.db') }
+const example = spawn(nodeWithSqlite(), ['start.mjs'], {
+  cwd,
+  env,
+  stdio: ['ignore', 'pipe', 'inherit'],
+  timeout: 180_000,
+})
 const closed = once(example, 'close')
 try {
   const servers = new Map()
@@ -55,6 +66,7 @@ try {
 } finally {
   example.kill()
   await Promise.all([closed, browser.close()])
+  rmSync(folder, { recursive: true })
 }
 assert.equal(example.exitCode, 0)
 console.log('the example works')

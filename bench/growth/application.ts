@@ -12,7 +12,7 @@ export interface Status {
   readonly livePeers: number
   /** The number of the latest update that has arrived in gossip and in each feature. */
   readonly update: number
-  /** The completed requests. Each has added 1 to both counters of this process. */
+  /** The completed requests. Each has added 1 to the counter of this process. */
   readonly requests: number
   readonly sent: { readonly messages: number; readonly bytes: number }
   readonly failedPeers: readonly string[]
@@ -80,9 +80,9 @@ export class Application {
     this.#features?.publish(update)
   }
 
-  /** Reads the counters of any process. The core has none. */
-  async countersOf(name: string): Promise<readonly number[]> {
-    return this.#features?.countersOf(name) ?? []
+  /** Reads the counter of any process. The core sends no command, so it counts 0. */
+  async counterOf(name: string): Promise<number> {
+    return this.#features?.counterOf(name) ?? 0
   }
 
   /** Resolves when the last request has ended. */
@@ -113,13 +113,12 @@ export class Application {
       .subscribe()
   }
 
-  /** Only this process changes its counters, so each reply shows whether an earlier command was lost or repeated. */
+  /** Only this process changes its counter, so each reply shows whether an earlier command was lost or repeated. */
   async #request(features: Features): Promise<void> {
     try {
-      const counters = await features.handleRequest()
+      const count = await features.handleRequest()
       this.#requests += 1
-      if (counters.some((count) => count !== this.#requests))
-        this.#problems.push(`its counters are ${counters.join(' and ')} after ${this.#requests} commands each`)
+      if (count !== this.#requests) this.#problems.push(`its counter is ${count} after ${this.#requests} commands`)
     } catch (error) {
       this.#problems.push(`a request has failed: ${String(error)}`)
     }

@@ -1,6 +1,6 @@
 import { firstValueFrom, retry } from 'rxjs'
 import { Server } from 'socket.io'
-import { createEntities, replicatedMemory } from '../../src/entities/index.js'
+import { createEntities } from '../../src/entities/index.js'
 import type { Gossip } from '../../src/index.js'
 import { createRateLimitStore } from '../../src/integrations/rate-limit/index.js'
 import { createAdapter } from '../../src/integrations/socket.io/index.js'
@@ -36,10 +36,7 @@ export class Features {
     this.#flags = createSharedMap(gossip, 'flags')
     this.#jobs = createJobs(gossip)
     this.#rateLimit = createRateLimitStore(gossip, 'api')
-    this.#counters = [
-      createEntities(gossip, 'in-memory', { ...counter, store: replicatedMemory() }),
-      createEntities(gossip, 'in-database', { ...counter, store }),
-    ]
+    this.#counters = createEntities(gossip, 'counter', { ...counter, store })
     this.#adapter = createAdapter(gossip)
     this.#io = new Server({ adapter: this.#adapter })
 
@@ -61,7 +58,7 @@ export class Features {
 
   /** Waits until all features are ready, and lets some users enter. */
   async start(): Promise<void> {
-    const features = [this.#messages, this.#presence, this.#flags, this.#jobs, this.#adapter, ...this.#counters]
+    const features = [this.#messages, this.#presence, this.#flags, this.#jobs, this.#adapter, this.#counters]
     await Promise.all(features.map((feature) => feature.ready()))
     for (let i = 0; i < usersPerProcess; i++) this.#presence.track('lobby', `${this.gossip.name}/${i}`, {})
   }
@@ -76,16 +73,16 @@ export class Features {
     this.#presence.track('updates', String(update), {})
   }
 
-  /** Counts a hit, calls a peer, and adds 1 to both counters of this process. Resolves to their new values. */
-  async handleRequest(): Promise<number[]> {
+  /** Counts a hit, calls a peer, and adds 1 to the counter of this process. Resolves to its new value. */
+  async handleRequest(): Promise<number> {
     const { name } = this.gossip
     await this.#rateLimit.increment(name)
     // A call to a process on a lost machine fails, and only the application knows that it may retry.
     await firstValueFrom(this.#messages.requestAny('price', 'tea').pipe(retry(maxRetries)), { defaultValue: undefined })
-    return Promise.all(this.#counters.map((counters) => counters.dispatch(name, 'add')))
+    return this.#counters.dispatch(name, 'add')
   }
 
-  countersOf(name: string): Promise<number[]> {
-    return Promise.all(this.#counters.map(async (counters) => (await counters.read(name)) ?? 0))
+  async counterOf(name: string): Promise<number> {
+    return (await this.#counters.read(name)) ?? 0
   }
 }

@@ -19,7 +19,7 @@ const commands = {
   },
   status: () => application.status(),
   publish: (update: number) => application.publish(update),
-  countersOf: (name: string) => application.countersOf(name),
+  counterOf: (name: string) => application.counterOf(name),
   stopLoad: () => application.stopLoad(),
   leave: () => application.leave(),
 }

@@ -54,7 +54,7 @@ const realPlatform = (connectionString: string, size: number): Platform => {
       return {
         status: () => call(child, 'status'),
         publish: (update) => call(child, 'publish', update),
-        countersOf: (other) => call(child, 'countersOf', other),
+        counterOf: (other) => call(child, 'counterOf', other),
         stopLoad: () => call(child, 'stopLoad'),
         leave: () =>
           call(child, 'leave').finally(() => {

@@ -163,12 +163,11 @@ export class Scenario {
     await this.#poll()
     let commands = 0
     for (const [name, { requests }] of this.#statuses) {
-      for (const count of await this.platform.settle(this.#seed.countersOf(name))) {
-        // A lost process may have sent a command after its last status.
-        const isRight = count === requests || (this.#lost.has(name) && count > requests)
-        if (!isRight) throw new Error(`a counter of ${name} is ${count} after ${requests} commands`)
-        commands += count
-      }
+      const count = await this.platform.settle(this.#seed.counterOf(name))
+      // A lost process may have sent a command after its last status.
+      const isRight = count === requests || (this.#lost.has(name) && count > requests)
+      if (!isRight) throw new Error(`the counter of ${name} is ${count} after ${requests} commands`)
+      commands += count
     }
     return commands
   }

@@ -1,9 +1,13 @@
 // What one small change of a large entity costs, with and without subscribers.
 import { randomBytes } from 'node:crypto'
-import { setTimeout } from 'node:timers/promises'
+import { readFileSync } from 'node:fs'
+import type { Socket } from 'node:net'
+import pg from 'pg'
 import { filter, Subject, take } from 'rxjs'
-import { createEntities, replicatedMemory } from '../../src/entities/index.js'
+import { createEntities } from '../../src/entities/index.js'
 import { createGossip, type Gossip } from '../../src/index.js'
+import { postgresStore } from '../../src/storage/index.js'
+import { PostgresServer } from '../../test/support/postgres-server.js'
 import { killProcesses } from '../../test/support/processes.js'
 import { digits, kilobytes, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
 import { cpuMs } from '../lib/usage.js'
@@ -73,8 +77,8 @@ export const run: Run = async ({ runs, quick }) => {
   await Promise.all(systems.map((system) => system.close()))
   await killProcesses()
   return paragraphs(
-    'One command changes 100 bytes of a chat room on three nodes with `encryptionKeys`. With Redis, the application does `GET`, ' +
-      `\`SET\` and \`PUBLISH\` of one JSON text, which is not atomic and has no replica. Each figure is the median of ${rounds} rounds.`,
+    'One command changes 100 bytes of a chat room on three nodes with `encryptionKeys` and PostgreSQL. With Redis, the application does `GET`, ' +
+      `\`SET\` and \`PUBLISH\` of one JSON text, which is neither atomic nor durable. Each figure is the median of ${rounds} rounds.`,
     markdown(['state', 'CPU: entities', 'CPU: Redis', 'bytes: entities', 'bytes: Redis'], rows),
   )
 }
@@ -106,7 +110,23 @@ const meterOf = async (system: System, id: string, room: Room, subscribers: numb
   }
 }
 
+/** A connection of `pg`, with the process of PostgreSQL that serves it. */
+interface PostgresClient {
+  readonly processID: number
+  readonly connection: { readonly stream: Socket }
+}
+
+const cpuMsOf = ({ processID }: PostgresClient): number =>
+  parseInt(readFileSync(`/proc/${processID}/schedstat`, 'utf8')) / 1e6
+const bytesOf = ({ connection: { stream } }: PostgresClient): number => stream.bytesRead + stream.bytesWritten
+
 const startEntities = async (): Promise<System> => {
+  const postgres = new PostgresServer()
+  await postgres.start()
+  const pool = new pg.Pool({ connectionString: postgres.connectionString, idleTimeoutMillis: 0 })
+  const clients: PostgresClient[] = []
+  pool.on('connect', (client) => clients.push(client as unknown as PostgresClient))
+  const store = postgresStore(pool)
   const encryptionKeys = [randomBytes(32).toString('base64')]
   const nodes: Gossip[] = []
   for (let i = 0; i < 3; i++) {
@@ -118,21 +138,21 @@ const startEntities = async (): Promise<System> => {
     fill: (_: Room, room: Room) => ({ state: room }),
     say: (room: Room, n: number) => ({ state: say(room, n) }),
   }
-  const rooms = nodes.map((node) =>
-    createEntities(node, 'room', { store: replicatedMemory(), initial: { count: 0, lines: [] }, commands }),
-  )
-  const backedUpBy = (node: Gossip): number =>
-    (node.namespace('entities').get('shards') as { room?: { backedUp: number } } | undefined)?.room?.backedUp ?? 0
-  while (sum(nodes.map(backedUpBy)) < 64) await setTimeout(100)
+  const rooms = nodes.map((node) => createEntities(node, 'room', { store, initial: { count: 0, lines: [] }, commands }))
+  await Promise.all(rooms.map((entities) => entities.ready()))
   return {
     open: async (id, room, subscribers, see) => {
       await rooms[0]!.dispatch(id, 'fill', room)
       for (const i of range(subscribers)) rooms[i % 3]!.state$(id).subscribe((room) => room && see(room))
       return (n) => rooms[n % 3]!.dispatch(id, 'say', n)
     },
-    cpuMs,
-    sentBytes: () => sum(nodes.map(({ traffic }) => traffic.sent.bytes)),
-    close: () => Promise.all(nodes.map((node) => node.stop())),
+    cpuMs: () => cpuMs() + sum(clients.map(cpuMsOf)),
+    sentBytes: () => sum(nodes.map(({ traffic }) => traffic.sent.bytes)) + sum(clients.map(bytesOf)),
+    close: async () => {
+      await Promise.all(nodes.map((node) => node.stop()))
+      await pool.end()
+      await postgres.remove()
+    },
   }
 }
 

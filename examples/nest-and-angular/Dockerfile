@@ -9,5 +9,6 @@ RUN npm install && npm run build && npm prune --omit=dev
 FROM node:22-slim
 WORKDIR /app
 COPY --from=build /repository/examples/nest-and-angular .
+RUN install -d -o node /data
 USER node
 CMD ["node", "dist/server/main.js"]

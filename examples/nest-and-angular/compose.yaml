@@ -1,6 +1,7 @@
 x-process: &process
   build: { context: ../.., dockerfile: examples/nest-and-angular/Dockerfile }
   init: true
+  volumes: ['data:/data']
   stop_grace_period: 15s
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:3000/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
@@ -10,6 +11,10 @@ x-environment: &environment
   LISTEN_HOST: 0.0.0.0
   GOSSIP_SEEDS: web-1:7820,web-2:7820,worker-1:7820,worker-2:7820
   GOSSIP_KEY: ${GOSSIP_KEY:-}
+  SQLITE_FILE: /data/chat.db
+
+volumes:
+  data:
 
 services:
   web-1:

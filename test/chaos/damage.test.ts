@@ -1,4 +1,4 @@
-// The control run loses no like, because each count has a backup. So this test shows that the chaos test would notice one.
+// The control run loses no like, because the database has each count. So this test shows that the chaos test would notice one.
 import { type Evidence, wrongLikes } from './damage.js'
 
 /** The lobby has 5 likes before the event. A reply is a count, or `undefined` for a failed request. */

@@ -6,6 +6,7 @@ import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { reservePorts } from '../support/ports.js'
+import { PostgresServer } from '../support/postgres-server.js'
 import { type RunningProcess, startNode, startProcess, succeeds } from '../support/processes.js'
 import { exampleFolder } from './example.js'
 
@@ -63,6 +64,7 @@ export class DeployedExample {
   readonly #key = newKey()
   readonly #wrongKey = newKey()
   readonly #balancer: RunningProcess
+  readonly #postgres = new PostgresServer()
   #started = 0
   #lastSlot = -1
 
@@ -89,8 +91,9 @@ export class DeployedExample {
     return [...this.pods].filter((pod) => pod.role === role)
   }
 
-  /** Starts the first processes, and resolves when the job runs. */
+  /** Starts the database and the first processes, and resolves when the job runs. */
   async start(roles: readonly Role[]): Promise<void> {
+    await this.#postgres.start()
     await Promise.all(roles.map((role) => this.add(role)))
     await until('the job runs', () => this.lines.some(({ text }) => text.endsWith(' begins')))
   }
@@ -124,6 +127,7 @@ export class DeployedExample {
       GOSSIP_PORT: String(this.gossipPort + slot),
       GOSSIP_SEEDS: `127.0.0.1:${this.gossipPort}-${this.gossipPort + slots - 1}`,
       GOSSIP_KEY: hasWrongKey ? this.#wrongKey : this.#key,
+      DATABASE_URL: this.#postgres.connectionString,
       CENSUS_CRON: '* * * * * *',
     }
     const preload = this.preload === undefined ? [] : ['--require', resolve(this.preload)]
@@ -156,6 +160,7 @@ export class DeployedExample {
     for (const child of [this.#balancer, ...[...this.pods].map((pod) => pod.process)]) {
       await child.end('SIGKILL')
     }
+    await this.#postgres.remove()
   }
 }
 

@@ -3,11 +3,13 @@
 import type { Server } from 'node:http'
 import type { CanActivate, INestApplication, Type } from '@nestjs/common'
 import type { Gossip } from 'grapevine-rx'
+import type { Store } from 'grapevine-rx/storage'
 import type { SimulatedCluster } from 'grapevine-rx/testing'
 
 // From the first steps of the guides.
 export declare const gossip: Gossip
 export declare const cluster: SimulatedCluster
+export declare const store: Store
 export declare const seeds: string[]
 export declare const encryptionKeys: string[]
 

@@ -5,6 +5,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
+import * as messages from 'grapevine-rx/messages'
 import { createPresence, type Presence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
@@ -105,4 +106,31 @@ test('the chat gateway of the example disconnects clients with invalid credentia
   } finally {
     await sockets.close()
   }
+})
+
+test('the cursors of the ownership guide meet on one owner, have two in a partition, and return after a crash', async () => {
+  const { createCursors } = load(blockWith('docs/guides/ownership.md', 'createCursors'), {
+    'grapevine-rx/messages': messages,
+  }) as {
+    createCursors: (gossip: grapevine.Gossip) => (move: object) => rxjs.Observable<object>
+  }
+  const cluster = new SimulatedCluster()
+  const moves = new Map(
+    ['a', 'b', 'c'].map((name) => [name, createCursors(cluster.start(name, { options: { name } }))]),
+  )
+  const usersSeenBy = async (user: string) =>
+    Object.keys(await cluster.settle(moves.get(user)!({ board: 'plan', user, x: 1, y: 2 })))
+  cluster.advanceBy(3000)
+  const [owner, second, third] = cluster.gossip('a').owners('plan') as [string, string, string]
+  expect([await usersSeenBy(owner), await usersSeenBy(second)]).toEqual([[owner], [owner, second]])
+
+  cluster.network.partition([owner])
+  cluster.advanceBy(20_000)
+  expect([await usersSeenBy(third), await usersSeenBy(owner)]).toEqual([[third], [owner, second]])
+
+  cluster.network.heal()
+  cluster.advanceBy(20_000)
+  cluster.crash(owner)
+  cluster.advanceBy(3000)
+  expect([await usersSeenBy(second), await usersSeenBy(third)]).toEqual([[second], [second, third]])
 })

@@ -2,15 +2,26 @@
 import type { RequestListener } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from 'grapevine-rx'
-import { createEntities, replicatedMemory } from 'grapevine-rx/entities'
+import { createEntities } from 'grapevine-rx/entities'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
 import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 import { createSharedMap } from 'grapevine-rx/shared-map'
+import { postgresStore } from 'grapevine-rx/storage'
+import pg from 'pg'
 import { firstValueFrom } from 'rxjs'
 
 // A slow start, as when an image is pulled or much code is loaded. The server has neither a node nor a signal handler yet.
 await delay(Number(process.env['START_MS'] ?? 0))
+
+// PostgreSQL runs beside the control plane, at the `controlIp` of machines.ts. This file is packed alone, so it cannot import that.
+const pool = new pg.Pool({
+  host: '10.77.0.1',
+  user: 'postgres',
+  max: 4,
+  connectionTimeoutMillis: 5000,
+  query_timeout: 5000,
+})
 
 /** Serves `/ROUTE/KEY/ID`. The response is JSON, or status 500 with the error. */
 export const createHandler = (gossip: Gossip): RequestListener => {
@@ -19,7 +30,7 @@ export const createHandler = (gossip: Gossip): RequestListener => {
   const orders = createSharedMap(gossip, 'orders')
   gossip.delayReady('orders', orders.ready())
   const lists = createEntities(gossip, 'list', {
-    store: replicatedMemory(),
+    store: postgresStore(pool),
     initial: [] as readonly string[],
     commands: { append: (list, id: string) => ({ state: [...list, id], reply: [] }) },
   })

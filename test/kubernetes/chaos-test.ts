@@ -7,6 +7,7 @@ import { join, resolve } from 'node:path'
 import { markdown, paragraphs, progress } from '../../bench/lib/report.js'
 import { withResult } from '../../bench/main.js'
 import { read, root } from '../docs/support.js'
+import { PostgresServer } from '../support/postgres-server.js'
 import { dnsCacheSeconds, startCluster } from './cluster.js'
 import type { KubernetesEvent } from './event.js'
 import { events, groups } from './events.js'
@@ -15,6 +16,7 @@ import { allManifests, fromGuide, kubernetesGuide } from './guides.js'
 import { buildBaseImages, buildImage } from './images.js'
 import { apply, rolledOut } from './kubectl.js'
 import { followLogs, type Logs } from './logs.js'
+import { controlIp } from './machines.js'
 import { header, observe, type Outcome, rowWithoutFigures, warningsSince } from './observe.js'
 import { shell } from './programs.js'
 import { startPrometheus } from './prometheus.js'
@@ -57,6 +59,8 @@ const firstStart = async (logs: Logs): Promise<number> => {
 
 announce('starting Kubernetes')
 await startCluster()
+const postgres = new PostgresServer({ host: controlIp, port: 5432 })
+await postgres.start()
 announce('building the image')
 await buildBaseImages()
 await buildImage('dns', /image: (.*)/.exec(fromGuide('kind: Deployment'))![1]!)
@@ -114,4 +118,5 @@ for (const [group, members] of Object.entries(groups)) {
     writeFileSync(join(root, kubernetesGuide), withResult(read(kubernetesGuide), group, result))
 }
 console.log(problems.length === 0 ? 'The chaos test has passed.' : `The chaos test has failed: ${problems.join(', ')}.`)
+await postgres.remove()
 process.exit(problems.length === 0 ? 0 : 1)

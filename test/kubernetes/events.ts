@@ -24,7 +24,7 @@ const rollout: KubernetesEvent = {
 const scaling: KubernetesEvent = {
   name: 'scaling',
   title: 'scaling to 8, 1 and 3 pods',
-  expectedWarnings: [/no backup|zone/, ...overloadWarnings],
+  expectedWarnings: overloadWarnings,
   run: async () => {
     for (const replicas of [8, 1, 3]) {
       progress(`${replicas} replicas`)

@@ -39,7 +39,13 @@ export const packPackages = (folder: string): void => {
   const packages = join(folder, 'packages')
   const application = join(folder, 'application')
   for (const path of [packages, application]) mkdirSync(path)
-  const manifest = { name: 'application', version: '1.0.0', type: 'module', exports: './index.js' }
+  const manifest = {
+    name: 'application',
+    version: '1.0.0',
+    type: 'module',
+    exports: './index.js',
+    dependencies: { pg: '8' },
+  }
   writeFileSync(join(application, 'package.json'), JSON.stringify(manifest))
   writeFileSync(join(application, 'index.js'), compile(read('test/kubernetes/application.ts')))
   execaSync('npm', ['pack', '--ignore-scripts', '--silent', root, application], { cwd: packages })

@@ -108,7 +108,7 @@ const switchedOff: KubernetesEvent = {
   prepare: deploySixPods,
   run: async () => {
     await victim.switchOff()
-    await delay(70_000) // longer than the quorum timeout of entities, after which a loss would show
+    await delay(70_000) // long enough for Kubernetes to notice the loss
     await victim.replace()
     await untilSixAreReady()
     return 'goes on'

@@ -44,6 +44,7 @@ export const missingRequirements = (): string[] => {
     [process.getuid?.() !== 0, 'It must run as root, because it creates namespaces and cgroups.'],
     [lacks('apt-get'), 'It needs Debian 12, because it downloads containerd and buildah with apt-get.'],
     [lacks('micromamba'), 'It needs micromamba on the PATH, to fetch Kubernetes from conda-forge.'],
+    [!existsSync('/usr/lib/postgresql'), 'It needs PostgreSQL: run "apt-get install postgresql".'],
     [lacks('unshare') || lacks('setpriv'), 'It needs unshare and setpriv: run "apt-get install util-linux".'],
     [
       !existsSync('/sys/fs/cgroup/cpu/cpu.shares'),

@@ -19,7 +19,7 @@ const newFolder = (): string => {
 export interface PostgresOptions {
   /** Without a port, the server listens only on a Unix socket. */
   readonly port?: number
-  /** An IPv4 address of the server's network namespace. The server trusts its /24. Default: loopback. */
+  /** An IPv4 address of the server's network namespace. The server trusts its /16. Default: loopback. */
   readonly host?: string
   /** The name of a network namespace to run in, which needs root. Default: that of this process. */
   readonly namespace?: string
@@ -105,7 +105,7 @@ export class PostgresServer {
   async #createDatabase(): Promise<void> {
     await this.#run('initdb', ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync', '--no-locale'])
     if (this.#host !== '')
-      appendFileSync(join(this.folder, 'data/pg_hba.conf'), `host all all ${this.#host}/24 trust\n`)
+      appendFileSync(join(this.folder, 'data/pg_hba.conf'), `host all all ${this.#host}/16 trust\n`)
   }
 
   #serve(data: string, host: string, port: number): RunningProcess {

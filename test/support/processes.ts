@@ -2,6 +2,7 @@
 import { on } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { stripVTControlCharacters } from 'node:util'
+import { isBuiltin } from 'node:module'
 import { execa, execaSync, type Options, type Subprocess } from 'execa'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 
@@ -102,6 +103,12 @@ export const startProcess = (program: string, args: readonly string[], options?:
 /** Starts Node. To run TypeScript, begin the arguments with `sourceFlags`. */
 export const startNode = (args: readonly string[], options?: Options): RunningProcess =>
   startProcess(process.execPath, args, options)
+
+/** The path of a Node that has `node:sqlite`, which Node 20 lacks. */
+export const nodeWithSqlite = (): string =>
+  isBuiltin('node:sqlite')
+    ? process.execPath
+    : execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--print', 'process.execPath']).stdout
 
 /** Starts a script with an IPC channel. By default, messages travel as JSON, and the script shares the output of this process. */
 export const forkNode = (

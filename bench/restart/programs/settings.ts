@@ -1,5 +1,4 @@
 // The settings of the guides: PostgreSQL for the data and the seeds, or else memory and a range of ports.
-import { replicatedMemory } from 'grapevine-rx/entities'
 import { postgresStore, storeSeeds } from 'grapevine-rx/storage'
 
 const { DATABASE_URL, GOSSIP_PORTS } = process.env
@@ -14,7 +13,7 @@ export const nodeOptions = {
 }
 
 export const likesOptions = {
-  store: store ?? replicatedMemory(),
+  store: store ?? (await import('grapevine-rx/testing')).memoryStore(),
   initial: 0,
   commands: { add: (count: number) => ({ state: count + 1 }) },
 }

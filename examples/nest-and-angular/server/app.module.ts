@@ -1,9 +1,9 @@
-import { replicatedMemory } from 'grapevine-rx/entities'
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
 import { EntitiesModule, GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
 import { z } from 'zod'
 import { HealthController } from './health.controller.js'
+import { store } from './store.js'
 import { likeCommands } from './web/likes.controller.js'
 import { WebModule } from './web/web.module.js'
 import { WorkerModule } from './worker/worker.module.js'
@@ -25,7 +25,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, 
     }),
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
-    EntitiesModule.forRoot('likes', { store: replicatedMemory(), initial: 0, commands: likeCommands }),
+    EntitiesModule.forRoot('likes', { store, initial: 0, commands: likeCommands }),
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

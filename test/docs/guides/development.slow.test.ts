@@ -4,7 +4,7 @@ import { buildSync } from 'esbuild'
 import { watchers, watchRestarts } from '../../../bench/restart/watchers.js'
 import { reservePorts } from '../../support/ports.js'
 import { usePostgres } from '../../support/postgres.js'
-import { killProcesses, runNode, startNode } from '../../support/processes.js'
+import { killProcesses, runNode, nodeWithSqlite, startProcess } from '../../support/processes.js'
 import { createWatchedProject, type WatchedProject } from '../../support/watched-project.js'
 import { blockWith } from '../support.js'
 
@@ -14,6 +14,8 @@ let project: WatchedProject
 const codeOf = (file: string): string => blockWith('docs/guides/development.md', `// ${file}\n`)
 const save = (file: string, code = codeOf(file)): void => writeFileSync(join(project.folder, file), code)
 const saveReply = (reply: string): void => save('holds.mjs', codeOf('holds.mjs').replace("'held'", `'${reply}'`))
+const startWithSqlite = (...args: string[]) =>
+  startProcess(nodeWithSqlite(), ['--disable-warning=ExperimentalWarning', ...args], { cwd: project.folder })
 
 /** Bundles the sources as a package, because the slow tests run without a build. */
 const installLibrary = (outdir: string): void => {
@@ -57,7 +59,7 @@ describe.each(watchers)('$title', (watcher) => {
 test('the tests of the guide pass in parallel, beside a server that holds the same seat', async () => {
   const port = await reservePorts()
   save('main.mjs', codeOf('main.mjs').replace('3000', `${port}`))
-  const server = startNode(['main.mjs'], { cwd: project.folder })
+  const server = startWithSqlite('main.mjs')
   await server.prints('ready')
   expect(await (await fetch(`http://127.0.0.1:${port}/a1`)).text()).toBe('held')
 
@@ -71,16 +73,16 @@ test('the tests of the guide pass in parallel, beside a server that holds the sa
 test('after each of twelve reloads under Vite, the new code serves and all old nodes have stopped', async () => {
   const port = await reservePorts()
   save('cluster.ts')
-  const vite = startNode(['node_modules/vite/bin/vite.js', '--port', `${port}`], { cwd: project.folder })
+  const vite = startWithSqlite('node_modules/vite/bin/vite.js', '--port', `${port}`)
   await vite.prints('ready in')
-  const hold = async (): Promise<unknown> => (await fetch(`http://127.0.0.1:${port}/a1`)).json()
-  expect(await hold()).toEqual({ reply: 'held', statuses: ['ready'] })
+  const hold = async (seat: number): Promise<unknown> => (await fetch(`http://127.0.0.1:${port}/b${seat}`)).json()
+  expect(await hold(0)).toEqual({ reply: 'held', statuses: ['ready'] })
 
   for (let count = 1; count <= 12; count++) {
     saveReply(`version ${count}`)
     await vite.prints(new RegExp(`(reload holds[^]*?){${count}}`), 20_000)
     const statuses = [...Array<string>(count).fill('stopped'), 'ready']
-    expect(await hold()).toEqual({ reply: `version ${count}`, statuses })
+    expect(await hold(count)).toEqual({ reply: `version ${count}`, statuses })
   }
   expect(vite.output).not.toMatch(/warning|error/i)
 }, 120_000)

@@ -7,7 +7,7 @@ import { User } from './user.js'
 
 export const likeCommands = { like: (count: number) => ({ state: count + 1, reply: count + 1 }) }
 
-/** The likes of a room are an entity: one process counts them, another has a backup, and a deploy moves both. */
+/** The likes of a room are an entity: one process counts them, and commits each to the store. */
 @Controller('rooms/:room/likes')
 export class LikesController {
   constructor(@InjectEntities('likes') private readonly likes: Entities<number, typeof likeCommands>) {}

@@ -1,0 +1,10 @@
+import { postgresStore, sqliteStore } from 'grapevine-rx/storage'
+import pg from 'pg'
+
+const { DATABASE_URL, SQLITE_FILE = 'chat.db' } = process.env
+
+const openPostgres = (connectionString: string) =>
+  new pg.Pool({ connectionString, connectionTimeoutMillis: 5000, query_timeout: 5000 })
+
+/** SQLite serves the processes of one machine. Several machines need PostgreSQL. */
+export const store = DATABASE_URL ? postgresStore(openPostgres(DATABASE_URL)) : sqliteStore(SQLITE_FILE)
