@@ -44,7 +44,7 @@ export type {
   SeedRegistry,
   Tuning,
 } from './api/options/options.js'
-export type { InputsOf, Schema, ValuesOf } from './api/schema.js'
+export type { InputsOf, GossipSchema, Schema, ValuesOf } from './api/schema.js'
 export { defaults } from './api/options/config.js'
 export {
   BindError,

@@ -49,7 +49,7 @@ export class Application {
       if (kind === 'joined') this.#livePeers.add(peer)
       else this.#livePeers.delete(peer)
     })
-    gossip.updates$.subscribe(({ value }) => {
+    gossip.updates$.subscribe(({ value = 0 }) => {
       this.#update = Math.max(this.#update, Number(value))
     })
     gossip.diagnostics$.subscribe(({ kind, severity, message }) => {

@@ -19,7 +19,7 @@ const gossip = loadLibrary(setup)({ cluster: 'bench', ...setup.options })
 await gossip.start()
 
 let lastValue = 0
-gossip.updates$.subscribe(({ value }) => {
+gossip.updates$.subscribe(({ value = 0 }) => {
   lastValue = Math.max(lastValue, Number(value))
 })
 

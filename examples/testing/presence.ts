@@ -17,7 +17,7 @@ export type Presence = Readonly<Record<string, OfficeValues['status'] | 'unreach
  * A colleague whose node fails is shown as unreachable; one that stays away for `graceMs` is taken off the list. One that
  * comes back is shown as before.
  *
- * Hot, no replay; emits at each change.
+ * Emits for each current status, and then at each change.
  */
 export function presence(
   gossip: Pick<Gossip<OfficeValues>, 'updates$' | 'failures$' | 'membership$' | 'value'>,

@@ -17,8 +17,6 @@ import type { Config } from './options/config.js'
 export class Driver {
   /** True from the first call of `stop` on. The node still handles the inputs that wait, until `close`. */
   isStopping = false
-  /** How many steps have begun. */
-  steps = 0
   /** A private field, so that logging a gossip object does not print the state of the cluster. */
   #node: GossipNode | undefined
   readonly #sources = new Subscription()
@@ -84,7 +82,6 @@ export class Driver {
   #step(input: Input, now = this.environment.clock()): void {
     const node = this.#node
     if (node === undefined || this.#isClosed) return
-    this.steps += 1
     const effects = node.step(input, now)
     this.environment.watch(node, input, effects)
     for (const effect of effects) this.#performOnNetwork(effect)

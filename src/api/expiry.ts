@@ -5,10 +5,10 @@ import type { Expiry } from './types.js'
 
 const dayMs = 86_400_000
 
-/** 1973. A smaller number is a duration or Unix seconds, and never a time that has just passed. */
-const minUnixMs = 1e11
+/** September 2001. A smaller number is a duration or Unix seconds, and never a time that has just passed. */
+const minUnixMs = 1e12
 
-/** In how many milliseconds a value expires; `Infinity` for never, and 0 if its time has passed. Throws a `ValueError` if it is no time. */
+/** In how many milliseconds a value expires; `Infinity` for never, and 0 if its time has passed. Throws a `ValueError` if it is invalid. */
 export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
   if (expiry === undefined) return Infinity
   const inMs = isTtl(expiry) ? expiry.ttlMs : unixMsOf(expiry) - wallMs
@@ -19,8 +19,9 @@ export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: num
         `${isSimulated(wallMs) ? 'cluster' : 'Date'}.now() + 10_000, or leave it out for a value that stays`,
     )
   const isTime = typeof inMs === 'number' && Number.isSafeInteger(Math.ceil(wallMs + inMs))
-  if (!isTime || (inMs <= 0 && !isTtl(expiry) && wallMs + inMs < minUnixMs))
-    throw refusal('is not a time in the future')
+  if (!isTime) throw refusal('is not a time')
+  if (inMs <= 0 && typeof expiry === 'number' && expiry < minUnixMs)
+    throw refusal('looks like a duration or Unix seconds')
   if (!isTtl(expiry) && isSimulated(wallMs) && isFromRealClock(unixMsOf(expiry), wallMs))
     throw refusal('comes from the real clock, but this node has a simulated one')
   return Math.max(0, inMs)

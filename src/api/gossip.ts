@@ -16,7 +16,7 @@ import { memberLists, ownership } from './members.js'
 import { keySpace, namespaces } from './namespace.js'
 import type { GossipOptions } from './options/options.js'
 import { parseOptions } from './options/parse.js'
-import type { InputsOf, Schema, ValuesOf } from './schema.js'
+import type { InputsOf, GossipSchema, ValuesOf } from './schema.js'
 import { changes, type KeyChange } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { isReserved } from './typed-values.js'
@@ -34,7 +34,7 @@ import type { AnyValues, Gossip, Peer, PhiSample } from './types.js'
  * await gossip.start()
  * gossip.set('load', 0.3)
  */
-export function createGossip<S extends Schema>(
+export function createGossip<S extends GossipSchema>(
   options: GossipOptions<S> & { readonly schema: S },
   environment?: Overrides<GossipEnvironment>,
 ): Gossip<ValuesOf<S>, InputsOf<S>>
@@ -68,7 +68,7 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly entries = this.#keys.entries
   readonly values$ = this.#keys.values$
   readonly updates$ = this.#keys.updates$
-  readonly rawUpdates$ = this.#keys.rawUpdates$
+  readonly liveUpdates$ = this.#keys.liveUpdates$
   readonly namespace = namespaces(this.parts, this.config)
 
   readonly #ownership = ownership(this.parts)

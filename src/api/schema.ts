@@ -3,7 +3,8 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { copyJson, isOrdinary, type Json } from '../core/lib/json.js'
 import { hasMethod } from '../lib/arguments.js'
-import type { KeysOf } from '../lib/key-family.js'
+import { ConfigError } from '../lib/errors.js'
+import { isFamily, type KeysOf, matchesKey } from '../lib/key-family.js'
 import { messageOf, show } from '../lib/show.js'
 
 /**
@@ -31,6 +32,12 @@ export const isCodec = (input: unknown): boolean =>
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
+/** The option `schema` of a node: a {@link Schema}, or an io-ts `t.type` or `t.partial` whose properties are the keys. */
+export type GossipSchema = Schema | { readonly _tag: 'InterfaceType' | 'PartialType'; readonly props: Schema }
+
+export const schemaByKey = (schema: GossipSchema): Schema =>
+  schema._tag === 'InterfaceType' || schema._tag === 'PartialType' ? (schema.props as Schema) : (schema as Schema)
+
 /** What one validator takes from a writer (`input`), or gives to a reader (`output`). An io-ts codec encodes what it has decoded. */
 export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchema
   ? NonNullable<E['~standard']['types']>[Side]
@@ -38,15 +45,17 @@ export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchem
     ? t.TypeOf<E>
     : never
 
-type TypesOf<S extends Schema, Side extends 'input' | 'output'> = string extends keyof S
-  ? { readonly [key: string]: Json }
-  : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
+type TypesOf<S, Side extends 'input' | 'output'> = S extends { readonly _tag: string; readonly props: infer Props }
+  ? TypesOf<Props, Side>
+  : string extends keyof S
+    ? { readonly [key: string]: Json }
+    : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
 
 /** The values that readers get, by key. Without a schema: any JSON under any key. */
-export type ValuesOf<S extends Schema> = TypesOf<S, 'output'>
+export type ValuesOf<S extends GossipSchema> = TypesOf<S, 'output'>
 
 /** The values that writers pass, by key. They differ from {@link ValuesOf} where the schema has a transform or a default. */
-export type InputsOf<S extends Schema> = TypesOf<S, 'input'>
+export type InputsOf<S extends GossipSchema> = TypesOf<S, 'input'>
 
 /** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
 export interface ValueCodec {
@@ -68,6 +77,30 @@ export const valueCodecOf = (entry: Schema[string]): ValueCodec => {
   return { ...codec, fallback }
 }
 
+/** Finds the codec of a key in a schema: its own, or that of its family. */
+export class KeyCodecs {
+  /** The keys and families of the schema. */
+  readonly names: readonly string[]
+  readonly #families: readonly string[]
+  readonly #byName: ReadonlyMap<string, ValueCodec>
+
+  /** Throws a `ConfigError` if a key would have two codecs. */
+  constructor(schema: Schema) {
+    this.names = Object.keys(schema)
+    this.#families = this.names.filter(isFamily)
+    this.#byName = new Map(Object.entries(schema).map(([name, entry]) => [name, valueCodecOf(entry)]))
+    for (const family of this.#families) {
+      const other = this.names.find((name) => name !== family && matchesKey(family, name))
+      if (other !== undefined)
+        throw new ConfigError(`option "schema": the family ${show(family)} includes ${show(other)}; rename one of them`)
+    }
+  }
+
+  get(key: string): ValueCodec | undefined {
+    return this.#byName.get(this.#families.find((family) => matchesKey(family, key)) ?? key)
+  }
+}
+
 /** The result for `undefined`, unless the schema has only coerced that to the text "undefined", as `z.coerce.string()` does. */
 const defaultOf = ({ decode }: ValueCodec): unknown => {
   const [value, asText, other] = [undefined, 'undefined', 'other'].map((input) => attempt(() => decode(input as Json)))
@@ -85,7 +118,11 @@ const attempt = <T>(run: () => T): T | undefined => {
 
 const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
   encode: (value) => {
-    if (!attempt(() => codec.is(value))) throw new Error(`the schema wants ${codec.name}, not ${show(value)}`)
+    if (!attempt(() => codec.is(value))) {
+      const field = attempt(() => invalidField(errorsOfWritten(codec, value)))
+      if (field === undefined) throw new Error(`the schema wants ${codec.name}, not ${show(value)}`)
+      throw new Error(`the schema wants ${field.type.name} at ${show(field.key)}, not ${show(field.actual)}`)
+    }
     try {
       return codec.encode(value)
     } catch (cause) {
@@ -94,10 +131,30 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
   },
   decode: (json) => {
     const decoded = codec.decode(json)
-    if (isLeft(decoded)) throw new Error(`it is not ${codec.name}`)
-    return decoded.right
+    if (!isLeft(decoded)) return decoded.right
+    const field = invalidField(decoded.left)
+    throw new Error(field === undefined ? `it is not ${codec.name}` : `${show(field.key)} is not ${field.type.name}`)
   },
 })
+
+/** Only `decode` says where a value is wrong. It also refuses valid parts that are not encoded yet, such as a `Date`. */
+const errorsOfWritten = (codec: t.Type<unknown>, value: unknown): t.Errors => {
+  const decoded = codec.decode(value)
+  const isValid = ({ type, actual }: t.ContextEntry): boolean => (type as t.Mixed).is(actual)
+  return isLeft(decoded) ? decoded.left.filter(({ context }) => !context.some(isValid)) : []
+}
+
+/** The deepest field with an error, with its path as the key: `owner.mail`. `undefined` if the value is wrong as a whole. */
+const invalidField = (errors: t.Errors): t.ContextEntry | undefined => {
+  const paths = errors.map(({ context }) => fieldsOf(context))
+  const path = paths.reduce((longest, other) => (other.length > longest.length ? other : longest), [])
+  const field = path.at(-1)
+  return field && { ...field, key: path.map(({ key }) => key).join('.') }
+}
+
+/** A context also lists the members of unions and intersections. Those have the same value as the entry before them. */
+const fieldsOf = (context: t.Context): t.Context =>
+  context.filter(({ actual }, i) => i > 0 && !Object.is(actual, context[i - 1]?.actual))
 
 /** One reason why a value is invalid. */
 export interface SchemaIssue {

@@ -1,35 +1,54 @@
+// RxJS ends the process when an observer throws. So a sink reports each refusal, and an error of its stream, as a diagnostic.
 import { GossipError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
-import type { Command, Gossip, Sink, UnknownValues } from './types.js'
+import type { Command, Expiry, Gossip, Sink, UnknownValues } from './types.js'
 
-/** An observer that reports what `write` throws, and an error of its stream. `key` is `undefined` for commands. */
-export const sinkOf = <T>(write: (item: T) => void, report: Driver['report'], key?: string): Sink<T> => {
-  const fail = (message: string): void => report({ kind: 'handler-failed', message, ...(key !== undefined && { key }) })
-  return {
-    next: (item) => {
-      try {
-        write(item)
-      } catch (cause) {
-        fail(cause instanceof GossipError ? cause.message : messageOf(cause))
-      }
+type Writer = Pick<Gossip, 'set' | 'delete'> & Pick<Driver, 'report'>
+
+/** Publishes each value of a stream under one key. */
+export const valueSink = (writer: Writer, key: string, expiry: Expiry | undefined): Sink<unknown> =>
+  sinkOf({
+    write: (value) => writer.set(key, value, expiry),
+    report: (message) => writer.report({ kind: 'handler-failed', message, key }),
+    streamFailure: `the stream that writes "${key}" ended with an error, and the key keeps its last value`,
+  })
+
+/** Carries out each command of a stream. */
+export const commandSink = (writer: Writer): Sink<Command<UnknownValues>> =>
+  sinkOf({
+    write: (command) => {
+      const { key, value, ttlMs, expiresAt } = checkedCommand(command)
+      if (value === undefined) writer.delete(key)
+      else writer.set(key, value, expiresAt === undefined ? { ttlMs } : expiresAt)
     },
-    error: (cause: unknown) => {
-      const [stream, rest] =
-        key === undefined
-          ? ['of commands', 'its values stay']
-          : [`that writes "${key}"`, 'the key keeps its last value']
-      fail(`the stream ${stream} ended with an error, and ${rest}: ${messageOf(cause)}`)
-    },
-    complete: () => undefined,
-  }
+    report: (message) => writer.report({ kind: 'handler-failed', message }),
+    streamFailure: 'a stream of commands ended with an error, and its keys keep their last values',
+  })
+
+/** A command must have the property `value`, so that a misspelled one deletes nothing. */
+const checkedCommand = (input: unknown): Command<UnknownValues> => {
+  const command = Object(input) as Command<UnknownValues>
+  const hasTwoExpiries = command.expiresAt !== undefined && command.ttlMs !== undefined
+  if ('value' in command && !hasTwoExpiries) return command
+  throw new ValueError(`a command must be { key, value }, with at most one of expiresAt and ttlMs, not ${show(input)}`)
 }
 
-/** A command without the property `value` is refused, so that a misspelled one does not delete. */
-export const obey = (keys: Pick<Gossip, 'set' | 'delete'>, command: Command<UnknownValues>): void => {
-  const { key, value, expiresAt, ttlMs } = Object(command) as typeof command
-  if (!('value' in Object(command)) || (expiresAt !== undefined && ttlMs !== undefined))
-    throw new ValueError(`a command is { key, value }, with expiresAt or ttlMs if it expires, not ${show(command)}`)
-  if (value === undefined) keys.delete(key)
-  else keys.set(key, value, expiresAt ?? { ttlMs })
+interface SinkParts {
+  readonly write: (item: unknown) => void
+  readonly report: (message: string) => void
+  /** Precedes the error of the stream in its report. */
+  readonly streamFailure: string
 }
+
+const sinkOf = ({ write, report, streamFailure }: SinkParts): Sink<unknown> => ({
+  next: (item) => {
+    try {
+      write(item)
+    } catch (cause) {
+      report(cause instanceof GossipError ? cause.message : messageOf(cause))
+    }
+  },
+  error: (cause: unknown) => report(`${streamFailure}: ${messageOf(cause)}`),
+  complete: () => undefined,
+})

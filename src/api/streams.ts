@@ -1,6 +1,6 @@
 import { Observable, Subject, type Subscriber } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import type { JsonUpdate } from '../core/state/events.js'
+import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
 import type { Entry } from '../core/state/maps/entry.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
@@ -35,12 +35,15 @@ export interface KeyChange {
   readonly key: string
 }
 
-/** The values that subscribers have seen of a process that was replaced or forgotten. */
-export interface Loss {
-  readonly kind: 'loss'
+/** The entries that a peer had at one moment. */
+export interface PeerSnapshot {
   readonly peer: string
+  readonly entries: Iterable<Entry>
+}
+
+/** The last entries of a process that was replaced or forgotten. */
+export interface Loss extends PeerSnapshot {
   readonly reason: 'restarted' | 'forgotten'
-  readonly entries: Iterable<Pick<JsonUpdate, 'key' | 'version' | 'value'>>
 }
 
 /**
@@ -55,9 +58,10 @@ export class Streams {
   /** How often a peer or this node's own entry in `members` has changed. */
   memberChanges = 0
   readonly #updates = new Subject<Update<UnknownValues>>()
-  /** Includes the reserved keys. */
+  /** The changes of single keys, including the reserved ones. `updates.ts` adds the current values and the losses. */
   readonly updates$ = this.#updates.asObservable()
   readonly #losses = new Subject<Loss>()
+  /** Emits just before the membership event. */
   readonly losses$ = this.#losses.asObservable()
   readonly #diagnostics = new Subject<Diagnostic>()
   readonly diagnostics$ = this.#diagnostics.asObservable()
@@ -124,7 +128,7 @@ export class Streams {
     this.#noteChangeOfSelf()
     this.#steps.next(effects)
     for (const { subscriber, read } of this.#takeDue()) if (!subscriber.closed) subscriber.next(read())
-    for (const effect of withLosses(effects)) this.#emitEvent(effect)
+    for (const effect of effects) this.#emitEvent(effect)
   }
 
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
@@ -133,7 +137,8 @@ export class Streams {
     this.#steps.complete()
     for (const change of this.#followers.keys()) this.change(change)
     for (const { subscriber } of this.#takeDue()) subscriber.complete()
-    for (const events of [this.#updates, this.#losses, this.#effectsByKind, this.#changesByKey]) events.complete()
+    for (const events of [this.#steps, this.#updates, this.#losses, this.#effectsByKind, this.#changesByKey])
+      events.complete()
   }
 
   #noteChange(effect: Effect): void {
@@ -160,18 +165,25 @@ export class Streams {
     return due
   }
 
-  #emitEvent(effect: Effect | Loss): void {
-    if (effect.kind === 'loss') return this.#losses.next(effect)
-    if (effect.kind === 'update') {
-      const { update, refused } = this.values.update(effect.update)
-      if (update !== undefined) {
-        this.#updates.next(update)
-        this.#changesByKey.next(update.key, update)
-      }
-      if (refused !== undefined) this.#emitDiagnostic(withSeverity(refused))
-    } else if (effect.kind === 'diagnostic') this.#emitDiagnostic(withSeverity(effect.diagnostic))
-    else this.#effectsByKind.next(effect.kind, effect)
+  #emitEvent(effect: Effect): void {
+    if (effect.kind === 'update') return this.#emitUpdate(effect.update)
+    if (effect.kind === 'diagnostic') return this.#emitDiagnostic(withSeverity(effect.diagnostic))
+    if (effect.kind === 'membership') this.#emitLoss(effect.event, effect.lost)
+    this.#effectsByKind.next(effect.kind, effect)
     if (effect.kind === 'own-update') this.#changesByKey.next(effect.key, effect)
+  }
+
+  #emitUpdate(json: JsonUpdate): void {
+    const { update, refused } = this.values.update(json)
+    if (update !== undefined) {
+      this.#updates.next(update)
+      this.#changesByKey.next(update.key, update)
+    }
+    if (refused !== undefined) this.#emitDiagnostic(withSeverity(refused))
+  }
+
+  #emitLoss({ peer, kind }: MembershipEvent, entries: Iterable<Entry> = []): void {
+    if (kind === 'restarted' || kind === 'forgotten') this.#losses.next({ peer, entries, reason: kind })
   }
 
   #emitDiagnostic(diagnostic: Diagnostic): void {
@@ -180,38 +192,3 @@ export class Streams {
     else this.printer.print(diagnostic)
   }
 }
-
-const removesValues = (effect: Effect): effect is Extract<Effect, { kind: 'membership' }> =>
-  effect.kind === 'membership' && (effect.event.kind === 'restarted' || effect.event.kind === 'forgotten')
-
-/**
- * Drops the updates of a peer that restarts or is forgotten later in the same step. That event removes the values anyway, and
- * `peers` would list another process for such an update, or none. A loss with the values that subscribers have seen precedes the event.
- */
-const withLosses = (effects: readonly Effect[]): readonly (Effect | Loss)[] => {
-  if (!effects.some(removesValues)) return effects
-  const removedAt = new Map(effects.flatMap((effect, i) => (removesValues(effect) ? [[effect.event.peer, i]] : [])))
-  const droppedByPeer = new Map<string, Map<string, JsonUpdate>>()
-  return effects.flatMap((effect, i): (Effect | Loss)[] => {
-    if (removesValues(effect)) {
-      const { peer, kind } = effect.event
-      const entries = shownEntries(effect.lost ?? [], droppedByPeer.get(peer) ?? new Map<string, JsonUpdate>())
-      droppedByPeer.delete(peer)
-      return [{ kind: 'loss', peer, reason: kind as Loss['reason'], entries }, effect]
-    }
-    if (effect.kind !== 'update' || i > (removedAt.get(effect.update.peer) ?? -1)) return [effect]
-    const { update } = effect
-    const dropped = droppedByPeer.get(update.peer) ?? new Map<string, JsonUpdate>()
-    if (!dropped.has(update.key)) droppedByPeer.set(update.peer, dropped.set(update.key, update))
-    return []
-  })
-}
-
-/** @param dropped The first update of each key that subscribers do not get. They still have its `previous`. */
-const shownEntries = (lost: Iterable<Entry>, dropped: ReadonlyMap<string, JsonUpdate>): Loss['entries'] => ({
-  *[Symbol.iterator]() {
-    for (const { key, version, kind, value } of lost)
-      yield { key, version, value: kind === 'set' && !dropped.has(key) ? value : undefined }
-    for (const { key, version, previous } of dropped.values()) yield { key, version, value: previous }
-  },
-})

@@ -2,35 +2,33 @@ import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
 import type { JsonUpdate as CoreUpdate } from '../core/state/events.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
-import { isFamily, matchesKey } from '../lib/key-family.js'
+import { isFamily } from '../lib/key-family.js'
 import { reasonOf, show } from '../lib/show.js'
 import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
 import type { Report } from './diagnostic.js'
 import type { Config } from './options/config.js'
-import { type ValueCodec, valueCodecOf } from './schema.js'
+import { KeyCodecs, schemaByKey } from './schema.js'
 import type { UnknownValues, Update } from './types.js'
 
 /** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */
 export const isReserved = (key: string): boolean => key.startsWith('\0')
 
-/** A value that passes validation, or the diagnostic to report instead. */
+export const familyRefusal = (name: string): UnknownKeyError =>
+  new UnknownKeyError(
+    `${show(name)} is a family of keys; name one of them, or follow all with updates$.pipe(ofKey(${show(name)}))`,
+  )
+
+/** A value that passes validation, or the diagnostic to report instead. A schema may decode a value to `undefined`. */
 type ValidatedValue = { readonly value?: unknown; readonly refused?: Report }
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
 export class TypedValues {
-  /** By key; `undefined` without a schema. */
-  readonly #codecs: ReadonlyMap<string, ValueCodec> | undefined
-  readonly #families: readonly (readonly [name: string, codec: ValueCodec])[]
+  /** `undefined` without a schema. */
+  readonly #codecs: KeyCodecs | undefined
 
   constructor(private readonly config: Config) {
-    const { schema } = config
-    this.#codecs = schema && new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
-    this.#families = [...(this.#codecs ?? [])].filter(([name]) => isFamily(name))
-  }
-
-  #codecOf(key: string): ValueCodec | undefined {
-    return this.#codecs?.get(key) ?? this.#families.find(([name]) => matchesKey(name, key))?.[1]
+    this.#codecs = config.schema && new KeyCodecs(schemaByKey(config.schema))
   }
 
   /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */
@@ -49,12 +47,9 @@ export class TypedValues {
   /** Returns a key that may be used, and throws for any other. */
   checked(key: unknown): string {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${typeof key}`)
-    if (isFamily(key) && this.#codecs?.has(key) === true) {
-      const advice = `name one of its keys, or follow all with updates$.pipe(ofKey(${show(key)}))`
-      throw new UnknownKeyError(`${show(key)} is a family of keys: ${advice}`)
-    }
-    if (this.#codecs !== undefined && !isReserved(key) && this.#codecOf(key) === undefined) {
-      const known = [...this.#codecs.keys()].map(show).join(', ')
+    if (isFamily(key) && this.#codecs?.names.includes(key) === true) throw familyRefusal(key)
+    if (this.#codecs !== undefined && !isReserved(key) && this.#codecs.get(key) === undefined) {
+      const known = this.#codecs.names.map(show).join(', ')
       throw new UnknownKeyError(
         `the key ${show(key)} is not in the schema (it has ${known}); add it there or fix the name`,
       )
@@ -70,7 +65,7 @@ export class TypedValues {
     if (held === undefined) return {}
     const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }
-    const codec = this.#codecOf(key)
+    const codec = this.#codecs.get(key)
     if (codec === undefined) {
       const message = `${peer} publishes ${show(key)}, which is not in this node's schema: the value is hidden; add the key, or ignore this during a rolling update`
       return { refused: { kind: 'unknown-key', message, peer, key } }
@@ -85,14 +80,15 @@ export class TypedValues {
 
   update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Report | undefined } {
     const { peer, key, kind } = core
-    const previous = this.read(peer, key, core.previous).value
+    const before = this.read(peer, key, core.previous)
+    const previous = before.value
     const { value, refused } = this.read(peer, key, core.value)
     if (kind === 'set' && refused === undefined) {
       const isUnchanged = value === core.value && previous === core.previous
       return { update: (isUnchanged ? core : { ...core, value, previous }) as Update<UnknownValues> }
     }
     // the application never saw an invalid value, so it does not see its removal
-    if (previous === undefined) return { refused }
+    if (!('value' in before)) return { refused }
     // an invalid value that replaces a valid one appears as a deletion
     const gone = { kind: kind === 'set' ? 'deleted' : kind, value: undefined, expiresAt: undefined } as const
     return { refused, update: { ...core, ...gone, previous, ...(kind === 'set' && { reason: 'invalid' }) } }
@@ -101,7 +97,7 @@ export class TypedValues {
   /** Every step can run code of the application: its codec, or a getter of the value. */
   #toJson(key: string, value: unknown): Json {
     try {
-      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecOf(key)?.encode(value)
+      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
       return copyJson(encoded, this.config.maxDepth)
     } catch (cause) {
       throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })

@@ -1,110 +1,162 @@
-import { filter, Observable, type Subscriber, type Subscription } from 'rxjs'
-import { wallTimeOf } from '../core/lib/clock.js'
-import type { Entry } from '../core/state/maps/entry.js'
+import {
+  defer,
+  filter,
+  map,
+  merge,
+  Observable,
+  type OperatorFunction,
+  startWith,
+  type Subscriber,
+  type Subscription,
+  switchMap,
+  take,
+} from 'rxjs'
+import { type Instant, wallTimeOf } from '../core/lib/clock.js'
+import type { JsonUpdate } from '../core/state/events.js'
 import { entriesPerTurn } from '../core/state/tuning.js'
 import type { Driver } from './driver.js'
 import type { NodeParts } from './lifecycle.js'
-import type { Loss } from './streams.js'
+import type { Loss, PeerSnapshot } from './streams.js'
 import type { UnknownValues, Update } from './types.js'
 
 type AnyUpdate = Update<UnknownValues>
 
-/** `undefined` stands for an entry that the subscriber does not see. It counts towards the slice. */
-type Batch = Iterator<AnyUpdate | undefined>
+type KeyFilter = (key: string) => boolean
 
-/** The updates of some keys, complete for each subscriber: the current values, their changes, and the end of each. */
-export const completeUpdates$ = (includes: (key: string) => boolean, parts: NodeParts): Observable<AnyUpdate> =>
-  new Observable<AnyUpdate>((subscriber) => {
-    const { driver, streams } = parts
-    const backlog = new Backlog(subscriber, driver)
-    // The state already has the result of a step that is still being emitted.
-    const { steps } = driver
-    const isNew = (): boolean => driver.steps > steps
-    driver.queue.runNow(() => {
-      backlog.addAll(currentValues(includes, parts))
-      const losses$ = streams.losses$.pipe(filter(isNew))
-      subscriber.add(losses$.subscribe((loss) => backlog.addAll(endsOf(loss, includes, parts))))
-      const updates$ = streams.updates$.pipe(filter(({ key }) => isNew() && includes(key)))
-      subscriber.add(updates$.subscribe({ next: (update) => backlog.add(update), complete: () => backlog.complete() }))
-    })
+/** Any number of updates, decoded on demand. `undefined` stands for a value that the schema hides, which also takes time to decode. */
+type Batch = Iterable<AnyUpdate | undefined>
+
+/**
+ * The updates of some keys: a `set` for each current value, then each change, and an `expired` for each value that is lost with its
+ * process. So a fold of this stream equals the state, whenever it begins.
+ */
+export const completeUpdates$ = (
+  includes: KeyFilter,
+  { driver, streams, values }: NodeParts,
+): Observable<AnyUpdate> => {
+  function* decoded(updates: Iterable<JsonUpdate>): Batch {
+    for (const update of updates) yield values.update(update).update
+  }
+  const changes$ = streams.updates$.pipe(filter(({ key }) => includes(key)))
+  const ends$ = streams.losses$.pipe(map((loss) => decoded(lastUpdates(loss, includes))))
+  // A subscription may begin inside a step. It skips the rest of that step, whose result is among the current values.
+  const fromNextStep$ = streams.steps$.pipe(
+    take(1),
+    switchMap(() => merge(changes$, ends$)),
+  )
+  return defer(() => {
+    const initial = initialUpdates(snapshotsOf(driver), includes, driver.environment.clock())
+    return fromNextStep$.pipe(startWith(decoded(initial)), inSlices(driver))
   })
+}
 
-/** Lists the entries at once, and decodes them on demand. One that is overdue counts, because its `expired` is still to come. */
-const currentValues = (includes: (key: string) => boolean, { driver, values }: NodeParts): Batch => {
-  const now = driver.environment.clock()
-  const lists: [string, Entry[]][] = []
-  for (const { name, announced, entries } of driver.node?.peers.all() ?? []) {
-    const list: Entry[] = []
-    if (announced) for (const entry of entries) if (entry.kind === 'set' && includes(entry.key)) list.push(entry)
-    lists.push([name, list])
-  }
-  return (function* () {
-    for (const [peer, list] of lists) {
-      for (const { key, version, value: json, deadlineMs } of list) {
-        const reading = values.read(peer, key, json)
-        const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
-        const { value } = reading
-        yield 'value' in reading
-          ? { peer, key, kind: 'set', value, previous: undefined, version, expiresAt, isInitial: true }
-          : undefined
-      }
+const snapshotsOf = ({ node }: Driver): PeerSnapshot[] =>
+  [...(node?.peers.all() ?? [])]
+    .filter(({ announced }) => announced)
+    .map(({ name, entries }) => ({ peer: name, entries: entries.snapshot() }))
+
+/** Includes a value that is overdue, because its `expired` is still to come. */
+function* initialUpdates(
+  snapshots: readonly PeerSnapshot[],
+  includes: KeyFilter,
+  now: Instant,
+): Iterable<JsonUpdate & { isInitial: true }> {
+  for (const { peer, entries } of snapshots) {
+    for (const { key, kind, value, version, deadlineMs } of entries) {
+      if (kind !== 'set' || !includes(key)) continue
+      const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+      yield { peer, key, kind, value, previous: undefined, version, expiresAt, isInitial: true }
     }
-  })()
-}
-
-function* endsOf({ peer, reason, entries }: Loss, includes: (key: string) => boolean, { values }: NodeParts): Batch {
-  for (const { key, version, value } of entries) {
-    const previous = includes(key) ? values.read(peer, key, value).value : undefined
-    yield previous === undefined
-      ? undefined
-      : { peer, key, kind: 'expired', value: undefined, previous, version, expiresAt: undefined, reason }
   }
 }
 
-/** Gives one subscriber a slice of a large batch in each turn of the event loop. Its later updates wait for the batch. */
+function* lastUpdates(
+  { peer, entries, reason }: Loss,
+  includes: KeyFilter,
+): Iterable<JsonUpdate & Pick<Loss, 'reason'>> {
+  for (const { key, kind, value, version } of entries) {
+    if (kind !== 'set' || !includes(key)) continue
+    yield { peer, key, kind: 'expired', value: undefined, previous: value, version, expiresAt: undefined, reason }
+  }
+}
+
+/** Flattens the batches without blocking the event loop, and keeps the order of all updates. */
+const inSlices =
+  (driver: Driver): OperatorFunction<AnyUpdate | Batch, AnyUpdate> =>
+  (source$) =>
+    new Observable((subscriber) => {
+      const backlog = new Backlog(subscriber, driver)
+      // In the queue, so that the calls of a new subscriber take effect after it has subscribed to the changes.
+      driver.queue.runNow(() => {
+        const subscription = source$.subscribe({
+          next: (item) => ('key' in item ? backlog.add(item) : backlog.addBatch(item)),
+          error: (cause: unknown) => subscriber.error(cause),
+          complete: () => backlog.complete(),
+        })
+        subscriber.add(subscription)
+      })
+    })
+
+/** The updates that one subscriber has yet to get. It gets one slice of the batches in each turn of the event loop. */
 class Backlog {
-  /** The updates that wait behind a batch share one list. An iterator of an array also sees the items that are pushed later. */
   readonly #batches: Batch[] = []
-  #lastList: AnyUpdate[] | undefined
-  #timer: Subscription | undefined
+  /** Reads the batches. `undefined` while nothing waits. */
+  #reader: Iterator<AnyUpdate | undefined, void> | undefined
+  /** How many more of the waiting updates the subscriber may get in this turn. */
+  #budget = entriesPerTurn
+  #nextTurn: Subscription | undefined
 
   constructor(
     private readonly subscriber: Subscriber<AnyUpdate>,
     private readonly driver: Driver,
-  ) {
-    subscriber.add(() => this.#timer?.unsubscribe())
-  }
+  ) {}
 
   add(update: AnyUpdate): void {
-    if (this.#batches.length === 0) return this.subscriber.next(update)
-    if (this.#lastList === undefined) this.#batches.push((this.#lastList = []).values())
-    this.#lastList.push(update)
-    // One out for each one in, so that a fast writer cannot make the backlog grow.
-    this.#emit(1)
+    if (this.#reader === undefined) return this.subscriber.next(update)
+    // One update leaves for each that arrives, so that a fast writer cannot make the backlog grow.
+    this.#budget += 1
+    this.addBatch([update])
   }
 
-  addAll(batch: Batch): void {
-    this.#lastList = undefined
-    if (this.#batches.push(batch) === 1) this.#emit(entriesPerTurn)
+  addBatch(batch: Batch): void {
+    this.#batches.push(batch)
+    this.#reader ??= this.#read()
+    this.#emit()
   }
 
+  /** A node that has stopped must leave no timer, so the subscriber gets the rest at once. */
   complete(): void {
-    this.#emit(Infinity)
+    this.#budget = Infinity
+    this.#emit()
     this.subscriber.complete()
   }
 
-  #emit(maxCount: number): void {
-    const { subscriber, driver } = this
-    for (let count = 0; count < maxCount && this.#batches[0] !== undefined && !subscriber.closed;) {
-      const next = this.#batches[0].next()
-      if (next.done === true) this.#batches.shift()
-      else count += 1
-      if (next.done !== true && next.value !== undefined) subscriber.next(next.value)
+  *#read(): Iterator<AnyUpdate | undefined, void> {
+    // Not `shift`, which moves all other items of a long array.
+    while (this.#batches.length > 0) for (const batch of this.#batches.splice(0)) yield* batch
+    this.#reader = undefined
+  }
+
+  #emit(): void {
+    while (this.#reader !== undefined && this.#budget > 0 && !this.subscriber.closed) {
+      const { done, value } = this.#reader.next()
+      if (done === true) break
+      this.#budget -= 1
+      if (value !== undefined) this.subscriber.next(value)
     }
-    if (this.#batches.length === 0 || subscriber.closed) return void (this.#lastList = undefined)
-    this.#timer ??= driver.environment.scheduler.schedule(() => {
-      this.#timer = undefined
-      driver.queue.run(() => this.#emit(entriesPerTurn))
-    }, 1)
+    if (this.#budget < entriesPerTurn && this.#nextTurn === undefined) this.#scheduleTurn()
+  }
+
+  #scheduleTurn(): void {
+    const { environment, queue } = this.driver
+    this.#nextTurn = environment.scheduler.schedule(() => queue.run(() => this.#beginTurn()), 1)
+    this.subscriber.add(this.#nextTurn)
+  }
+
+  #beginTurn(): void {
+    this.#nextTurn?.unsubscribe()
+    this.#nextTurn = undefined
+    this.#budget = entriesPerTurn
+    this.#emit()
   }
 }

@@ -1,6 +1,7 @@
 /** A name that ends with `*` stands for all keys that begin with the rest: `lease:*` for `lease:42`. */
 export const isFamily = (name: string): boolean => name.endsWith('*')
 
+/** Whether a name is this key, or its family. */
 export const matchesKey = (name: string, key: string): boolean =>
   isFamily(name) ? key.startsWith(name.slice(0, -1)) : key === name
 

@@ -22,6 +22,7 @@ import {
   timeInterval,
   timer,
 } from 'rxjs'
+import { liveUpdatesOf$ } from '../api/internals.js'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { introduce$ } from '../messages/introduction.js'
@@ -62,7 +63,7 @@ export class PeerSessions {
   /** Follows the present peers and all later ones. Emits once, when the lists are complete. Subscribe at once. */
   followAll$(): Observable<unknown> {
     const { namespace } = this.context
-    const updates$ = namespace.rawUpdates$.pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
+    const updates$ = liveUpdatesOf$(namespace).pipe(tap(({ peer, key }) => this.#applyUpdate(peer, key)))
     const newcomers$ = namespace.membership$.pipe(
       filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
       mergeMap(({ peer }) => this.#follow$(peer, atOnce$)),

@@ -1,7 +1,6 @@
-import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../api/schema.js'
+import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { copyJson } from '../core/lib/json.js'
 import { type Json, type Schema, UnknownKeyError, ValueError } from '../index.js'
-import { matchesKey } from '../lib/key-family.js'
 import { reasonOf, show } from '../lib/show.js'
 import { maxDepth } from './entries.js'
 import type { SharedMapOptions } from './types.js'
@@ -12,7 +11,7 @@ export const isSchemaByKey = (schema: unknown): schema is Schema =>
 /** Applies the option `schema`: which keys a map may have, and how their values become JSON and come back. */
 export class Codecs {
   /** A codec for each key of the schema, or one codec for any key. */
-  readonly #codecs: Map<string, ValueCodec> | ValueCodec
+  readonly #codecs: KeyCodecs | ValueCodec
 
   constructor(
     private readonly mapName: string,
@@ -20,7 +19,7 @@ export class Codecs {
   ) {
     if (schema === undefined) this.#codecs = anyValue
     else if (!isSchemaByKey(schema)) this.#codecs = valueCodecOf(schema)
-    else this.#codecs = new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
+    else this.#codecs = new KeyCodecs(schema)
   }
 
   /** Throws an `UnknownKeyError` unless the map may have this key. So do all other methods. */
@@ -53,10 +52,10 @@ export class Codecs {
 
   #codecOf(key: string): ValueCodec {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
-    if (!(this.#codecs instanceof Map)) return this.#codecs
-    const codec = this.#codecs.get(key) ?? [...this.#codecs].find(([name]) => matchesKey(name, key))?.[1]
+    if (!(this.#codecs instanceof KeyCodecs)) return this.#codecs
+    const codec = this.#codecs.get(key)
     if (codec !== undefined) return codec
-    const known = [...this.#codecs.keys()].map(show).join(', ')
+    const known = this.#codecs.names.map(show).join(', ')
     throw new UnknownKeyError(
       `the key ${show(key)} is not in the schema of the shared map "${this.mapName}" (it has ${known})`,
     )

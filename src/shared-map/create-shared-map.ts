@@ -1,6 +1,7 @@
 import { expiresInMs } from '../api/expiry.js'
 import { isCodec, type TypeOf } from '../api/schema.js'
-import type { AnyValues, Gossip, InputsOf, Schema, ValuesOf } from '../index.js'
+import { type AnyValues, type Gossip, type InputsOf, type Schema, ValueError, type ValuesOf } from '../index.js'
+import { show } from '../lib/show.js'
 import { aFlag, aString, checkNode, checkOptions, checkValue, numberIn, stringLike, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { StoreClient } from '../storage/store-client.js'
@@ -57,9 +58,9 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   const { store, file } = options
   if (store !== undefined && file !== undefined)
     throw new ConfigError('the options "file" and "store" of createSharedMap exclude each other: remove "file"')
+  const codecs = new Codecs(name, options.schema)
   const storeClient = store && new StoreClient(gossip, store, { subject: `the shared map "${name}"` })
   const replica = new MapReplica(gossip, name, { ...options, storeClient, syncsWithStore: true })
-  const codecs = new Codecs(name, options.schema)
   const values = new Values(replica, codecs)
   if (options.delaysReady !== false) replica.gateReadiness(`the shared map ${name}`)
 
@@ -72,7 +73,12 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
     },
     set: (key, value, expiry) => {
       const { wallMs } = replica.namespace.clock()
-      replica.write(key, codecs.encode(key, value), wallMs + expiresInMs(key, expiry, wallMs))
+      const json = codecs.encode(key, value)
+      const inMs = expiresInMs(key, expiry, wallMs)
+      // Unlike a key of a node, this one has many writers. A late write would end the value of another.
+      if (inMs === 0)
+        throw new ValueError(`cannot set ${show(key)}: its expiry has passed; call delete to remove a key`)
+      replica.write(key, json, wallMs + inMs)
     },
     delete: (key) => {
       codecs.checkKey(key)

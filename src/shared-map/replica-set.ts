@@ -17,6 +17,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { liveUpdatesOf$ } from '../api/internals.js'
 import { written$ } from '../api/own-values.js'
 import { backoffMs } from '../core/lib/backoff.js'
 import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
@@ -66,7 +67,7 @@ export class MapReplicaSet {
     const { gossip, namespace, storeGuard, closed$ } = context
     this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
-    const events$ = merge(namespace.membership$, namespace.rawUpdates$).pipe(takeUntil(closed$))
+    const events$ = merge(namespace.membership$, liveUpdatesOf$(namespace)).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
       if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#joiners.delete(peer)
       this.#update(peer)

@@ -1,5 +1,5 @@
 import type { AllOptions } from '../api/options/options.js'
-import type { InputsOf, Schema, ValuesOf } from '../api/schema.js'
+import type { InputsOf, GossipSchema, Schema, ValuesOf } from '../api/schema.js'
 import type { FlatOptions } from '../api/options/config.js'
 import type { GossipEnvironment } from '../api/environment.js'
 import type { CreateNode } from '../api/lifecycle.js'
@@ -7,17 +7,17 @@ import type { Gossip } from '../api/types.js'
 import type { LinkRule } from './link.js'
 
 /** The values of the nodes. As with `createGossip`, the type argument is either a schema or the types of the values. */
-export type ValuesFor<S extends object> = S extends Schema ? ValuesOf<S> : S
+export type ValuesFor<S extends object> = S extends GossipSchema ? ValuesOf<S> : S
 
 /** A node of a simulated cluster. */
-export type NodeFor<S extends object> = Gossip<ValuesFor<S>, S extends Schema ? InputsOf<S> : S>
+export type NodeFor<S extends object> = Gossip<ValuesFor<S>, S extends GossipSchema ? InputsOf<S> : S>
 
 /** How a simulated cluster is made. */
 export interface SimulatedClusterOptions<S extends object = Schema> {
   /** Seeds all random numbers, so the same seed repeats a run exactly. Default 1. */
   readonly seed?: number
   /** The options of all nodes, as for `createGossip`. The cluster fills in the missing addresses. */
-  readonly options?: Partial<AllOptions<S extends Schema ? S : Schema>>
+  readonly options?: Partial<AllOptions<S extends GossipSchema ? S : Schema>>
   /** The rule of all links. */
   readonly link?: Partial<LinkRule>
   /** Sends every message through the wire format. Slower by an order of magnitude. Always so if a node has `encryptionKeys`. */
@@ -42,7 +42,7 @@ export interface NodeOptions<S extends object = Schema> {
   /** By how much its wall clock is off at the start. */
   readonly clockOffsetMs?: number
   /** Overrides the cluster's options for this node. */
-  readonly options?: Partial<AllOptions<S extends Schema ? S : Schema>>
+  readonly options?: Partial<AllOptions<S extends GossipSchema ? S : Schema>>
   /** @internal Overrides the cluster's `settings` for this node. */
   readonly settings?: FlatOptions
   /** @internal Replaces the core of the node. */

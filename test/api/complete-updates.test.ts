@@ -1,54 +1,91 @@
 import * as t from 'io-ts'
-import { of } from 'rxjs'
-import { ConfigError, createGossip, UnknownKeyError, ValueError } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { merge, take } from 'rxjs'
+import { z } from 'zod'
+import type { Schema } from '../../src/index.js'
+import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
-const pair = () => {
+/** `b` holds a lease, which `a` has received. */
+const withLease = (schema?: Schema) => {
   const cluster = new SimulatedCluster()
-  const [a, b] = cluster.startMany(['a', 'b'])
+  const a = cluster.start('a', { options: { schema } })
+  const b = cluster.start('b', { seeds: ['a'] })
+  const expiresAt = cluster.now() + 100_000
+  b.set('lease', 'job', expiresAt)
   cluster.runUntilSettled()
-  return { cluster, a, b }
+  return { cluster, a, b, expiresAt }
 }
 
-test('current values and their ends come in slices, and later updates wait for them', () => {
-  const { cluster, a, b } = pair()
-  for (let i = 0; i < 2500; i++) b.set(`k${i}`, i)
-  cluster.advanceBy(5000)
-  const updates = record(a.updates$)
-  expect(updates).toHaveLength(1000)
-  cluster.restart('b').set('k2499', 'again')
-  cluster.advanceBy(10_000)
-  expect(updates).toHaveLength(5001)
-  expect(updates.slice(-2)).toMatchObject([
-    { kind: 'expired', key: 'k2499', previous: 2499, reason: 'restarted' },
-    { kind: 'set', key: 'k2499', value: 'again', previous: undefined },
-  ])
+describe('updates$ begins with the current values', () => {
+  test('each subscription gets them at once, with isInitial and their expiry', () => {
+    const { a, b, expiresAt } = withLease()
+    const updates = record(a.updates$)
+    expect(updates).toMatchObject([{ kind: 'set', peer: b.name, value: 'job', previous: undefined, isInitial: true }])
+    expect(updates[0]!.expiresAt).toBeCloseTo(expiresAt, -1)
+    expect(record(a.updates$)).toEqual(updates)
+    expect(record(a.namespace('other').updates$)).toEqual([])
+  })
+
+  test('a subscription that begins inside a step gets the values of that step once', () => {
+    const { cluster, a } = withLease()
+    const subscriptions = record(a.membership$.pipe(take(1)), () => record(a.updates$, ({ value }) => value))
+    cluster.restart('b').set('lease', 'next job')
+    cluster.runUntilSettled()
+    expect(subscriptions[0]).toEqual(['next job'])
+  })
+
+  test('a subscriber gets the expiry that its own call uncovers during the initial values', () => {
+    const { cluster, a } = withLease()
+    cluster.pause('a')
+    cluster.advanceBy(101_000)
+    const kinds = record(a.updates$, ({ kind }) => {
+      a.set('seen', kind)
+      return kind
+    })
+    expect(kinds).toEqual(['set', 'expired'])
+  })
 })
 
-test('an expiry that has passed ends the value, but a duration in its place throws', () => {
-  const { cluster, a, b } = pair()
-  const kinds = record(a.updates$, ({ kind }) => kind)
-  b.set('lease', 1)
-  cluster.advanceBy(500)
-  b.set('lease', 2, cluster.now() - 1)
-  expect(b.get('lease')).toBeUndefined()
-  cluster.advanceBy(500)
-  expect(kinds).toEqual(['set', 'expired'])
-  for (const mistake of [10_000, cluster.now() / 1000 + 10]) expect(() => b.set('x', 1, mistake)).toThrow(ValueError)
-})
+describe('updates$ ends each value', () => {
+  test('a failure ends nothing, and a restart ends the values before its event', () =>
+    withCluster({ nodes: ['a', 'b'], columnMs: 10_000 }, ({ cluster, timeline, expectStream }) => {
+      const { updates$, membership$ } = cluster.gossip('a')
+      timeline('                                       s-c-r----', {
+        s: () => cluster.gossip('b').set('lease', 'job'),
+        c: () => cluster.crash('b'),
+        r: () => cluster.restart('b'),
+      })
+      expectStream(merge(membership$, updates$)).toBe('s-f-(er)-', {
+        s: { kind: 'set' },
+        f: { kind: 'failed' },
+        e: { kind: 'expired', previous: 'job', reason: 'restarted' },
+        r: { kind: 'restarted' },
+      })
+    }))
 
-test('the command sink reports what it refuses, and goes on', () => {
-  const { a } = pair()
-  const diagnostics = record(a.diagnostics$)
-  const wrong = [null, 7, { key: 'x', val: 1 }, { value: 1 }, { key: 'x', value: 1, ttlMs: 1, expiresAt: 1 }] as never[]
-  of({ key: 'x', value: 0 }, ...wrong, { key: 'y', value: 1 }, { key: 'y', value: undefined }).subscribe(a.sink())
-  expect(diagnostics).toHaveLength(wrong.length)
-  expect(a.entries(a.name)).toEqual(new Map([['x', 0]]))
-})
+  test('the values of a peer that has left expire when it is forgotten', () => {
+    const { cluster, a } = withLease()
+    const updates = record(a.updates$)
+    cluster.leave('b')
+    cluster.advanceBy(62_000)
+    expect(updates.slice(1)).toMatchObject([{ kind: 'expired', previous: 'job', reason: 'forgotten' }])
+  })
 
-test('a family has one type, and is no key', () => {
-  const schema = { 'lease:*': t.string }
-  expect(() => createGossip({ cluster: 'c', schema: { ...schema, 'lease:max': t.number } })).toThrow(ConfigError)
-  expect(() => createGossip({ cluster: 'c', schema }).values$('lease:*')).toThrow(UnknownKeyError)
+  test('an invalid value ends the one before it, and has no end of its own', () => {
+    const { cluster, a, b } = withLease({ lease: t.string })
+    const updates = record(a.updates$)
+    b.set('lease', 7)
+    cluster.advanceBy(100)
+    cluster.restart('b')
+    cluster.runUntilSettled()
+    expect(updates.slice(1)).toMatchObject([{ kind: 'deleted', previous: 'job', reason: 'invalid' }])
+  })
+
+  test('a value that the schema decodes to undefined has an end, too', () => {
+    const { cluster, a, b } = withLease({ lease: z.string().transform(() => undefined) })
+    const kinds = record(a.updates$, ({ kind }) => kind)
+    b.delete('lease')
+    cluster.advanceBy(100)
+    expect(kinds).toEqual(['set', 'deleted'])
+  })
 })

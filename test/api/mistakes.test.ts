@@ -125,7 +125,7 @@ describe('an invalid expiry', () => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
     expect(act).toThrow(ValueError)
-    expect(act).toThrow(/the expiry .* is not a time in the future; give \{ ttlMs: 10_000 \}/)
+    expect(act).toThrow(/the expiry .* is not a time; give \{ ttlMs: 10_000 \}/)
     expect(a.get('lease')).toBeUndefined()
   })
 
@@ -135,13 +135,12 @@ describe('an invalid expiry', () => {
     ['a symbol', () => Symbol('later')],
     ['nothing', () => null],
     ['a Date that is none', () => new Date(NaN)],
-    ['a duration', () => 10_000],
     ['a time to live without its unit', () => ({ ttl: 10 })],
   ])('%s: set refuses it', async (_, at) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
     expect(act).toThrow(ValueError)
-    expect(act).toThrow(/the expiry .* is not a time in the future/)
+    expect(act).toThrow(/the expiry .* is not a time/)
     expect(a.get('lease')).toBeUndefined()
   })
 })

@@ -1,16 +1,7 @@
 import * as fc from 'fast-check'
-import type { Right } from 'fp-ts/lib/Either.js'
 import { filter, map, merge, type Observable, skip, withLatestFrom } from 'rxjs'
-import { DiagnosticPrinter } from '../../src/api/diagnostic-printer.js'
-import type { Config } from '../../src/api/options/config.js'
-import { parseOptions } from '../../src/api/options/parse.js'
-import { Streams } from '../../src/api/streams.js'
-import { TypedValues } from '../../src/api/typed-values.js'
-import type { Effect } from '../../src/core/state/journal.js'
 import type { Gossip, Peer } from '../../src/index.js'
-import { TaskQueue } from '../../src/lib/in-order.js'
 import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
-import { record } from '../support/virtual-cluster.js'
 
 const pair = { nodes: ['a', 'b'], columnMs: 1000 }
 
@@ -63,22 +54,6 @@ describe('the state streams emit before the events of the same step', () => {
     }))
 })
 
-test.each(['restarted', 'forgotten'] as const)('a step emits no update of a peer before its event "%s"', (kind) => {
-  const { right: config } = parseOptions({ cluster: 'test' }) as Right<Config>
-  const streams = new Streams(
-    new TaskQueue(jest.fn()),
-    new TypedValues(config),
-    new DiagnosticPrinter(() => ({ monotonicMs: 0, wallMs: 0 }), true),
-    () => undefined,
-  )
-  const update = (peer: string, key: string) =>
-    ({ kind: 'update', update: { peer, key, kind: 'set', value: 1 } }) as Effect
-  const seen = record(streams.updates$, ({ key }) => key)
-  const removal = { kind: 'membership', event: { kind, peer: 'b' } } as Effect
-  streams.emit([update('b', 'old'), update('c', 'other'), removal, update('b', 'new')])
-  expect(seen).toEqual(['other', 'new'])
-})
-
 /** `since` is left out, because a later report may correct it without an emission. */
 const listed = (peers: ReadonlyMap<string, Peer>) => [...peers.values()].map((peer) => ({ ...peer, since: 0 }))
 
@@ -114,8 +89,8 @@ const checkOrder = (node: Gossip, faults: string[]): (() => number) => {
       })
     }
   }
-  updates$.pipe(withLatestFrom(node.peers$)).subscribe(([{ peer }, peers]) => {
-    if (!peers.has(peer)) faults.push(`peers$ lacks ${peer} at its update`)
+  updates$.pipe(withLatestFrom(node.peers$)).subscribe(([{ peer, reason }, peers]) => {
+    if (!peers.has(peer) && reason !== 'forgotten') faults.push(`peers$ lacks ${peer} at its update`)
   })
   return () => checks
 }

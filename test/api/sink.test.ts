@@ -1,3 +1,4 @@
+import * as fc from 'fast-check'
 import * as t from 'io-ts'
 import { of, Subject } from 'rxjs'
 import { ValueError } from '../../src/lib/errors.js'
@@ -25,6 +26,17 @@ describe('sink', () => {
       { peer: 'a', key: 'load', value: 1 },
       { peer: 'a', key: 'load', value: 2, previous: 1 },
     ])
+  })
+
+  test('gives each value the whole time to live', async () => {
+    const a = await cluster.start('a', { schema })
+    const sink = a.sink('load', { ttlMs: 1000 })
+    cluster.run(5000)
+    sink.next(1)
+    cluster.run(999)
+    expect(a.get('load')).toBe(1)
+    cluster.run(1)
+    expect(a.get('load')).toBeUndefined()
   })
 
   test('reports a value that set refuses, and goes on', async () => {
@@ -99,5 +111,67 @@ describe('sink', () => {
     const seen = record(a.diagnostics$, ({ message }) => /NaN|Infinity/.exec(message)?.[0])
     sink.next(NaN)
     expect(seen).toEqual(['NaN', 'Infinity'])
+  })
+})
+
+describe('the command sink', () => {
+  test('sets values with either form of expiry, and deletes a key for undefined', async () => {
+    const { a, b } = await cluster.pair()
+    const updates = record(b.updates$, ({ kind, key }) => `${kind} ${key}`)
+    of(
+      { key: 'x', value: 1 },
+      { key: 'y', value: 1, expiresAt: new Date(cluster.nowMs + 2000) },
+      { key: 'z', value: 1, ttlMs: 1000 },
+    ).subscribe(a.sink())
+    cluster.run(3000)
+    a.sink().next({ key: 'x', value: undefined })
+    cluster.run(100)
+    expect(updates).toEqual(['set x', 'set y', 'set z', 'expired z', 'expired y', 'deleted x'])
+  })
+
+  test.each<[string, unknown]>([
+    ['null', null],
+    ['a misspelled value', { key: 'x', val: 1 }],
+    ['a command without a key', { value: 1 }],
+    ['a reserved key', { key: '\0draining', value: true }],
+    ['two expiries', { key: 'x', value: 1, ttlMs: 1, expiresAt: 2e12 }],
+    ['a duration as expiresAt', { key: 'x', value: 1, expiresAt: 5000 }],
+    ['null as expiresAt', { key: 'x', value: 1, expiresAt: null }],
+  ])('reports %s, changes nothing, and goes on', async (_, wrong) => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$)
+    of({ key: 'x', value: 0 }, wrong as never, { key: 'y', value: 0 }).subscribe(a.sink())
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed' }])
+    expect(Object.fromEntries(a.entries('a'))).toEqual({ x: 0, y: 0 })
+  })
+
+  test('no command throws or stops the node', async () => {
+    const a = await cluster.start('a')
+    const anything = fc.anything({ withBigInt: true, withDate: true, withNullPrototype: true, maxDepth: 1 })
+    const fields = { key: fc.oneof(fc.string(), anything), value: anything, expiresAt: anything, ttlMs: anything }
+    const commands = fc.oneof(anything, fc.record(fields, { requiredKeys: ['key'] }))
+    fc.assert(fc.property(commands, (command) => a.sink().next(command as never)))
+    expect(a.status).toBe('ready')
+  })
+})
+
+describe('an expiry that has passed', () => {
+  test.each([1e12, new Date(0), { ttlMs: 0 }, { ttlMs: -1 }])('%j ends the value on all nodes', async (expiry) => {
+    const { a, b } = await cluster.pair()
+    a.set('lease', 1)
+    cluster.run(100)
+    const updates = record(b.updates$, ({ kind, key }) => `${kind} ${key}`)
+    for (const key of ['lease', 'absent']) a.set(key, 2, expiry)
+    expect(a.get('lease')).toBeUndefined()
+    cluster.run(100)
+    expect(updates).toEqual(['set lease', 'expired lease'])
+  })
+
+  test.each([0, 10_000, 1e12 - 1])('set refuses the number %d, and a sink reports it', async (expiry) => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$)
+    expect(() => a.set('lease', 1, expiry)).toThrow('looks like a duration or Unix seconds')
+    a.sink('lease', expiry).next(1)
+    expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'lease' }])
   })
 })

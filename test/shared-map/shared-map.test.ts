@@ -126,7 +126,8 @@ describe('a shared map', () => {
     const a = deployment.join('a', { schema: { n: t.number, any: t.unknown } })
     a.set('n', 1)
     expect(() => a.set('n', 'one')).toThrow(ValueError)
-    expect(() => a.set('n', 2, { ttlMs: NaN })).toThrow(ValueError)
+    expect(() => a.set('n', 2, { ttlMs: 0 })).toThrow(ValueError)
+    expect(() => a.set('n', 2, new Date(0))).toThrow('its expiry has passed')
     expect(() => a.set('any', undefined as never)).toThrow(ValueError)
     expect(() => a.set('any', { at: new Date(0) } as never)).toThrow(
       /^cannot set "any" in the shared map "flags": the value\.at is a built-in object.*; .* convert a Date/,

@@ -1,8 +1,8 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
-import { filter, map, of } from 'rxjs'
-import type { ObservedValueOf } from 'rxjs'
+import { filter, map, type ObservedValueOf, of } from 'rxjs'
 import { createGossip, type Gossip, ofKey } from '../../src/index.js'
+import { SimulatedCluster } from '../../src/testing/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip({ cluster: 'fleet', schema: { load: t.number, 'lease:*': t.string, 'slot:*': t.boolean } })
@@ -14,17 +14,17 @@ gossip.set(`lease:${job}`, 'mine', { ttlMs: 5000 })
 gossip.set(`lease:${job}`, 1)
 // @ts-expect-error -- no such family
 gossip.set(`leese:${job}`, 'mine')
-const lease = gossip.value('a', `lease:${job}`)
+export const lease = gossip.value('a', `lease:${job}`)
 export type Lease = Expect<Equal<typeof lease, string | undefined>>
 
 const leases$ = gossip.updates$.pipe(ofKey('lease:*'))
 export type Key = Expect<Equal<ObservedValueOf<typeof leases$>['key'], `lease:${string}`>>
-const lost$ = leases$.pipe(
+export const lost$ = leases$.pipe(
   filter(({ kind }) => kind === 'expired'),
   map(({ previous }) => previous),
 )
 export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string | undefined>>
-const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
+export const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
 export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
 // @ts-expect-error -- no such family
 gossip.updates$.pipe(ofKey('leese:*'))
@@ -39,3 +39,9 @@ jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine' }))).subscribe(gossi
 gossip.updates$.subscribe(gossip.sink())
 jobs$.subscribe(gossip.sink('lease:main', { ttlMs: 5000 }))
 jobs$.pipe(map((key) => ({ key, value: 1, expiresAt: new Date() }))).subscribe(createGossip({ cluster: 'any' }).sink())
+
+const schema = t.type({ load: t.number, 'lease:*': t.string, 'slot:*': t.boolean })
+export const ofType = createGossip({ cluster: 'fleet', schema })
+export const simulated = new SimulatedCluster({ options: { schema } }).start('a')
+export type OfType = Expect<Equal<typeof ofType, typeof gossip>>
+export type Simulated = Expect<Equal<typeof simulated, typeof gossip>>

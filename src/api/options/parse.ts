@@ -5,12 +5,11 @@ import { isObservable } from 'rxjs'
 import { fixedSettings } from '../../core/state/settings.js'
 import { aFunction, anObject, nearest, numberIn, where, wholeNumberIn } from '../../lib/arguments.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
-import { isFamily, matchesKey } from '../../lib/key-family.js'
 import { show } from '../../lib/show.js'
 import { readKeys } from '../../network/security/keyring.js'
 import { wireLimits } from '../../network/wire/bytes.js'
 import { isOneLine } from '../../network/wire/combinators.js'
-import { isCodec, type Schema } from '../schema.js'
+import { type GossipSchema, isCodec, schemaByKey } from '../schema.js'
 import { parseAddresses, type Parsed } from './addresses.js'
 import { type Config, configOf, derivedSettings, type FlatOptions } from './config.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
@@ -83,21 +82,17 @@ const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config
   )
 }
 
-const checkSchema = (schema: Schema = {}): Parsed<unknown> => {
+const checkSchema = (given: GossipSchema = {}): Parsed<unknown> => {
+  const schema = schemaByKey(given)
+  if (isCodec(schema))
+    return E.left(
+      'option "schema" needs a codec for each key: give { load: t.number }, a t.type, or the shape of a z.object',
+    )
   const [key, codec] = Object.entries(schema).find(([, codec]) => !isCodec(codec)) ?? []
-  if (key === undefined) return checkFamilies(Object.keys(schema))
+  if (key === undefined) return passed
   return E.left(
     `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`,
   )
-}
-
-/** A key in two entries would have two types. */
-const checkFamilies = (names: readonly string[]): Parsed<unknown> => {
-  for (const family of names.filter(isFamily)) {
-    const other = names.find((name) => name !== family && matchesKey(family, name))
-    if (other !== undefined) return E.left(`option "schema": ${show(family)} includes ${show(other)}: rename one`)
-  }
-  return passed
 }
 
 const checkKeys = (keys: unknown): Parsed<unknown> => {

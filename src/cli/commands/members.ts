@@ -67,7 +67,8 @@ type WatchedEvent = Update<UnknownValues> | MembershipEvent
 function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<WatchedEvent> {
   // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
   const members = new Map(gossip.members)
-  return merge(gossip.updates$, gossip.membership$).pipe(
+  const changes$ = gossip.updates$.pipe(filter(({ isInitial }) => !isInitial))
+  return merge(changes$, gossip.membership$).pipe(
     handle((event, emit: Emit<WatchedEvent>) => {
       if (!('key' in event)) for (const [name, member] of gossip.members) members.set(name, member)
       const member = members.get(event.peer)

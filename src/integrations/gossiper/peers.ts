@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Subscription } from 'rxjs'
 import type { AnyValues, Gossip, Json } from '../../index.js'
-import { internalsOf } from '../../api/internals.js'
+import { liveUpdatesOf$ } from '../../api/internals.js'
 import { formatAddress, parseAddress } from '../../core/lib/address.js'
 
 /** A peer, as the events `new_peer` and `gossip` pass it. As a string it is its name. */
@@ -153,14 +153,14 @@ export class Peers {
 
   /** Takes the membership events and updates of a node, and emits its rounds. */
   follow(gossip: Gossip<AnyValues>): Subscription {
-    const { membership$, rawUpdates$, rounds$ } = internalsOf(gossip)
+    const { membership$, rounds$ } = gossip
     const following = membership$.subscribe(({ kind, peer }) => {
       if (kind === 'restarted') this.#peers.get(peer)?.entries.clear()
       if (kind === 'forgotten') this.#forget(peer)
       else if (kind === 'failed' || kind === 'left') this.down('gossip', peer)
       else this.up('gossip', peer)
     })
-    const updates = rawUpdates$.subscribe((update) => {
+    const updates = liveUpdatesOf$(gossip).subscribe((update) => {
       if (update.kind === 'set') this.set('gossip', update.peer, update.key, update.value, update.expiresAt)
       else this.remove('gossip', update.peer, update.key)
     })

@@ -2,6 +2,7 @@ import { Inject, Injectable, Logger, type OnApplicationBootstrap } from '@nestjs
 import { DiscoveryService, MetadataScanner } from '@nestjs/core'
 import type { MembershipEvent } from '../../index.js'
 import type { ScheduleOptions } from '../../jobs/index.js'
+import { matchesKey } from '../../lib/key-family.js'
 import { stackOf } from '../../lib/show.js'
 import { JobsService } from './services.js'
 import { type ClusterEvent, Startup } from './startup.js'
@@ -31,11 +32,12 @@ const decoratorFor =
   (_prototype, _name, { value }) =>
     Reflect.defineMetadata(triggersKey, [...triggersOf(value), trigger], value as object)
 
-const isIn = (names: readonly string[], name: string): boolean => names.length === 0 || names.includes(name)
+const isIn = (names: readonly string[], name: string): boolean =>
+  names.length === 0 || names.some((given) => matchesKey(given, name))
 
 /**
- * Calls the method when a peer changes one of these keys, or any key if you name none. The method receives an
- * `Update`, as `updates$` emits it.
+ * Calls the method for each `Update` of these keys or families, or of any key if you name none. Like `updates$`, it begins with the
+ * current values.
  *
  * @example
  * \@OnUpdate('load')
@@ -80,7 +82,7 @@ export class GossipHandlers implements OnApplicationBootstrap {
 
   onApplicationBootstrap(): void {
     const handlers = [...this.#discover()]
-    // One subscription for all methods, so that they also get the earlier events in their common order.
+    // One subscription for all methods, so that they get the events in their common order.
     this.startup.events$.subscribe((event) => {
       for (const { label, method, triggers } of handlers) {
         if (!triggers.some(({ wants }) => wants?.(event))) continue

@@ -1,5 +1,5 @@
 import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
-import type { GossipEnvironment, GossipOptions, Schema } from '../../index.js'
+import type { GossipEnvironment, GossipOptions, GossipSchema, Schema } from '../../index.js'
 import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptions } from '../../lib/arguments.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
@@ -58,7 +58,7 @@ export interface GossipTestingOptions extends GossipFeatureOptions {
 }
 
 /** The options of `createGossip`, and those of the parts around the node. */
-export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> &
+export type GossipModuleOptions<S extends GossipSchema = Schema> = GossipOptions<S> &
   GossipFeatureOptions & {
     /** The second parameter of `createGossip`, for example `{ transport: nssocketTransport({ tls }) }`. */
     readonly environment?: Partial<GossipEnvironment> | undefined

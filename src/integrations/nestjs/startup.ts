@@ -18,13 +18,13 @@ const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
  * Makes the order of providers and hooks irrelevant.
  *
  * The node starts before the application's providers exist, so that each of them can wait for the cluster. Until the last
- * `onApplicationBootstrap` has ended, the hot streams of the node therefore give a new subscriber the earlier events first.
+ * `onApplicationBootstrap` has ended, `membership$` and `failures$` therefore give a new subscriber the earlier events first.
  */
 @Injectable()
 export class Startup {
   /** In the order of arrival. `updates$` needs no record, because it begins with the current values. */
   readonly #earlier = new Set<MembershipEvent>()
-  readonly #earlier$ = defer(() => [...this.#earlier.values()])
+  readonly #earlier$ = defer(() => [...this.#earlier])
   #live$: Observable<ClusterEvent> | undefined
   /** Opens once every `onModuleInit` has ended. Handlers connect then, so that no method is called before its provider is ready. */
   readonly initialized = new Gate()
@@ -38,7 +38,7 @@ export class Startup {
   isTimeRunning = false
   /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
   simulation: { settle(work: Promise<void>): Promise<void> } | undefined
-  /** Updates and membership events in their common order, beginning with the earlier ones. */
+  /** The earlier membership events, the current values, and then all events in their common order. */
   readonly events$ = defer(() => concat(this.#earlier$, this.#live$ ?? EMPTY))
 
   /** Keeps the node from becoming ready, records its events, and logs its diagnostics. Call it before the node starts. Idempotent. */
@@ -46,7 +46,7 @@ export class Startup {
     if (this.#live$ !== undefined) return gossip
     gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
     const { updates$, membership$, failures$ } = gossip
-    this.#live$ = merge(updates$, membership$)
+    this.#live$ = merge(membership$, updates$)
     membership$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#earlier.add(event))
     delayReadyIfStarting(gossip, hooks, this.#ended)
     // The node itself gets the new streams, because the other entry points accept no wrapper.

@@ -1,5 +1,5 @@
 import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
-import type { NodeInternals } from '../../api/internals.js'
+import { liveUpdatesOf$, type NodeInternals } from '../../api/internals.js'
 import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
@@ -88,7 +88,7 @@ export class Directory {
   start(): void {
     const { gossip, namespace } = this
     this.#subscriptions.add(
-      namespace.rawUpdates$.subscribe(({ peer, key }) => {
+      liveUpdatesOf$(namespace).subscribe(({ peer, key }) => {
         if (key === endpointKey) this.#update([peer])
         this.#answerersByTopic.clear()
       }),

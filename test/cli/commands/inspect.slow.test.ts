@@ -368,7 +368,11 @@ test('agent --stdin publishes its input, and leaves when the input ends', async 
   const stdin = new PassThrough()
   const agent = run(['agent', '--name', 'legacy', '--stdin', ...flags], { stdin })
   stdin.write('nonsense\nqueue=[1,2]\n')
-  expect(await firstValueFrom(ada.updates$)).toMatchObject({ peer: 'legacy', key: 'queue', value: [1, 2] })
+  expect(await firstValueFrom(ada.updates$.pipe(filter(({ isInitial }) => !isInitial)))).toMatchObject({
+    peer: 'legacy',
+    key: 'queue',
+    value: [1, 2],
+  })
   stdin.end()
   await firstValueFrom(ada.membership$.pipe(filter(({ kind }) => kind === 'left')))
   expect(await agent).toMatchObject({ status: 0, err: 'error: expected KEY=VALUE, not "nonsense"\n' })

@@ -1,6 +1,9 @@
 import { filter } from 'rxjs'
+import { liveUpdatesOf$ } from '../../../src/api/internals.js'
+import { ofKey } from '../../../src/index.js'
 import { deleted, delta, set } from '../../core/support/make.js'
 import { countPerTurn } from '../../support/turns.js'
+import { record } from '../../support/virtual-cluster.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
@@ -126,5 +129,52 @@ describe('a node drops a backlog of tombstones a thousand at a time', () => {
     cluster.until(() => sizes.add(owner.state.own.entries.size).has(0), 20_000)
     expect([...sizes]).toEqual([3500, 2500, 1500, 500, 0])
     cluster.until(() => peer.state.peers.get('owner')?.entries.size === 0, 2000)
+  })
+})
+
+describe('a subscriber of a large state', () => {
+  const withState = (prefix = '') => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    const state = delta({ entries: keys.map((key, i) => set(i + 1, prefix + key, 'old')) })
+    a.tell(state)
+    const restart = () => a.tell(delta({ generation: state.generation + 1, entries: [set(1, `${prefix}new`)] }))
+    return { cluster, a, restart }
+  }
+
+  test('gets the initial values and their ends in slices, and later updates after them', async () => {
+    const { cluster, a, restart } = withState()
+    const turns = countPerTurn(a.gossip.updates$)
+    const kinds = record(a.gossip.updates$, ({ kind }) => kind)
+    restart()
+    await Promise.resolve()
+    await cluster.advanceByAsync(50)
+    expect(Math.max(...turns)).toBe(1001) // the update that joins the backlog takes one out
+    expect(kinds).toEqual([...keys.map(() => 'set'), ...keys.map(() => 'expired'), 'set'])
+  })
+
+  test('gets a value as it was at the subscription, and then its change', () => {
+    const { cluster, a } = withState()
+    const key = keys.at(-1)!
+    const values = record(a.gossip.updates$.pipe(ofKey(key)), ({ value }) => value)
+    a.tell(delta({ entries: [set(keys.length + 1, key, 'new')] }))
+    cluster.advanceBy(50)
+    expect(values).toEqual(['old', 'new'])
+  })
+
+  test('gets the rest before the completion when the node stops', async () => {
+    const { a } = withState()
+    const seen = record(a.gossip.updates$, ({ key }) => key)
+    await a.gossip.stop()
+    expect(seen).toEqual([...keys, 'end'])
+  })
+
+  test('gets an update within its step only from the stream of the features', () => {
+    const { a, restart } = withState('\0feature/')
+    const namespace = a.gossip.namespace('feature')
+    const filtered = record(namespace.updates$.pipe(ofKey('new')))
+    const live = record(liveUpdatesOf$(namespace), ({ key }) => key)
+    restart()
+    expect({ filtered, live }).toEqual({ filtered: [], live: ['new'] })
   })
 })

@@ -71,7 +71,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('slowProvider')).toEqual({
       decorators: ['ready: seed joined', 'ready: load 2'],
       streams: ['seed joined', 'early', '{"value":2}'],
-      afterStart: [],
+      afterStart: ['load'],
       online: ['ada'],
       answer: [42],
     })

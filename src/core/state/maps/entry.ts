@@ -68,7 +68,7 @@ const noRows = new DataView(new ArrayBuffer(0))
  */
 export class EntryLog {
   /** Two cells for each entry: its key and its value, or its object and `null`. A hole has `undefined` and `null`. */
-  readonly #cells: (Json | Entry | undefined)[] = []
+  #cells: (Json | Entry | undefined)[] = []
   #rows = noRows
 
   get length(): number {
@@ -112,6 +112,20 @@ export class EntryLog {
   erase(index: number): void {
     this.#cells[2 * index] = undefined
     this.#cells[2 * index + 1] = null
+  }
+
+  *[Symbol.iterator](): Iterator<Entry> {
+    for (let index = 0; index < this.length; index++) {
+      const entry = this.at(index)
+      if (entry !== undefined) yield entry
+    }
+  }
+
+  copy(): EntryLog {
+    const copy = new EntryLog()
+    copy.#cells = this.#cells.slice()
+    copy.#rows = new DataView(this.#rows.buffer.slice(0))
+    return copy
   }
 
   withoutHoles(): EntryLog {

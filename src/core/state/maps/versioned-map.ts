@@ -96,17 +96,9 @@ export class VersionedMap {
     this.bytes = 0
   }
 
-  /** The entries as they are now, without a copy. Call it just before `clear`, which leaves them as they are. */
-  get lastEntries(): Iterable<Entry> {
-    const log = this.#log
-    return {
-      *[Symbol.iterator]() {
-        for (let index = 0; index < log.length; index++) {
-          const entry = log.at(index)
-          if (entry !== undefined) yield entry
-        }
-      },
-    }
+  /** The entries as they are now, whatever changes later. It copies two arrays, and makes the objects on demand. */
+  snapshot(): Iterable<Entry> {
+    return this.#log.copy()
   }
 
   /** About how many entries are above `version`: overwritten ones may count as well. */

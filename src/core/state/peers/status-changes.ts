@@ -51,7 +51,7 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
     for (const gone of (peers.left.size > 0 ? peers.left : peers.failed).pick(random, 1)) forget(state, gone)
   }
   const isRestart = former?.announced === true
-  const lost = isRestart ? former.entries.lastEntries : undefined
+  const lost = isRestart ? former.entries.snapshot() : undefined
   const replica = peers.add(delta)
   replica.announced = isRestart || delta.status === 'alive'
   if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
@@ -133,6 +133,6 @@ export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
 }
 
 export const forget = (state: State<'peers'>, replica: Replica): void => {
-  if (replica.announced) emitMembership(state, 'forgotten', replica, replica.entries.lastEntries)
+  if (replica.announced) emitMembership(state, 'forgotten', replica, replica.entries.snapshot())
   state.peers.forget(replica)
 }

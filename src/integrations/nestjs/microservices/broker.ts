@@ -7,6 +7,7 @@
  */
 import * as t from 'io-ts'
 import { identity, type Observable, Subject } from 'rxjs'
+import { liveUpdatesOf$ } from '../../../api/internals.js'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Gossip, Json, Namespace, PeerName } from '../../../index.js'
 import { Format, versionOf } from '../../../lib/format.js'
@@ -89,7 +90,7 @@ export class Broker {
     this.namespace = namespace
     this.messages = wrap(createMessages(gossip, { ...limits, namespace: 'nestjs' }))
     for (const peer of gossip.peers.keys()) for (const [pattern] of namespace.scan(peer)) this.#changed(pattern)
-    namespace.rawUpdates$.subscribe(({ key }) => this.#changed(key))
+    liveUpdatesOf$(namespace).subscribe(({ key }) => this.#changed(key))
     gossip.membership$.subscribe(() => this.#invalidate())
   }
 

@@ -101,7 +101,7 @@ export const stackedDecorators = async () => {
   @Injectable()
   class Listener {
     @OnUpdate('a')
-    @OnUpdate('a', 'b')
+    @OnUpdate('a', 'b*')
     @OnMembership('left')
     handle(event: Update<AnyValues> | MembershipEvent): void {
       seen.push('key' in event ? event.key : event.kind)
