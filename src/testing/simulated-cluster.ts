@@ -18,12 +18,12 @@ interface SimulatedProcess<S extends object> {
   readonly gossip: GossipInstance<ValuesFor<S>>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
-  readonly known: KnownNode
+  readonly known: KnownNode<S>
 }
 
 /** What the cluster remembers of a node after its end, for `restart` and for faults that name it. */
-interface KnownNode {
-  readonly nodeOptions: NodeOptions
+interface KnownNode<S extends object> {
+  readonly nodeOptions: NodeOptions<S>
   address: Address
   /** The name under which its peers know the node; `undefined` until it runs. */
   peerName?: string
@@ -66,7 +66,7 @@ export class SimulatedCluster<S extends object = Schema> {
   readonly core: SimulatedCore
   readonly #running = new Map<string, SimulatedProcess<S>>()
   /** The latest process of each name, also after it has stopped. */
-  readonly #known = new Map<string, KnownNode>()
+  readonly #known = new Map<string, KnownNode<S>>()
 
   constructor(private readonly setup: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(setup.seed ?? 1)
@@ -227,7 +227,7 @@ export class SimulatedCluster<S extends object = Schema> {
   restart(name: string, clockOffsetMs = 0): NodeFor<S> {
     const given = this.#givenName(name)
     if (this.#running.has(given)) this.crash(given)
-    return this.start(given, { ...(this.#known.get(given)?.nodeOptions as NodeOptions<S> | undefined), clockOffsetMs })
+    return this.start(given, { ...this.#known.get(given)?.nodeOptions, clockOffsetMs })
   }
 
   /** Pauses a process, like SIGSTOP. */
