@@ -134,7 +134,6 @@ export class Streams {
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
   complete(): void {
     this.#isComplete = true
-    this.#steps.complete()
     for (const change of this.#followers.keys()) this.change(change)
     for (const { subscriber } of this.#takeDue()) subscriber.complete()
     for (const events of [this.#steps, this.#updates, this.#losses, this.#effectsByKind, this.#changesByKey])
