@@ -70,8 +70,9 @@ export { record, type RecordOptions } from './api/record.js'
 // The cluster for browsers.
 export { clusterFeed, type ClusterFeedOptions } from './feed/cluster-feed.js'
 export type { MapFeedOptions } from './feed/maps.js'
-export type { ClusterFeedMessage, MapChanges, MemberView } from './feed/message.js'
+export type { ClusterFeedMessage, MapChanges, MemberView, ValueDetails } from './feed/message.js'
 export type { PresenceFeedOptions } from './feed/presence.js'
+export { type HttpResponse, sendEvents } from './http/send-events.js'
 
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'

@@ -5,7 +5,7 @@ import type { MembershipEvent } from '../core/state/events.js'
 import { entriesPerTurn } from '../core/state/tuning.js'
 import { hasMethod } from '../lib/arguments.js'
 import { inContextOfSubscriber } from '../lib/async-context.js'
-import { type ClusterFeedMessage, feedVersion, type MemberView } from './message.js'
+import { type ClusterFeedMessage, feedVersion, type MemberView, type ValueDetails } from './message.js'
 
 /** The values of a member, a shared map, or the list of a presence topic, as one subscriber may see it. */
 export interface FeedMap {
@@ -16,6 +16,7 @@ export interface FeedMap {
   readonly keys: () => Iterable<string>
   /** `undefined` also for a key that the subscriber may not see. */
   readonly get: (key: string) => unknown
+  readonly detailsOf?: (key: string, hasValue: boolean) => ValueDetails | undefined
 }
 
 interface ChangedMap extends FeedMap {
@@ -78,31 +79,36 @@ const idOf = ({ list, name }: FeedMap): string => `${list} ${name}`
 /** `since` is left out: it is computed from two clocks, and varies by a millisecond. */
 const fingerprintOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
 
-/** A new field of `Peer` does not compile until it is either sent to browsers, or left out here. */
-type SentField = Exclude<keyof Peer, 'generation'>
-
+/** A new field of `Peer` does not compile until somebody decides here whether browsers may see it. */
 const viewOf = (peer: Peer): MemberView => {
-  const { name, address, zone, status, since, roles, isReady, isDraining, lastFailure } = peer
+  const { name, address, zone, generation, status, since, roles, isReady, isDraining, lastFailure } = peer
   return {
     name,
     address: formatAddress(address),
     zone,
+    generation,
     status,
     since,
     roles,
     isReady,
     isDraining,
     lastFailure,
-  } satisfies Record<SentField, unknown>
+  } satisfies Record<keyof Peer, unknown>
 }
 
 /** A page ends with the value that reaches this size. */
 const pageBytes = 256 * 1024
 
+interface PageChanges {
+  readonly set: [key: string, value: unknown][]
+  readonly deleted: string[]
+  readonly details?: ValueDetails[]
+}
+
 /** One message while it is filled. */
 class FeedPage {
   readonly #message: { -readonly [List in keyof ClusterFeedMessage]: ClusterFeedMessage[List] }
-  readonly #changes = new Map<FeedMap, { readonly set: [key: string, value: unknown][]; readonly deleted: string[] }>()
+  readonly #changes = new Map<FeedMap, PageChanges>()
   #keyCount = 0
   #bytes = 0
 
@@ -118,18 +124,21 @@ class FeedPage {
     return this.#keyCount === entriesPerTurn || this.#bytes >= pageBytes
   }
 
-  addMap(map: FeedMap, isWhole: boolean): void {
-    const changes = { name: map.name, isWhole, set: [], deleted: [] }
+  addMap(map: FeedMap, isWhole: boolean): PageChanges {
+    const changes = { name: map.name, isWhole, set: [], deleted: [], ...(map.detailsOf && { details: [] }) }
     this.#changes.set(map, changes)
     this.#message[map.list] = [...(this.#message[map.list] ?? []), changes]
+    return changes
   }
 
   /** A key without a value counts as deleted. */
   addKey(map: FeedMap, key: string, value: unknown): void {
-    if (!this.#changes.has(map)) this.addMap(map, false)
+    const changes = this.#changes.get(map) ?? this.addMap(map, false)
     const entry: [string, unknown] = [key, serializable(value)]
-    if (value === undefined) this.#changes.get(map)?.deleted.push(key)
-    else this.#changes.get(map)?.set.push(entry)
+    const details = map.detailsOf?.(key, value !== undefined)
+    if (value === undefined) changes.deleted.push(key)
+    else changes.set.push(entry)
+    if (details !== undefined) changes.details?.push(details)
     this.#keyCount += 1
     this.#bytes += Buffer.byteLength(JSON.stringify(entry))
   }

@@ -1,17 +1,21 @@
-import { auditTime, concatAll, defer, filter, interval, map, merge, type Observable, of, takeUntil, tap } from 'rxjs'
-import { internalsOf, type NodeInternals } from '../api/internals.js'
+import { auditTime, concatAll, defer, filter, interval, map, merge, type Observable, of, takeUntil } from 'rxjs'
+import { internalsOf } from '../api/internals.js'
 import type { Gossip } from '../api/types.js'
-import type { MembershipEvent } from '../core/state/events.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../lib/arguments.js'
 import { inContextOfSubscriber } from '../lib/async-context.js'
-import { Backlog, type FeedMap } from './backlog.js'
+import { isFamily } from '../lib/key-family.js'
+import { Backlog } from './backlog.js'
 import { allOr, checkMaps, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
+import { followMembers$ } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
 import { allowedTopics$, followTopic$, type PresenceFeedOptions } from './presence.js'
 
 /** What one browser may see. A feed contains only what you name here. A part that is missing or `undefined` sends nothing. */
 export interface ClusterFeedOptions<V extends object, M = unknown> {
-  /** Sends the members with their addresses and events, and their values under these keys, or with `'all'` under all keys. */
+  /**
+   * Sends the members with their addresses and events, and their values under these keys, or with `'all'` under all keys. A final `*`
+   * names a family, as in `'lease:*'`, so never end a key with text that a user has chosen.
+   */
   readonly keys?: readonly (keyof V & string)[] | 'all' | undefined
   /** Sends shared maps, under the names that the browser uses. */
   readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
@@ -33,7 +37,7 @@ const collectMs = 100
  * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. Each value is the one
  * that the server reads, after its schema. A bigint becomes a string, and a `Set` or `Map` an array.
  *
- * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events. The subscriber
+ * Cold: each subscriber gets a snapshot of its own. Serve it with `sendEvents`, and read it with `grapevine-rx/angular`. The subscriber
  * and the functions in the options run in the `AsyncLocalStorage` context of the subscription.
  *
  * @throws `ConfigError` for an unknown option, and for a filter that is missing, is async or has the wrong type;
@@ -83,33 +87,8 @@ const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, gossip: Go
   ).pipe(inContextOfSubscriber(), concatAll())
 }
 
-/** Adds the members and their values under these keys to the backlog. Then emits whenever it adds a change. */
-const followMembers$ = (gossip: NodeInternals, shown: readonly string[] | 'all', backlog: Backlog) => {
-  const keys = shown === 'all' ? undefined : shown
-  const valuesOf = (name: string): FeedMap => ({
-    list: 'values',
-    name,
-    keys: () => keys ?? gossip.allKeys(name),
-    get: (key) => gossip.visibleValue(name, key),
-  })
-  const addEvent = (event: MembershipEvent): void => {
-    backlog.events.push(event)
-    // No update reports the end of the values of an earlier generation.
-    if (event.kind === 'restarted' || event.kind === 'forgotten') backlog.addMap(valuesOf(event.peer))
-  }
-  const addMembers = (members: Gossip['members']): void => {
-    backlog.members = members
-  }
-  for (const name of gossip.members.keys()) backlog.addMap(valuesOf(name))
-  return merge(
-    gossip.membership$.pipe(tap(addEvent)),
-    gossip.members$.pipe(tap(addMembers)),
-    gossip.changedKeys$(keys).pipe(tap(({ peer, key }) => backlog.addKey(valuesOf(peer), key))),
-  )
-}
-
 const feedRules = {
-  keys: allOr('a list of keys', Array.isArray),
+  keys: allOr('a list of keys', (keys) => Array.isArray(keys) && keys.every((key) => typeof key === 'string')),
   maps: anObject,
   presence: anObject,
   endsAt: where(`'draining' or 'stopped'`, (kind) => kind === 'draining' || kind === 'stopped'),
@@ -119,7 +98,7 @@ const feedRules = {
 const checkFeed = <V extends object, M>(gossip: Gossip, options: ClusterFeedOptions<V, M>): void => {
   checkOptions('clusterFeed', options, feedRules)
   const { keys, maps, presence } = options
-  if (typeof keys === 'object') for (const key of keys) gossip.get(key)
+  if (typeof keys === 'object') for (const name of keys) gossip.get(isFamily(name) ? name.slice(0, -1) : name)
   checkMaps(maps)
   if (presence === undefined) return
   checkOptions('option "presence"', presence, { from: anything, url: anything, allow: anything, select: anything })

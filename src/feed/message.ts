@@ -9,6 +9,8 @@ export interface MemberView {
   readonly address: string
   /** Its option `zone`, or else its host. */
   readonly zone: string
+  /** Distinguishes the processes that have used this name. A restart raises it. */
+  readonly generation: number
   readonly status: Status
   /** Since when the member has this status, in Unix ms by the clock of the node that serves the feed. */
   readonly since: number
@@ -29,6 +31,19 @@ export interface MapChanges {
   /** Keys with their new values. */
   readonly set: readonly (readonly [string, unknown])[]
   readonly deleted: readonly string[]
+  /** Only for the values of a member. A deleted key has no details if the server no longer knows how its value ended. */
+  readonly details?: readonly ValueDetails[]
+}
+
+/** What an `Update` has beside its value. */
+export interface ValueDetails {
+  readonly key: string
+  readonly kind: 'set' | 'deleted' | 'expired'
+  readonly version: number
+  /** How long a value that expires has left. It is a duration, because the clock of a browser may be wrong. */
+  readonly remainingMs?: number
+  /** A value that fails the server's schema has replaced a valid one. */
+  readonly reason?: 'invalid'
 }
 
 /** One message of a feed. A list that would be empty is left out. */

@@ -1,7 +1,7 @@
 // People copy recipes, so no input of a client may end the process of one.
 import { transformSync } from '@swc/core'
 import { once } from 'node:events'
-import { createServer } from 'node:http'
+import { createServer, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { compileFunction } from 'node:vm'
 import * as grapevine from 'grapevine-rx'
@@ -12,6 +12,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as rxjs from 'rxjs'
 import { Server } from 'socket.io'
 import { io } from 'socket.io-client'
+import { firstMessageOf } from '../integrations/inspector/first-message.js'
 import { blocksOf, blockWith, pages, read } from './support.js'
 
 /** Runs a module of TypeScript with these imports and globals, and returns its exports. */
@@ -48,27 +49,45 @@ test('each recipe handles the errors of the streams that can fail, which RxJS wo
 
 test('the feed of the guide to browsers lists its user, ignores odd URLs, and leaves no entry if a room is refused', async () => {
   const imports = {
-    '@nestjs/common': { Controller: decorator, Req: decorator, Sse: decorator, UseGuards: decorator },
+    '@nestjs/common': { Controller: decorator, Get: decorator, Req: decorator, Res: decorator, UseGuards: decorator },
     'grapevine-rx': grapevine,
     'grapevine-rx/nestjs': { InjectSharedMap: decorator },
     rxjs,
   }
   const recipe = blockWith('docs/guides/browsers.md', 'class FeedController')
   const { FeedController } = load(recipe, imports, { AuthGuard: {} }) as {
-    FeedController: new (...services: object[]) => { feed(request: object): rxjs.Observable<unknown> }
+    FeedController: new (...services: object[]) => { feed(request: object, response: grapevine.HttpResponse): void }
   }
   const cluster = new SimulatedCluster()
   const gossip = cluster.start('a')
   const presence = createPresence(gossip)
   const controller = new FeedController(gossip, presence, createSharedMap(gossip, 'flags'))
-  const firstMessage = async (url: string, rooms = ['lobby']) =>
-    JSON.stringify(await cluster.settle(rxjs.firstValueFrom(controller.feed({ url, user: { id: 'ada', rooms } }))))
+  const { server, port } = await listen()
+  const firstMessage = async (url: string, rooms = ['lobby']) => {
+    const message = firstMessageOf(`http://127.0.0.1:${port}`)
+    const [, response] = (await once(server, 'request')) as [unknown, ServerResponse]
+    const closed = once(response, 'close')
+    controller.feed({ url, user: { id: 'ada', rooms } }, response)
+    return JSON.stringify(await message.finally(() => closed))
+  }
+  const logError = jest.spyOn(console, 'error').mockReturnValue()
 
-  expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')
-  for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
-    expect(await firstMessage(url)).not.toContain('ada')
-  await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow(grapevine.ValueError)
-  expect(presence.list('lobby').size).toBe(0)
+  try {
+    expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')
+    for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
+      expect(await firstMessage(url)).not.toContain('ada')
+    await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow()
+    expect(logError).toHaveBeenCalledWith(expect.any(grapevine.ValueError))
+    expect(presence.list('lobby').size).toBe(0)
+  } finally {
+    logError.mockRestore()
+    server.close().closeAllConnections()
+  }
+})
+
+test('no recipe writes server-sent events without the bound of sendEvents', () => {
+  const blocks = pages.flatMap(blocksOf).filter(({ code }) => /@Sse\(|text\/event-stream/.test(code))
+  expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
 })
 
 test('the chat gateway of the example disconnects clients with invalid credentials, and too many clients', async () => {

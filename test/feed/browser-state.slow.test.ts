@@ -1,37 +1,75 @@
 import fc from 'fast-check'
-import { clusterFeed, type ClusterFeedMessage } from 'grapevine-rx'
+import type { UnknownValues, Update } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { applyMessage, emptyState } from '../../src/integrations/angular/feed-state.js'
+import * as t from 'io-ts'
+import { record } from '../support/virtual-cluster.js'
+import { browserOf } from './browser.js'
 
-test('a feed gives a browser the state of its server after any writes, expiries, restarts and forgotten members', () => {
-  const kinds = ['set', 'set', 'expire', 'delete', 'hidden', 'restart', 'crash'] as const
-  const step = fc.tuple(
-    fc.constantFrom(...kinds),
-    fc.constantFrom('a', 'b'),
-    fc.constantFrom('x', '__proto__'),
-    fc.constantFrom(0, 40, 300, 12_000),
-  )
-  const property = fc.property(fc.array(step, { maxLength: 12, minLength: 6 }), (steps) => {
+type AnyUpdate = Update<UnknownValues>
+
+/** The current values of a peer. On the way, it checks `previous`, and that no value outlives its `expiresAt`. */
+const fold = (updates: readonly AnyUpdate[], peer: string, nowMs: number): Map<string, unknown> => {
+  const current = new Map<string, AnyUpdate>()
+  for (const update of updates.filter((update) => update.peer === peer)) {
+    expect(update.previous).toBe(current.get(update.key)?.value)
+    if (update.kind === 'set') current.set(update.key, update)
+    else expect(current.delete(update.key)).toBe(true)
+  }
+  for (const { expiresAt = Infinity } of current.values()) expect(expiresAt).toBeGreaterThan(nowMs)
+  return new Map([...current].map(([key, { value }]) => [key, value]))
+}
+
+const writes = ['set', 'lease', 'delete', 'invalid', 'hidden'] as const
+const faults = ['restart', 'crash', 'pause', 'partition', 'heal', 'disconnect', 'reconnect'] as const
+const step = fc.record({
+  action: fc.oneof(fc.constantFrom(...writes), fc.constantFrom(...faults)),
+  name: fc.constantFrom('a', 'b'),
+  key: fc.constantFrom('x', '__proto__'),
+  waitMs: fc.constantFrom(0, 40, 300, 12_000),
+})
+
+test('the state of a browser and each fold of its updates$ equal the entries of its server, whenever the fold begins', () => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), (steps) => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
-    const [a] = cluster.startMany(['a', 'b'])
-    let state = emptyState
-    clusterFeed(a, { keys: 'all' }).subscribe((message) => {
-      state = applyMessage(state, JSON.parse(JSON.stringify(message)) as ClusterFeedMessage)
-    })
-    for (const [i, [kind, name, key, waitMs]] of steps.entries()) {
-      const node = cluster.names.includes(name) ? cluster.gossip(name) : cluster.restart(name)
-      if (kind === 'set' || kind === 'expire') node.set(key, i, { ttlMs: kind === 'set' ? undefined : 200 })
-      else if (kind === 'delete') node.delete(key)
-      else if (kind === 'hidden') node.namespace('library').set(key, i)
-      else if (name === 'b') cluster[kind](name)
+    const server = cluster.start('a', { options: { schema: { x: t.number, ['__proto__']: t.number } } })
+    cluster.start('b')
+    const browser = browserOf(server, cluster.scheduler)
+    const states = record(browser.state$)
+    const subscribers = [record(browser.updates$)]
+    const foldsOf = (peer: string) => subscribers.map((updates) => fold(updates, peer, cluster.scheduler.now()))
+    const peers = ['a:7000', 'b:7000']
+
+    for (const [i, { action, name, key, waitMs }] of steps.entries()) {
+      const b = cluster.names.includes('b') ? cluster.gossip('b') : cluster.restart('b')
+      const writer = cluster.gossip(name)
+      const actions = {
+        set: () => writer.set(key, i),
+        lease: () => writer.set(key, i, { ttlMs: 500 }),
+        delete: () => writer.delete(key),
+        invalid: () => b.set(key, 'no number'),
+        hidden: () => writer.namespace('library').set(key, i),
+        restart: () => cluster.restart('b'),
+        crash: () => cluster.crash('b'),
+        pause: () => cluster.pause('b', 2000),
+        partition: () => cluster.network.partition(['b']),
+        heal: () => cluster.network.heal(),
+        disconnect: browser.disconnect,
+        reconnect: browser.reconnect,
+      }
+      actions[action]()
       cluster.advanceBy(waitMs)
+      subscribers.push(record(browser.updates$))
+      for (const peer of peers)
+        for (const values of foldsOf(peer)) expect(values).toEqual(new Map(states.at(-1)!.values.get(peer)))
     }
-    cluster.advanceBy(20_500)
-    const { members, values } = state
-    expect([...members.values()]).toMatchObject(
-      [...a.members.values()].map(({ name, zone, status }) => ({ name, zone, status })),
+
+    // A needless snapshot would repair what the changes have missed.
+    if (steps.findLast(({ action }) => action.endsWith('connect'))?.action === 'disconnect') browser.reconnect()
+    cluster.advanceBy(30_500)
+    expect([...states.at(-1)!.members.values()]).toMatchObject(
+      [...server.members.values()].map(({ name, generation, zone, status }) => ({ name, generation, zone, status })),
     )
-    for (const name of ['a:7000', 'b:7000']) expect(new Map(values.get(name))).toEqual(a.entries(name))
+    for (const peer of peers) for (const values of foldsOf(peer)) expect(values).toEqual(server.entries(peer))
   })
-  fc.assert(property, { numRuns: 40 })
+  fc.assert(property, { numRuns: 60 })
 })

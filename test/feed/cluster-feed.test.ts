@@ -12,7 +12,6 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { firstValueFrom } from 'rxjs'
-import { applyMessage, emptyState, updatesBetween } from '../../src/integrations/angular/feed-state.js'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()
@@ -41,19 +40,6 @@ const changed = (name: string, entries: object, ...deleted: string[]) => ({
 })
 
 describe('the feed of members', () => {
-  it('gives a browser that reconnects updates only for the values that have changed', () => {
-    const before = applyMessage(emptyState, {
-      kind: 'all',
-      values: [whole('a', { same: [1], load: 1 }), whole('b', { load: 2 })],
-    })
-    const after = applyMessage(before, { kind: 'all', values: [whole('a', { same: [1], load: 3, added: null })] })
-    expect([...updatesBetween(before, after)]).toEqual([
-      { kind: 'set', peer: 'a', key: 'load', value: 3, previous: 1 },
-      { kind: 'set', peer: 'a', key: 'added', value: null },
-      { kind: 'deleted', peer: 'b', key: 'load', previous: 2 },
-    ])
-  })
-
   it('begins with all members and the values of the chosen keys', () => {
     expect(follow(twoNodes().a, { keys: ['load'] }).messages).toMatchObject([
       {
@@ -72,7 +58,7 @@ describe('the feed of members', () => {
       act()
       cluster.advanceBy(500)
     }
-    expect(messages.slice(1)).toEqual([
+    expect(messages.slice(1)).toMatchObject([
       { kind: 'changes', values: [changed('b:7000', {}, 'load')] },
       { kind: 'changes', values: [changed('a:7000', { load: 4 })] },
     ])
@@ -97,10 +83,30 @@ describe('the feed of members', () => {
       validate.mockClear()
       a.set('load', 1)
       cluster.advanceBy(2000)
-      expect(messages.slice(1)).toEqual([{ kind: 'changes', values: [changed('a:7000', { load: 1 })] }])
+      expect(messages.slice(1)).toMatchObject([{ kind: 'changes', values: [changed('a:7000', { load: 1 })] }])
       expect(validate).toHaveBeenCalledTimes(3) // the write, the update, and the feed
     },
   )
+
+  it('sends the keys of a family, and no message about other keys', () => {
+    const cluster = new SimulatedCluster({ options: { schema: { 'lease:*': t.number, secret: t.number } } })
+    const a = cluster.start('a')
+    a.set('lease:1', 1)
+    a.set('secret', 1)
+    cluster.advanceBy(1000)
+    const { messages } = follow(a, { keys: ['lease:*'] })
+    for (const key of ['secret', 'lease:2'] as const) {
+      a.set(key, 2)
+      cluster.advanceBy(500)
+    }
+    expect(messages).toMatchObject([
+      { values: [whole('a:7000', { 'lease:1': 1 })] },
+      { values: [changed('a:7000', { 'lease:2': 2 })] },
+    ])
+    expect(JSON.stringify(messages)).not.toContain('secret')
+    // @ts-expect-error -- the schema has no such family
+    expect(() => clusterFeed(a, { keys: ['laese:*'] })).toThrow('not in the schema')
+  })
 
   it('contains only the values that pass validation', () => {
     const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
@@ -114,7 +120,7 @@ describe('the feed of members', () => {
     const { messages } = follow(a)
     b.set('offset', 6n)
     cluster.advanceBy(500)
-    expect(messages.map(({ values }) => values)).toEqual([
+    expect(messages.map(({ values }) => values)).toMatchObject([
       [whole('a:7000', { offset: '5' }), whole('b:7000', {}), whole('c:7000', {})],
       [changed('b:7000', { offset: '6' })],
     ])
@@ -157,6 +163,7 @@ describe('a mistake in the options of a feed', () => {
     ['the options of clusterFeed must be an object', undefined],
     ['did you mean "maps"?', { map: { flags: { from, keys: [] } } }],
     ['option "keys" must be', { keys: 'load' }],
+    ['option "keys" must be', { keys: [undefined] }],
     ['option "maps.flags" must be', { maps: { flags: from } }],
     ['option "maps.flags.keys" must be', { maps: { flags: { from } } }],
     ['option "maps.flags.keys" must be', { maps: { flags: { from, keys: asyncTest } } }],

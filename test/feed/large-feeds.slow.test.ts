@@ -23,7 +23,7 @@ const read = (feed$: Observable<ClusterFeedMessage>) => {
     const { kind, hasMore, values = [], maps = [], presence = [] } = message
     const count = [...values, ...maps, ...presence].reduce((sum, map) => sum + map.set.length + map.deleted.length, 0)
     browser.pages.push(`${kind} ${count}${hasMore === true ? '+' : ''}`)
-    browser.state = applyMessage(browser.state, message)
+    browser.state = applyMessage(browser.state, message, 0)
   })
   return browser
 }

@@ -129,7 +129,7 @@ describe('the tags of Next.js', () => {
 
 describe('the feed', () => {
   const golden = goldenExamples(new Format('feed', feedVersion)) as unknown as Record<
-    'snapshot' | 'changes',
+    'snapshot' | 'changes' | 'values',
     ClusterFeedMessage
   >
 
@@ -143,9 +143,22 @@ describe('the feed', () => {
     flags.delete('beta')
     await cluster.advanceByAsync(200)
     expect(messages).toEqual([golden.snapshot, golden.changes])
-    expect([...[golden.snapshot, golden.changes].reduce(applyMessage, emptyState).maps.get('flags')!]).toEqual([
-      ['dark', 1],
-    ])
+    const state = applyMessage(applyMessage(emptyState, golden.snapshot, 0), golden.changes, 0)
+    expect([...state.maps.get('flags')!]).toEqual([['dark', 1]])
+  })
+
+  test('writes and reads the details of values', () => {
+    const alone = new SimulatedCluster()
+    const node = alone.start('a')
+    node.set('load', 1)
+    alone.advanceBy(1000)
+    const messages: ClusterFeedMessage[] = []
+    clusterFeed(node, { keys: 'all' }).subscribe((message) => messages.push(message))
+    node.set('lease', 'mine', { ttlMs: 3000 })
+    node.delete('load')
+    alone.advanceBy(200)
+    expect(messages[1]).toEqual(golden.values)
+    expect(applyMessage(emptyState, golden.values, 100).nextExpiryAt).toBe(3000)
   })
 
   test('a browser refuses another version, and names both', () => {

@@ -260,7 +260,7 @@ describe('with graceMs', () => {
       const connect = (node: Gossip, from: Presence) =>
         clusterFeed(node, { presence: { from, url: '/?topic=room', allow: () => true, select: 'all' } }).subscribe(
           (message) => {
-            page = applyMessage(page, message)
+            page = applyMessage(page, message, cluster.now())
             const ids = [...(page.presence.get('room')?.keys() ?? [])].join()
             if (ids !== shown.at(-1)) shown = [...shown, ids]
           },

@@ -1,4 +1,5 @@
-import { Body, Controller, Get, Inject, Param, Post, Query, Sse } from '@nestjs/common'
+import { Body, Controller, Get, Inject, Param, Post, Query, Res } from '@nestjs/common'
+import { type HttpResponse, sendEvents } from 'grapevine-rx'
 import { InjectEntities, PresenceService } from 'grapevine-rx/nestjs'
 import { randomUUID } from 'node:crypto'
 import { combineLatest, map, using } from 'rxjs'
@@ -45,22 +46,24 @@ export class AuctionController {
   }
 
   /** The auction and its viewers. The user is one of them for as long as the stream is open. */
-  @Sse('auctions/:id')
-  watch(@Param('id') id: string, @Query('user') user: unknown) {
+  @Get('auctions/:id')
+  watch(@Param('id') id: string, @Query('user') user: unknown, @Res() response: HttpResponse) {
     const name = User.parse(user)
     const view$ = combineLatest([this.auctions.state$(id), this.presence.list$(id)]).pipe(
       map(([auction = auctionRules.initial, viewers]) => ({
-        data: { ...auction, viewers: [...viewers].map((viewer) => viewer.id) },
+        ...auction,
+        viewers: [...viewers].map((viewer) => viewer.id),
       })),
     )
-    return using(
+    const tracked$ = using(
       () => this.presence.track(id, name, {}),
       () => view$,
     )
+    sendEvents(response, tracked$)
   }
 
-  @Sse('inbox')
-  inbox(@Query('user') user: unknown) {
-    return this.inboxes.state$(User.parse(user)).pipe(map((messages = []) => ({ data: { messages } })))
+  @Get('inbox')
+  inbox(@Query('user') user: unknown, @Res() response: HttpResponse) {
+    sendEvents(response, this.inboxes.state$(User.parse(user)).pipe(map((messages = []) => ({ messages }))))
   }
 }

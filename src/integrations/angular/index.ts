@@ -6,10 +6,11 @@
  * @module
  */
 
-export type { FeedUpdate } from './feed-state.js'
 export type { ConnectionState } from './server-sent-events.js'
 export { injectCluster, injectPresence, injectSharedMap, provideGossip } from './signals.js'
-export type { Cluster, GossipFeedOptions, SharedValues } from './signals.js'
+export type { Cluster, GossipFeedOptions, GossipFeedStream, SharedValues } from './signals.js'
 export type { Failure, MembershipEvent } from '../../core/state/events.js'
-export type { ClusterFeedMessage, MapChanges, MemberView } from '../../feed/message.js'
+export type { ClusterFeedMessage, MapChanges, MemberView, ValueDetails } from '../../feed/message.js'
+export { ofKey } from '../../lib/of-key.js'
+export type { GoneUpdate, SetUpdate, Update } from '../../lib/update.js'
 export type { PresenceItem, PresenceList } from '../../lib/presence-list.js'

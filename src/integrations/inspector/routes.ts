@@ -1,9 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
-import { type Observable, takeUntil, tap } from 'rxjs'
+import { type Observable, takeUntil } from 'rxjs'
 import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type MapFeedOptions, permits } from '../../feed/maps.js'
+import { sendEvents } from '../../http/send-events.js'
 import { type Access, authorize, HttpError } from './access.js'
 import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'
@@ -159,33 +160,6 @@ const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
   } catch {
     throw new HttpError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
   }
-}
-
-/**
- * A browser that falls behind by more than this and the largest message, with those that continue it, is disconnected. It connects again
- * and then gets the current state. The snapshot of a large state alone may be larger.
- */
-const maxQueuedBytes = 16 * 1024 * 1024
-
-export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
-  // The connection ends with the stream: an idle one would delay the end of the server.
-  response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
-  let largestBytes = 0
-  /** The size of the current message, with the earlier ones that it continues. */
-  let bytes = 0
-  const send = (message: object): void => {
-    const event = `data: ${JSON.stringify(message)}\n\n`
-    response.write(event)
-    bytes += Buffer.byteLength(event)
-    largestBytes = Math.max(largestBytes, bytes)
-    if (!('hasMore' in message)) bytes = 0
-    if (response.writableLength > maxQueuedBytes + largestBytes) response.destroy()
-  }
-  const subscription = messages$.pipe(tap(send)).subscribe({
-    error: () => response.destroy(),
-    complete: () => response.end(),
-  })
-  response.on('close', () => subscription.unsubscribe())
 }
 
 const types: Readonly<Record<string, string>> = {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { execaSync } from 'execa'
 import type { Browser, Route } from 'playwright-core'
 import { EMPTY, type Observable, ReplaySubject } from 'rxjs'
-import { clusterFeed, createGossip } from '../../../src/index.js'
+import { clusterFeed, createGossip, sendEvents } from '../../../src/index.js'
 import { createPresence } from '../../../src/presence/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { startBrowser } from '../../support/browser.js'
@@ -68,12 +68,7 @@ const serve = async (
       response.setHeader('content-type', 'text/javascript').end(script)
     } else if (request.url?.startsWith('/cluster')) {
       if (request.headers.authorization !== 'Bearer secret') return void response.writeHead(401).end()
-      response.writeHead(200, { 'content-type': 'text/event-stream' })
-      const subscription = feedOf(request.url).subscribe({
-        next: (message) => response.write(`data: ${JSON.stringify(message)}\n\n`),
-        complete: () => response.end(),
-      })
-      response.on('close', () => subscription.unsubscribe())
+      sendEvents(response, feedOf(request.url))
     } else response.writeHead(404).end()
   })
   server.listen(port, '127.0.0.1')
@@ -99,7 +94,7 @@ it.each([
     await bob.start()
     await bob.joined()
     bob.set('load', 0.5)
-    ada.set('load', 0.25)
+    ada.set('load', 0.25, { ttlMs: 3_600_000 })
     const presence = createPresence<string>(ada)
     const bobsPresence = createPresence<string>(bob)
     presence.track('lobby', 'eve', 'desktop')

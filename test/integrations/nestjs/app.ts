@@ -1,13 +1,12 @@
 // A NestJS application as a team would write it. `nestjs.slow.test.ts` runs two of them as processes of their own.
 // Arguments: NAME SEED-PORT|0
 import 'reflect-metadata'
-import { Controller, Get, Inject, Injectable, type MessageEvent, Module, Param, Put, Sse } from '@nestjs/common'
+import { Controller, Get, Inject, Injectable, Module, Param, Put, Res } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { HealthCheck, HealthCheckService, TerminusModule } from '@nestjs/terminus'
-import { clusterFeed, type MembershipEvent, type Update } from 'grapevine-rx'
+import { clusterFeed, type HttpResponse, type MembershipEvent, sendEvents, type Update } from 'grapevine-rx'
 import { GossipHealthIndicator, GossipModule, GossipService, OnMembership, OnUpdate } from 'grapevine-rx/nestjs'
 import * as t from 'io-ts'
-import { map, type Observable } from 'rxjs'
 
 const [name = 'app', seedPort = '0'] = process.argv.slice(2)
 const schema = { load: t.number }
@@ -50,9 +49,9 @@ class AppController {
     this.gossip.set('load', Number(load))
   }
 
-  @Sse('cluster')
-  feed(): Observable<MessageEvent> {
-    return clusterFeed(this.gossip, { keys: ['load'] }).pipe(map((data) => ({ data })))
+  @Get('cluster')
+  feed(@Res() response: HttpResponse): void {
+    sendEvents(response, clusterFeed(this.gossip, { keys: ['load'] }))
   }
 
   @Get('ready')

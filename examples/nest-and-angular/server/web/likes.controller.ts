@@ -1,4 +1,5 @@
-import { BadRequestException, Controller, Param, Post, Sse } from '@nestjs/common'
+import { BadRequestException, Controller, Get, Param, Post, Res } from '@nestjs/common'
+import { type HttpResponse, sendEvents } from 'grapevine-rx'
 import type { Entities } from 'grapevine-rx/entities'
 import { InjectEntities } from 'grapevine-rx/nestjs'
 import { map } from 'rxjs'
@@ -19,9 +20,9 @@ export class LikesController {
   }
 
   /** Anybody may see the count. */
-  @Sse()
-  count(@Param('room') room: string) {
+  @Get()
+  count(@Param('room') room: string, @Res() response: HttpResponse) {
     if (!rooms.includes(room)) throw new BadRequestException()
-    return this.likes.state$(room).pipe(map((count = 0) => ({ data: { count } })))
+    sendEvents(response, this.likes.state$(room).pipe(map((count = 0) => ({ count }))))
   }
 }

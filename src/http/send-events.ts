@@ -1,0 +1,66 @@
+import { type Observable, tap } from 'rxjs'
+
+/** A response of `node:http`, Express or NestJS. The type is structural, so that the declarations need no `@types/node`. */
+export interface HttpResponse {
+  readonly destroyed: boolean
+  readonly writableLength: number
+  writeHead(status: number, headers: Record<string, string>): unknown
+  write(text: string): unknown
+  end(): unknown
+  destroy(): unknown
+  on(event: 'close', listener: () => void): unknown
+}
+
+const maxQueuedBytes = 16 * 1024 * 1024
+
+const headers = {
+  'content-type': 'text/event-stream',
+  // A proxy or middleware that compresses or buffers would hold the events back.
+  'cache-control': 'no-store, no-transform',
+  'x-accel-buffering': 'no',
+  // An idle connection would delay the end of the server.
+  connection: 'close',
+}
+
+/**
+ * Answers a request with a stream, as server-sent events of JSON. The response and the subscription end together.
+ *
+ * It disconnects a client that falls behind by more than 16 MiB plus the largest message, so that no client can fill the memory of the
+ * server. The pages of a `clusterFeed` count as one message. A browser then reconnects, so the stream should begin with the current state.
+ *
+ * @param response With Fastify, pass `reply.hijack().raw`.
+ * @param onError Gets the error of the stream, which disconnects the client, too. By default it goes to stderr.
+ * @example app.get('/feed', (_, response) => sendEvents(response, clusterFeed(gossip, { keys: ['load'] })))
+ */
+export const sendEvents = (
+  response: HttpResponse,
+  messages$: Observable<object>,
+  onError: (error: unknown) => void = console.error,
+): void => {
+  // The client may have gone while a login was checked, and `close` does not come again.
+  if (response.destroyed) return
+  response.writeHead(200, headers)
+  let largestBytes = 0
+  /** The size of the current message, with the earlier ones that it continues. */
+  let bytes = 0
+  const send = (message: object): void => {
+    const event = `data: ${JSON.stringify(message)}\n\n`
+    response.write(event)
+    bytes += Buffer.byteLength(event)
+    largestBytes = Math.max(largestBytes, bytes)
+    if (!isContinued(message)) bytes = 0
+    if (response.writableLength > maxQueuedBytes + largestBytes) response.destroy()
+  }
+  const subscription = messages$.pipe(tap(send)).subscribe({
+    error: (error: unknown) => {
+      response.destroy()
+      onError(error)
+    },
+    complete: () => response.end(),
+  })
+  response.on('close', () => subscription.unsubscribe())
+}
+
+/** Only a page of a feed counts: the messages of an application may have `hasMore` for ever, which would lift the bound. */
+const isContinued = ({ kind, hasMore }: { readonly kind?: unknown; readonly hasMore?: unknown }): boolean =>
+  hasMore === true && (kind === 'all' || kind === 'changes')

@@ -1,0 +1,19 @@
+import { clusterFeed, type ClusterFeedMessage, type Gossip } from 'grapevine-rx'
+import { type SchedulerLike, Subscription } from 'rxjs'
+import { FeedReader } from '../../src/integrations/angular/feed-reader.js'
+import { updatesOf$ } from '../../src/integrations/angular/feed-updates.js'
+
+/** The browser's side of a feed of all keys, without Angular. It is connected at first. */
+export const browserOf = (server: Gossip, scheduler?: SchedulerLike) => {
+  const reader = new FeedReader(scheduler)
+  let connection = Subscription.EMPTY
+  const disconnect = (): void => connection.unsubscribe()
+  const reconnect = (): void => {
+    disconnect()
+    connection = clusterFeed(server, { keys: 'all' }).subscribe((message) =>
+      reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage),
+    )
+  }
+  reconnect()
+  return { state$: reader.state$, updates$: updatesOf$(reader.state$), disconnect, reconnect }
+}
