@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { execaSync } from 'execa'
 import { integerIn } from '../src/cli/command.js'
-import { besideRedis } from './lib/beside-redis.js'
 import { clusterKinds, type Run, type RunOptions } from './lib/report.js'
 
 interface Benchmark {
@@ -197,9 +196,7 @@ const writeResult = (path: string, name: string, result: string, { runs }: RunOp
   const command = `npm run bench -- --${name}${runs === 1 ? '' : ` --runs ${runs}`}`
   const machine = `Node ${process.version}, ${availableParallelism()} cores`
   const source = `Measured with \`${command}\` in the repository on ${new Date().toISOString().slice(0, 10)} (${machine}).`
-  const read = (page: string): string => readFileSync(page, 'utf8')
-  writeFileSync(path, withResult(read(path), name, `${result}\n\n${source}`))
-  writeFileSync('README.md', withResult(read('README.md'), 'beside-redis', besideRedis(read)))
+  writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
 }
 
 /** Prints the results to the standard output, and the progress to the standard error. */

@@ -1,4 +1,4 @@
-// Takes the picture of the dashboard for the README: a simulated cluster after an incident, behind a real inspector.
+// Takes the picture of the dashboard for the guide to operations: a simulated cluster after an incident, behind a real inspector.
 // Needs Chromium and pngquant on the PATH, and looks best with the font Inter (Debian: apt install chromium pngquant fonts-inter).
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'

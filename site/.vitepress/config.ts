@@ -17,7 +17,7 @@ await bundleLibrary()
 
 export default defineConfig({
   title: 'grapevine-rx',
-  description: 'Node processes find each other, share state and notice failures, without Redis or any other server.',
+  description: 'Gossip membership and shared state for Node, as RxJS streams, on Scuttlebutt and phi accrual.',
   base,
   srcDir: root,
   srcExclude: otherFiles,

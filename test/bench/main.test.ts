@@ -1,4 +1,3 @@
-import { besideRedis } from '../../bench/lib/beside-redis.js'
 import { markdown, ratioOfMeans } from '../../bench/lib/report.js'
 import { benchmarks, parseFlags, withResult } from '../../bench/main.js'
 import { read } from '../docs/support.js'
@@ -22,10 +21,6 @@ test('a benchmark replaces only its own block, and refuses a page without one', 
 
 test.each(Object.entries(benchmarks))('the page of the benchmark %s has a block for its result', (name, { page }) => {
   expect(withResult(read(page), name, 'the new result')).toContain('the new result')
-})
-
-test('the table of the README repeats the figures of the benchmarks; any run with --write updates it', () => {
-  expect(read('README.md')).toContain(besideRedis(read))
 })
 
 test('a Markdown table has aligned columns of at least three characters', () => {

@@ -41,7 +41,7 @@ const modulesOf = (blocks: readonly Block[]): [file: string, source: string][] =
 
 /** A block that begins with the name of its file, such as `// balancer.mjs`, can also be imported under that name. */
 const namedModulesOf = ({ page, code }: Block): [file: string, source: string][] => {
-  const name = /^\/\/ ([\w.-]+\.mjs)\n/.exec(code)?.[1]
+  const name = /^\/\/ ([\w.-]+\.m[jt]s)\n/.exec(code)?.[1]
   return name === undefined ? [] : [[join(root, dirname(page), name), code]]
 }
 

@@ -15,8 +15,8 @@ import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { runNode } from '../support/processes.js'
 import { record } from '../support/virtual-cluster.js'
-import { start } from './program.js'
-import { blockWith, read, root } from './support.js'
+import { start, withTemporaryFile } from './program.js'
+import { blockWith, codeSpans, read, root } from './support.js'
 
 afterEach(closeAll)
 
@@ -28,7 +28,8 @@ test('two processes of the README see each other and their values, its command l
   const bob = start(code, ['bob'])
   await ada.prints('bob set mood to happy')
   await bob.prints('ada set mood to happy')
-  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('7820-7829', ports).split(' ')
+  const span = codeSpans(read('README.md')).find((span) => span.startsWith('npx grapevine-rx'))!
+  const [, , ...args] = span.replace('7820-7829', ports).split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
   for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
@@ -40,7 +41,7 @@ test('the entity of the README sells its first seat', async () => {
   const port = await reservePorts()
   const node = blockWith('README.md', 'failures$.subscribe').replace('await gossip.start()', '')
   const code = node.replaceAll('7820-7829', `${port}-${port + 9}`) + blockWith('README.md', 'createEntities(')
-  await start(code, ['ada']).prints('you have seat 1')
+  await start(withTemporaryFile(code), ['ada']).prints('you have seat 1')
 })
 
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {

@@ -15,7 +15,6 @@ function runBlock(path: string, text: string): unknown {
 }
 
 test.each([
-  ['README.md', 'withCluster('],
   ['docs/guides/testing-faults.md', 'runUntil('],
   ['docs/guides/testing-marbles.md', 'withCluster('],
   ['docs/guides/testing-marbles.md', 'useFakeTimers('],

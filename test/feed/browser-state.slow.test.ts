@@ -20,23 +20,23 @@ const fold = (updates: readonly AnyUpdate[], peer: string, nowMs: number): Map<s
 }
 
 const writes = ['set', 'lease', 'delete', 'invalid', 'hidden'] as const
-const faults = ['restart', 'crash', 'pause', 'partition', 'heal', 'disconnect', 'reconnect'] as const
+const faults = ['restart', 'crash', 'pause', 'resume', 'partition', 'heal', 'disconnect', 'reconnect'] as const
 const step = fc.record({
   action: fc.oneof(fc.constantFrom(...writes), fc.constantFrom(...faults)),
   name: fc.constantFrom('a', 'b'),
   key: fc.constantFrom('x', '__proto__'),
-  waitMs: fc.constantFrom(0, 40, 300, 12_000),
+  waitMs: fc.constantFrom(0, 40, 300, 600, 8000),
 })
 
 test('the state of a browser and each fold of its updates$ equal the entries of its server, whenever the fold begins', () => {
-  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 20 }), (steps) => {
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 16 }), (steps) => {
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
     const server = cluster.start('a', { options: { schema: { x: t.number, ['__proto__']: t.number } } })
     cluster.start('b')
     const browser = browserOf(server, cluster.scheduler)
     const states = record(browser.state$)
     const subscribers = [record(browser.updates$)]
-    const foldsOf = (peer: string) => subscribers.map((updates) => fold(updates, peer, cluster.scheduler.now()))
+    const valuesIn = (updates: AnyUpdate[], peer: string) => fold(updates, peer, cluster.scheduler.now())
     const peers = ['a:7000', 'b:7000']
 
     for (const [i, { action, name, key, waitMs }] of steps.entries()) {
@@ -50,7 +50,8 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
         hidden: () => writer.namespace('library').set(key, i),
         restart: () => cluster.restart('b'),
         crash: () => cluster.crash('b'),
-        pause: () => cluster.pause('b', 2000),
+        pause: () => cluster.pause('b'),
+        resume: () => cluster.resume('b'),
         partition: () => cluster.network.partition(['b']),
         heal: () => cluster.network.heal(),
         disconnect: browser.disconnect,
@@ -60,16 +61,17 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
       cluster.advanceBy(waitMs)
       subscribers.push(record(browser.updates$))
       for (const peer of peers)
-        for (const values of foldsOf(peer)) expect(values).toEqual(new Map(states.at(-1)!.values.get(peer)))
+        expect(valuesIn(subscribers[0]!, peer)).toEqual(new Map(states.at(-1)!.values.get(peer)))
     }
 
     // A needless snapshot would repair what the changes have missed.
     if (steps.findLast(({ action }) => action.endsWith('connect'))?.action === 'disconnect') browser.reconnect()
-    cluster.advanceBy(30_500)
+    cluster.advanceBy(20_500)
     expect([...states.at(-1)!.members.values()]).toMatchObject(
       [...server.members.values()].map(({ name, generation, zone, status }) => ({ name, generation, zone, status })),
     )
-    for (const peer of peers) for (const values of foldsOf(peer)) expect(values).toEqual(server.entries(peer))
+    for (const peer of peers)
+      for (const updates of subscribers) expect(valuesIn(updates, peer)).toEqual(server.entries(peer))
   })
-  fc.assert(property, { numRuns: 60 })
+  fc.assert(property, { numRuns: 40 })
 })

@@ -1,5 +1,5 @@
 /** The objects of this library as injection tokens. Each name is also the type of what it injects. */
-import type { AnyValues, Gossip, Json } from '../../index.js'
+import type { AnyValues, Gossip, GossipSchema, InputsOf, Json, ValuesOf } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../messages/index.js'
 import type { Presence } from '../../presence/index.js'
@@ -13,11 +13,14 @@ const tokenFor = (name: string): abstract new () => never => {
 }
 
 /**
- * This process's node of the cluster: the object that `createGossip` returns.
+ * This process's node of the cluster: the object that `createGossip` returns. The type argument has the types of the values, or is the
+ * type of the option `schema`.
  *
  * @example constructor(private readonly gossip: GossipService<{ load: number }>) {}
  */
-export type GossipService<V extends object = AnyValues, W extends object = V> = Gossip<V, W>
+export type GossipService<T extends object = AnyValues> = T extends GossipSchema
+  ? Gossip<ValuesOf<T>, InputsOf<T>>
+  : Gossip<T>
 /** The injection token of the node. */
 export const GossipService: abstract new () => GossipService = tokenFor('GossipService')
 
