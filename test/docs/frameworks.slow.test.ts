@@ -14,6 +14,7 @@ const angularPage = 'docs/guides/browsers.md'
 const replayedNode = `
 import { record } from 'grapevine-rx'
 import { replay, SimulatedCluster } from 'grapevine-rx/testing'
+import { z } from 'zod'
 const production = new SimulatedCluster()
 const [gateway, worker] = production.startMany(['gateway', 'worker'])
 worker.set('memory', 42)
@@ -26,7 +27,7 @@ production.advanceBy(5000)
 production.restart('worker')
 production.advanceBy(2000)
 const cluster = new SimulatedCluster()
-const node = replay(cluster, lines.join(''))
+const node = replay(cluster, lines.join(''), { options: { schema: { memory: z.number(), 'lease:*': z.any(), since: z.coerce.date() } } })
 `
 
 const nestService = `
@@ -63,8 +64,10 @@ await module.close()`,
   'angular-simulated': angularService + blockWith(angularPage, 'TestBed'),
   'angular-replayed': `${angularService}${replayedNode}
 import { TestBed } from '@angular/core/testing'
-TestBed.configureTestingModule({ providers: [provideGossip({ feed$: clusterFeed(node, { keys: ['lease:*'] }) })] })
-const { connection } = TestBed.runInInjectionContext(injectCluster)
+node.set('since', 0)
+TestBed.configureTestingModule({ providers: [provideGossip({ feed$: clusterFeed(node, { keys: ['lease:*', 'since'] }) })] })
+const { connection, values } = TestBed.runInInjectionContext(injectCluster)
+expect(values('since')().get(node.name)).toBe('1970-01-01T00:00:00.000Z')
 const lost = []
 TestBed.inject(Fleet).lostJobs$.subscribe((job) => lost.push(job))
 cluster.advanceBy(7000)

@@ -65,6 +65,41 @@ describe('updates$ of a browser', () => {
       expectStream(updates$).toBe(updates, { s: { kind: 'set', previous: undefined }, e: { reason: 'restarted' } })
     }))
 
+  test('emits a write again if the next server decodes it differently', () => {
+    const cluster = new SimulatedCluster()
+    const old = cluster.start('old')
+    const next = cluster.start('next', { options: { schema: { x: t.strict({ kept: t.number }) } } })
+    old.set('x', { kept: 1, dropped: 2 })
+    cluster.advanceBy(1000)
+    const { updates$, connectTo } = browserOf(old, cluster.scheduler)
+    const values = record(updates$, ({ value }) => value)
+    connectTo(next)
+    expect(values).toEqual([{ kept: 1, dropped: 2 }, { kept: 1 }])
+  })
+
+  test('ends a value within 10 s after the computer has slept through its expiry', () => {
+    const server = new SimulatedCluster().start('server')
+    server.set('x', 1, { ttlMs: 3_600_000 })
+    jest.useFakeTimers({ now: 0 })
+    const kinds = record(browserOf(server).updates$, ({ kind }) => kind)
+    jest.setSystemTime(3_600_000)
+    jest.advanceTimersByTime(10_000)
+    jest.useRealTimers()
+    expect(kinds).toEqual(['set', 'expired'])
+  })
+
+  test('repeats nothing when a reconnect sends the values in several pages [slow]', () => {
+    const cluster = new SimulatedCluster()
+    const server = cluster.start('server')
+    for (let i = 0; i < 1500; i++) server.set(`key ${i}`, i, { ttlMs: 60_000 })
+    const { updates$, reconnect } = browserOf(server, cluster.scheduler)
+    const updates = record(updates$)
+    cluster.advanceBy(500)
+    reconnect()
+    cluster.advanceBy(500)
+    expect(updates.length).toBe(1500)
+  })
+
   test('emits the writes of one message in their order', () => {
     const cluster = new SimulatedCluster()
     const server = cluster.start('server')

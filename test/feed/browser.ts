@@ -8,12 +8,13 @@ export const browserOf = (server: Gossip, scheduler?: SchedulerLike) => {
   const reader = new FeedReader(scheduler)
   let connection = Subscription.EMPTY
   const disconnect = (): void => connection.unsubscribe()
-  const reconnect = (): void => {
+  const connectTo = (node: Gossip): void => {
     disconnect()
-    connection = clusterFeed(server, { keys: 'all' }).subscribe((message) =>
+    connection = clusterFeed(node, { keys: 'all' }).subscribe((message) =>
       reader.receive(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage),
     )
   }
-  reconnect()
-  return { state$: reader.state$, updates$: updatesOf$(reader.state$), disconnect, reconnect }
+  const reconnect = (): void => connectTo(server)
+  connectTo(server)
+  return { state$: reader.state$, updates$: updatesOf$(reader.state$), disconnect, reconnect, connectTo }
 }
