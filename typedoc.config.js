@@ -96,7 +96,7 @@ export default {
   excludeProtected: true,
   disableSources: true,
   skipErrorChecking: true, // `npm run typecheck` does that
-  validation: { notExported: false }, // helper types appear by their names only
+  validation: { notExported: true }, // a user can import each type of a public signature
   treatWarningsAsErrors: true,
 
   router: 'module',

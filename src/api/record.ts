@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { concatMap, filter, map, type Observable, startWith, take, takeWhile } from 'rxjs'
-import { type Instant, wallTimeOf } from '../core/lib/clock.js'
+import type { Instant } from '../core/lib/clock.js'
 import { deepFreeze, type Json } from '../core/lib/json.js'
 import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
@@ -11,6 +11,7 @@ import { matchesKey } from '../lib/key-family.js'
 import { internalsOf, type NodeInternals } from './internals.js'
 import { isReserved } from './typed-values.js'
 import type { Gossip, Peer } from './types.js'
+import { initialUpdates, snapshotsOf } from './updates.js'
 
 /** What a recording contains. It always has the names, addresses and events of the peers, and never the keys of a namespace. */
 export interface RecordOptions {
@@ -97,7 +98,7 @@ class Recorder {
     const { clock } = gossip.namespace('record')
     const start = clock()
     const header = { format: recordingFormat.version, self: gossip.members.get(gossip.name) }
-    const state = { peers: this.#takeChangedPeers(), events: [...this.#currentValues(start)] }
+    const state = { peers: this.#takeChangedPeers(), events: this.#currentValues(start) }
     const timeOf = (now: Instant) => ({
       ms: Math.round(now.monotonicMs - start.monotonicMs),
       at: Math.round(now.wallMs),
@@ -123,13 +124,9 @@ class Recorder {
     return peers.filter(({ name }) => this.#peers.get(name) !== before.get(name))
   }
 
-  *#currentValues(now: Instant): Iterable<RecordedUpdate> {
-    for (const peer of this.gossip.peers.keys()) {
-      for (const { key, kind, value, version, deadlineMs } of this.gossip.node?.peers.get(peer)?.entries ?? []) {
-        const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
-        if (kind === 'set' && this.#includes(key)) yield this.#redacted({ kind, peer, key, value, version, expiresAt })
-      }
-    }
+  #currentValues(now: Instant): RecordedUpdate[] {
+    const updates = initialUpdates(snapshotsOf(this.gossip.node), (key) => this.#includes(key), now)
+    return Array.from(updates, (update) => this.#redacted(update))
   }
 
   #eventsOf(effect: Effect): RecordedStep['events'] {

@@ -45,7 +45,10 @@ export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchem
     ? t.TypeOf<E>
     : never
 
-type TypesOf<S, Side extends 'input' | 'output'> = S extends { readonly _tag: string; readonly props: infer Props }
+export type TypesOf<S, Side extends 'input' | 'output'> = S extends {
+  readonly _tag: string
+  readonly props: infer Props
+}
   ? TypesOf<Props, Side>
   : string extends keyof S
     ? { readonly [key: string]: Json }

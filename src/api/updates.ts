@@ -45,18 +45,19 @@ export const completeUpdates$ = (
     switchMap(() => merge(changes$, ends$)),
   )
   return defer(() => {
-    const initial = initialUpdates(snapshotsOf(driver), includes, driver.environment.clock())
+    const initial = initialUpdates(snapshotsOf(driver.node), includes, driver.environment.clock())
     return fromNextStep$.pipe(startWith(decoded(initial)), inSlices(driver))
   })
 }
 
-const snapshotsOf = ({ node }: Driver): PeerSnapshot[] =>
+/** The entries of the peers that the application sees. */
+export const snapshotsOf = (node: Driver['node']): PeerSnapshot[] =>
   [...(node?.peers.all() ?? [])]
     .filter(({ announced }) => announced)
     .map(({ name, entries }) => ({ peer: name, entries: entries.snapshot() }))
 
-/** Includes a value that is overdue, because its `expired` is still to come. */
-function* initialUpdates(
+/** A `set` for each value, also for one that is overdue, because its `expired` is still to come. */
+export function* initialUpdates(
   snapshots: readonly PeerSnapshot[],
   includes: KeyFilter,
   now: Instant,

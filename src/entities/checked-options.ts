@@ -12,16 +12,16 @@ export type EntitiesOptions<S, C = Commands<S>, V = NoSchema> = BaseEntitiesOpti
 } & HandlersCheck<EventOf<C>['kind']>
 
 /** No value has this type, so the compiler prints the message. */
-interface Mistake<Message> {
+export interface Mistake<Message> {
   readonly mistake: Message
 }
 
-type StateCheck<S> = [S] extends [JsonPartOf<S>]
+export type StateCheck<S> = [S] extends [JsonPartOf<S>]
   ? unknown
   : Mistake<'the state must be JSON: no Date, Map, Set, bigint or function'>
 
 /** Built-in classes such as `Date` have methods, so they fail like functions. */
-type JsonPartOf<T> = T extends string | number | boolean
+export type JsonPartOf<T> = T extends string | number | boolean
   ? T
   : T extends bigint | symbol | ((...all: never) => unknown)
     ? never
@@ -31,18 +31,18 @@ type JsonPartOf<T> = T extends string | number | boolean
         ? { [Key in keyof T]: JsonPartOf<T[Key]> }
         : T
 
-type OutcomeCheck<O> = [UnknownKeyOf<O>] extends [never]
+export type OutcomeCheck<O> = [UnknownKeyOf<O>] extends [never]
   ? unknown
   : Mistake<`an outcome has no property ${UnknownKeyOf<O>}`>
 
-type UnknownKeyOf<O> =
+export type UnknownKeyOf<O> =
   O extends CommandOutcome<unknown>
     ? string extends keyof O
       ? never
       : Exclude<keyof O & string, keyof CommandOutcome<unknown>>
     : never
 
-type HandlersCheck<Kind> = [Kind] extends [never]
+export type HandlersCheck<Kind> = [Kind] extends [never]
   ? unknown
   : string extends Kind
     ? unknown

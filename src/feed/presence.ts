@@ -6,7 +6,7 @@ import { type Backlog, type FeedMap, serializable } from './backlog.js'
 import { topicParameter } from './message.js'
 
 /** The part of a change of presence that a feed reads. */
-interface PresenceUpdate<M> {
+export interface PresenceUpdate<M> {
   readonly kind: 'joined' | 'updated' | 'left'
   readonly id: string
   readonly meta: M

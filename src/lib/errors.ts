@@ -21,7 +21,8 @@ export class BindError extends GossipError {
   readonly code = 'BIND'
 }
 
-type LimitName = 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes' | 'maxValueBytes' | 'maxMapBytes'
+export type LimitName =
+  'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes' | 'maxValueBytes' | 'maxMapBytes'
 
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {

@@ -2,7 +2,7 @@ import { filter, type OperatorFunction } from 'rxjs'
 import { matchesKey } from './key-family.js'
 
 /** The members of the union `U` that may have one of the keys `K`. */
-type WithKey<U extends { readonly key: string }, K> = U extends unknown
+export type WithKey<U extends { readonly key: string }, K> = U extends unknown
   ? [K & U['key']] extends [never]
     ? never
     : U

@@ -5,10 +5,10 @@ import { reasonOf, show } from '../lib/show.js'
 import { type Payload, payloadOf } from './delivery/frame.js'
 import type * as Plain from './types.js'
 
-type Validator = Schema[string]
+export type Validator = Schema[string]
 
 /** The topic of a request or a stream. Any other type is that of a message. */
-interface CallTypes<Q = unknown, R = unknown> {
+export interface CallTypes<Q = unknown, R = unknown> {
   readonly request: Q
   readonly response: R
 }
@@ -32,13 +32,13 @@ export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 
     : TypeOf<S[K], Side>
 }
 
-type CallTopic<T> = { [K in keyof T]: T[K] extends CallTypes ? K : never }[keyof T] & string
-type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
-type RequestOf<C> = C extends CallTypes<infer Q> ? Q : never
-type ResponseOf<C> = C extends CallTypes<unknown, infer R> ? R : never
-type Sent<W, K> = W[K & keyof W]
-type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
-type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
+export type CallTopic<T> = { [K in keyof T]: T[K] extends CallTypes ? K : never }[keyof T] & string
+export type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
+export type RequestOf<C> = C extends CallTypes<infer Q> ? Q : never
+export type ResponseOf<C> = C extends CallTypes<unknown, infer R> ? R : never
+export type Sent<W, K> = W[K & keyof W]
+export type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
+export type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
 
 /**
  * {@link Messages} whose topics have types. Receivers get those in `T`, and senders pass those in `W`, which differ if a schema

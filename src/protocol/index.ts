@@ -38,8 +38,6 @@ export type { Effect } from '../core/state/journal.js'
 export type { Origin } from '../core/state/routing.js'
 export type { Message } from '../core/state/messages/message.js'
 
-export type { Clock, Instant } from '../core/lib/clock.js'
-export type { Random } from '../core/lib/random.js'
 export type {
   Encoded,
   Received,
@@ -50,6 +48,28 @@ export type {
   TransportProblem,
   WireError,
 } from '../network/transport/transport.js'
+
+// Parts of the signatures of this entry point.
+export type { SeedAddress } from '../core/lib/address.js'
+export type { CoreDiagnostic, CoreDiagnosticKind, JsonUpdate } from '../core/state/events.js'
+export type { Entry } from '../core/state/maps/entry.js'
+export type { VersionRange } from '../core/state/messages/codec.js'
+export type {
+  Delta,
+  DeltaEntry,
+  DeltasMessage,
+  DigestMessage,
+  DigestRow,
+  IndirectProbe,
+  InnerMessage,
+  PullMessage,
+  RefusalMessage,
+  ReplyMessage,
+  RumorMessage,
+  Sender,
+  SuspicionReport,
+} from '../core/state/messages/message.js'
+export type { Incoming, Outgoing } from '../core/state/routing.js'
 
 // What applications see of the core's types. The core's own have classes, which would make all of their members public.
 

@@ -71,7 +71,11 @@ export type SharedMapChange<V extends object = AnyValues> = {
 }[keyof V & string]
 
 /** `undefined`, unless the validator of the key takes that as its input: then its output covers the absent key. */
-type Absent<W, K> = unknown extends W[K & keyof W] ? undefined : undefined extends W[K & keyof W] ? never : undefined
+export type Absent<W, K> = unknown extends W[K & keyof W]
+  ? undefined
+  : undefined extends W[K & keyof W]
+    ? never
+    : undefined
 
 /**
  * A map that every node may write and that every node holds in memory. `V` maps each key to the type of its values, and `W` to

@@ -22,3 +22,8 @@ export {
   withCluster,
   type WithClusterOptions,
 } from './marbles/with-cluster.js'
+
+// Parts of the signatures of this entry point.
+export type { ScheduledWork } from '../lib/schedulers.js'
+export type { ValuesFor } from './simulated-cluster-options.js'
+export type { SimulatedTransport } from './simulated-network.js'

@@ -5,3 +5,4 @@
  * @module
  */
 export { createPubSub, type GossipPubSub, MissedEventsError, type PubSubOptions } from './pub-sub.js'
+export type { LibraryIterator } from './pub-sub.js'

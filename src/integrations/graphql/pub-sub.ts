@@ -51,7 +51,7 @@ const eventCodec = t.intersection([
   t.partial({ json: t.union([t.string, t.undefined]) }),
 ])
 
-type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
+export type LibraryIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
 
 /** The events of one publisher reach the subscribers of all processes once and in order. `E` has the payload of each trigger. */
 export class GossipPubSub<E extends object = Record<string, unknown>> extends PubSubEngine implements AsyncDisposable {

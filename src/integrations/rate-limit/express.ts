@@ -15,7 +15,7 @@ import { finite } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
 /** The requests of a client in its current window, and the end of that window. */
-interface ClientInfo {
+export interface ClientInfo {
   readonly totalHits: number
   readonly resetTime: Date
 }

@@ -7,3 +7,4 @@
 export type { RateLimitOptions } from './rate-limit.js'
 export { createRateLimitStore, type RateLimitStore } from './express.js'
 export { createThrottlerStorage, type GossipThrottlerStorage } from './throttler.js'
+export type { ClientInfo } from './express.js'

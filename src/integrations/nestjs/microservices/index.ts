@@ -7,3 +7,4 @@
 export { GossipClient } from './client.js'
 export type { GossipStatus } from './broker.js'
 export { GossipContext, gossipTransport, type GossipTransportOptions } from './server.js'
+export type { Origin } from './server.js'

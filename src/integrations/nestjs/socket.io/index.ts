@@ -9,7 +9,7 @@ import { IoAdapter } from '@nestjs/platform-socket.io'
 import { type AdapterOptions, createAdapter } from '../../socket.io/index.js'
 import { GossipService } from '../services.js'
 
-type CreateServer = IoAdapter['createIOServer']
+export type CreateServer = IoAdapter['createIOServer']
 
 /**
  * Nest's `IoAdapter` with the adapter of `grapevine-rx/socket.io`: rooms and broadcasts span all processes.

@@ -7,7 +7,7 @@ import { BindError, ConfigError } from '../../../lib/errors.js'
 import { remoteOf } from './inbound-limits.js'
 
 /** PEM text, or the bytes of a file that holds it. */
-type Pem = string | Uint8Array
+export type Pem = string | Uint8Array
 
 const textOf = (pem: Pem): string => (typeof pem === 'string' ? pem : Buffer.from(pem).toString())
 
