@@ -2,7 +2,7 @@ import { Observable, Subject, type Subscriber } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
-import type { Entry } from '../core/state/maps/entry.js'
+import type { EntrySnapshot } from '../core/state/maps/entry.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { DiagnosticPrinter } from './diagnostic-printer.js'
@@ -38,7 +38,7 @@ export interface KeyChange {
 /** The entries that a peer had at one moment. */
 export interface PeerSnapshot {
   readonly peer: string
-  readonly entries: Iterable<Entry>
+  readonly entries: EntrySnapshot
 }
 
 /** The last entries of a process that was replaced or forgotten. */
@@ -167,7 +167,7 @@ export class Streams {
   #emitEvent(effect: Effect): void {
     if (effect.kind === 'update') return this.#emitUpdate(effect.update)
     if (effect.kind === 'diagnostic') return this.#emitDiagnostic(withSeverity(effect.diagnostic))
-    if (effect.kind === 'membership') this.#emitLoss(effect.event, effect.lost)
+    if (effect.kind === 'membership' && effect.lost !== undefined) this.#emitLoss(effect.event, effect.lost)
     this.#effectsByKind.next(effect.kind, effect)
     if (effect.kind === 'own-update') this.#changesByKey.next(effect.key, effect)
   }
@@ -181,7 +181,7 @@ export class Streams {
     if (refused !== undefined) this.#emitDiagnostic(withSeverity(refused))
   }
 
-  #emitLoss({ peer, kind }: MembershipEvent, entries: Iterable<Entry> = []): void {
+  #emitLoss({ peer, kind }: MembershipEvent, entries: EntrySnapshot): void {
     if (kind === 'restarted' || kind === 'forgotten') this.#losses.next({ peer, entries, reason: kind })
   }
 

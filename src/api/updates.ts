@@ -63,8 +63,7 @@ export function* initialUpdates(
   now: Instant,
 ): Iterable<JsonUpdate & { isInitial: true }> {
   for (const { peer, entries } of snapshots) {
-    for (const { key, kind, value, version, deadlineMs } of entries) {
-      if (kind !== 'set' || !includes(key)) continue
+    for (const { key, kind, value, version, deadlineMs } of entries.values(includes)) {
       const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
       yield { peer, key, kind, value, previous: undefined, version, expiresAt, isInitial: true }
     }
@@ -75,8 +74,7 @@ function* lastUpdates(
   { peer, entries, reason }: Loss,
   includes: KeyFilter,
 ): Iterable<JsonUpdate & Pick<Loss, 'reason'>> {
-  for (const { key, kind, value, version } of entries) {
-    if (kind !== 'set' || !includes(key)) continue
+  for (const { key, value, version } of entries.values(includes)) {
     yield { peer, key, kind: 'expired', value: undefined, previous: value, version, expiresAt: undefined, reason }
   }
 }

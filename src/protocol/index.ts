@@ -52,7 +52,7 @@ export type {
 // Parts of the signatures of this entry point.
 export type { SeedAddress } from '../core/lib/address.js'
 export type { CoreDiagnostic, CoreDiagnosticKind, JsonUpdate } from '../core/state/events.js'
-export type { Entry } from '../core/state/maps/entry.js'
+export type { Entry, EntrySnapshot } from '../core/state/maps/entry.js'
 export type { VersionRange } from '../core/state/messages/codec.js'
 export type {
   Delta,

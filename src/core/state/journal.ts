@@ -2,7 +2,7 @@ import { type Address, hostOf } from '../lib/address.js'
 import type { NodeInstant } from '../lib/clock.js'
 import { RateLimiter } from '../lib/pacing.js'
 import type { CoreDiagnostic, Heartbeat, MembershipEvent, Pressure, Round, JsonUpdate } from './events.js'
-import type { Entry } from './maps/entry.js'
+import type { EntrySnapshot } from './maps/entry.js'
 import { isMemberKey } from './maps/peer-state.js'
 import type { Outgoing } from './routing.js'
 
@@ -13,7 +13,7 @@ export type Effect =
   /** A published value of this node was set, was deleted or expired. */
   | { readonly kind: 'own-update'; readonly key: string; readonly isSet: boolean }
   /** `lost`: the entries of a process that was replaced or forgotten. */
-  | { readonly kind: 'membership'; readonly event: MembershipEvent; readonly lost?: Iterable<Entry> | undefined }
+  | { readonly kind: 'membership'; readonly event: MembershipEvent; readonly lost?: EntrySnapshot | undefined }
   | { readonly kind: 'diagnostic'; readonly diagnostic: CoreDiagnostic<string> }
   | { readonly kind: 'round'; readonly round: Round }
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }

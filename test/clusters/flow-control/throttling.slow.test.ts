@@ -220,7 +220,7 @@ describe('a write that waits', () => {
   test('replaces the previous value with a tombstone if it expires meanwhile', () => {
     const { cluster, a, b } = congested()
     const kinds: string[] = []
-    b.updates$.subscribe(({ key, kind }) => key === 'lease' && kinds.push(kind))
+    b.updates$.subscribe(({ key, kind, isInitial }) => key === 'lease' && !isInitial && kinds.push(kind))
     a.set('lease', 'new', { ttlMs: 100 })
     expect(a.get('lease')).toBe('new')
     cluster.advanceBy(200)

@@ -14,7 +14,8 @@ const start = (size: number, link: Partial<LinkRule>) => {
   const write = (count: number, gapMs: number): number => {
     const writes = Array.from({ length: count }, () => ({ atMs: 0, missing: readers.length, tookMs: NaN }))
     for (const { updates$ } of readers) {
-      updates$.subscribe(({ key }) => {
+      updates$.subscribe(({ key, isInitial }) => {
+        if (isInitial) return
         const write = writes[Number(key)]!
         if (--write.missing === 0) write.tookMs = cluster.scheduler.now() - write.atMs
       })

@@ -53,6 +53,12 @@ export const changeBetween = (before: Entry | undefined, after: Entry): EntryCha
   return { key, kind, version, value, previous: previous?.value, deadlineMs }
 }
 
+/** The entries that a map had at one moment. */
+export interface EntrySnapshot {
+  /** The entries of some keys, by ascending version and without the tombstones. */
+  values(includes: (key: string) => boolean): Iterable<Entry>
+}
+
 /** The numbers of one entry: its version in 8 bytes, and its encoded size in 4. */
 const row = { version: 0, bytes: 8, length: 12 } as const
 
@@ -114,10 +120,12 @@ export class EntryLog {
     this.#cells[2 * index + 1] = null
   }
 
-  *[Symbol.iterator](): Iterator<Entry> {
+  *values(includes: (key: string) => boolean): Iterable<Entry> {
     for (let index = 0; index < this.length; index++) {
-      const entry = this.at(index)
-      if (entry !== undefined) yield entry
+      // Most keys may belong to other readers, so an entry gets its object only after the test.
+      const first = this.#cells[2 * index] as string | Entry | undefined
+      const isWanted = typeof first === 'string' ? includes(first) : first?.kind === 'set' && includes(first.key)
+      if (isWanted) yield this.at(index) as Entry
     }
   }
 

@@ -1,6 +1,6 @@
 import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { PeerName } from '../messages/message.js'
-import { type Entry, EntryLog } from './entry.js'
+import { type Entry, EntryLog, type EntrySnapshot } from './entry.js'
 
 /** The log is compacted when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
@@ -97,7 +97,7 @@ export class VersionedMap {
   }
 
   /** The entries as they are now, whatever changes later. It copies two arrays, and makes the objects on demand. */
-  snapshot(): Iterable<Entry> {
+  snapshot(): EntrySnapshot {
     return this.#log.copy()
   }
 

@@ -2,7 +2,7 @@ import { wallTimeOf } from '../../lib/clock.js'
 import type { Environment } from '../environment.js'
 import type { MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
-import type { Entry, EntryChange } from '../maps/entry.js'
+import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
 import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
@@ -14,7 +14,7 @@ const emitMembership = (
   { journal, now }: Environment,
   kind: Exclude<MembershipEvent['kind'], 'failed'>,
   { name: peer, address, generation }: Replica,
-  lost?: Iterable<Entry>,
+  lost?: EntrySnapshot,
 ): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs }, lost })
 
 /** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
