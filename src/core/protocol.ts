@@ -1,16 +1,4 @@
-import {
-  filter,
-  ignoreElements,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  share,
-  Subject,
-  tap,
-  timer,
-} from 'rxjs'
+import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, share, Subject, tap, timer } from 'rxjs'
 import { catchUps, viewRefreshes } from './detection/catch-ups.js'
 import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { failures } from './detection/failures.js'
@@ -185,7 +173,8 @@ const detection = (
     refutations(heard$, state),
     suspicionRumors(suspects$, evaluations$, state),
     probes(toProbe$, ask, state),
-    failures$.pipe(ignoreElements()),
+    // A write to a peer in doubt may wait in its connection, and its remaining time starts only when it arrives.
+    merge(evaluations$, failures$).pipe(perform(() => state.own.announceExpiries())),
     ownPauses(delays$, heartbeats$, state),
     reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$, state)), state),
   )

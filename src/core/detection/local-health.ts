@@ -1,8 +1,9 @@
 import { buffer, filter, map, merge, type Observable, tap } from 'rxjs'
 import { perform } from '../lib/operators.js'
 import type { Arrival } from '../replication/incoming-deltas.js'
-import type { Delta } from '../state/messages/message.js'
+import type { Delta, PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
+import { goneGossipMs } from '../state/peers/forgotten-peers.js'
 import type { Settings } from '../state/settings.js'
 
 /** What a node does about its own pauses. Its timeouts need nothing, because they run on the awake time of `NodeScheduler`. */
@@ -59,7 +60,23 @@ export const ownPauses = (
     filter((lostMs) => lostMs > 0),
     perform(report('this process is overloaded and its timers are late by', 'give it more CPU')),
   )
-  return merge(pauses$, overload$)
+  // The other half of that time remains to learn of the peers that have ended during a shorter pause.
+  const absences$ = delays$.pipe(
+    filter(({ lostMs, suspendedMs }) => Math.max(lostMs, suspendedMs) > goneGossipMs(settings) / 2),
+    perform(() => {
+      health.outdatedBeforeMs = now.awakeMs + settings.evaluationIntervalMs
+    }),
+  )
+  return merge(pauses$, overload$, absences$)
+}
+
+/**
+ * Whether a peer has shown no sign of life since a long pause of this node. It may have ended so long ago that newer members never heard
+ * of it, and they would report it as joined. They would hide a failed peer.
+ */
+export const mayBeLongGone = ({ peers, health }: State<'peers' | 'health'>, name: PeerName): boolean => {
+  const peer = peers.get(name)
+  return peer !== undefined && peer.status !== 'failed' && peer.intervals.lastMs < health.outdatedBeforeMs
 }
 
 /**

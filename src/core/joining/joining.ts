@@ -24,6 +24,7 @@ import { type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import { awaitedPeers, knowsMember, mayAnnounce, mayBootstrap } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
 import { type Seed, silentSeedMs } from '../state/peers/seeds.js'
+import { generationIn, wasOutranked } from './name-claim.js'
 
 type JoinState = DigestState & State<'joining' | 'seeds' | 'claim'>
 
@@ -45,7 +46,7 @@ const maxReportedNames = 3
 /**
  * Decides when this node has joined. There are two ways.
  *
- * It **finds** the cluster: a member that has joined replies, the reply leaves no peer unknown, and this node has all values that
+ * It **finds** the cluster: a member that has joined accepts its name, the reply leaves no peer unknown, and this node has all values that
  * existed then. Nodes that are joining themselves do not count, because two new nodes may meet beside a running cluster.
  *
  * It **bootstraps** a cluster by the rules of `bootstrapMs`.
@@ -64,6 +65,7 @@ export const joining = (
   const found$ = merged$.pipe(
     filter(({ message, hasAllPeers }) => hasAllPeers && state.joining.member === message.sender.name),
     filter(() => awaitedPeers(state).length === 0 && state.claim.incumbent === undefined),
+    filter((merged) => !wasOutranked(state, merged)),
   )
   const bootstrapped$ = steps$.pipe(
     map(() => bootstrapMs(state, startMs)),
@@ -123,14 +125,16 @@ export const membersOfSoleSeed = (
   )
 }
 
-/** A joining node does not wait for its rounds: it asks again after a reply that may lack peers, and after the last pull. */
+/** A joining node does not wait for its rounds: it asks again after a reply that may lack peers or has raised its generation, and after the last pull. */
 export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Observable<Request> =>
   merged$.pipe(
     takeWhile(() => !state.joining.hasJoined),
     filter(({ message, request, hasAllPeers }) =>
       message.type === 'deltas'
         ? message.pull !== undefined && state.offers.size === 0
-        : request !== undefined && request.purpose !== 'probe' && !hasAllPeers,
+        : request !== undefined &&
+          request.purpose !== 'probe' &&
+          (!hasAllPeers || generationIn(state, request) < state.own.generation),
     ),
     handle(({ message }, emit) =>
       emit({ purpose: 'peer', to: message.sender.address, digest: takeLargestDigest(state) }),

@@ -21,7 +21,7 @@ import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
 import { digestOf } from '../state/digests/digest.js'
 import { sharedAddressMessage } from '../state/events.js'
-import { generationAfter, isFromFarFuture } from '../state/generation.js'
+import { type Generation, generationAfter, isFromFarFuture } from '../state/generation.js'
 import type { Effect } from '../state/journal.js'
 import type { Delta, DigestRow, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
@@ -52,23 +52,33 @@ const maxWatches = 5
  *
  * Usually peers repeat what this node sent. An earlier process at another address may still hold the name: see `incumbentChecks`. Anything newer
  * comes from an earlier process whose clock was ahead, or from a live process with the same name. The node replaces a process that had its
- * address at once, by raising its generation. `laterProcesses` decides about the others.
+ * address at once, by raising its generation. A new node also replaces one that has left. `laterProcesses` decides about the others.
  */
 export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Merged): void => {
   const { own, claim, journal } = state
   for (const heard of aboutOwnName) {
     if (!isCredible(state, heard)) continue
     const isHere = 'address' in heard && isSameAddress(heard.address, own.address)
+    // An established node may have been replaced twice, and must not outrank the second replacement.
+    const isVacated = heard.status === 'left' && !claim.isEstablished
     if (heard.generation < own.generation) {
       const isIncumbent = 'address' in heard && !isHere && heard.status === 'alive' && !claim.isEstablished
       if (isIncumbent) claim.incumbent ??= { name: heard.name, address: heard.address, generation: heard.generation }
-    } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere) {
+    } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere || isVacated) {
       const yielded = raiseAbove(state, heard.generation)
       if (yielded !== undefined) journal.emit(yielded)
       return // one message causes at most one raise
     }
   }
 }
+
+/** Whether the sender of a reply has ignored this node's digest, because it knows a later generation of the name. */
+export const wasOutranked = (state: State<'own'>, { request, aboutOwnName }: Merged): boolean =>
+  aboutOwnName.some((heard) => heard.generation > generationIn(state, request) && isCredible(state, heard))
+
+/** The generation with which this node has sent a request. It may have raised its generation since. */
+export const generationIn = ({ own }: State<'own'>, request: Request | undefined): Generation =>
+  (request?.digest.rows.find(({ name }) => name === own.name) ?? own).generation
 
 /**
  * Probes an earlier process that may hold the name. Emits when this node takes the name over: nobody listens at that address, a node of

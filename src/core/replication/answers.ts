@@ -1,4 +1,5 @@
 import { EMPTY, expand, map, type Observable, of, type SchedulerLike, timer } from 'rxjs'
+import { mayBeLongGone } from '../detection/local-health.js'
 import { type Emit, exhaustMapBy, filterMap, handle, mapToMany } from '../lib/operators.js'
 import { compare, missedGoodbyes, type MissingDelta, rememberedGeneration } from '../state/digests/comparison.js'
 import { declinedNames, type DigestState } from '../state/digests/digest.js'
@@ -12,7 +13,7 @@ import { maxWindowBytes, minWindowBytes, turnPauseMs } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import { renewCredit } from './pushes.js'
 
-type AnswerState = DigestState & State<'joining' | 'claim' | 'writes'>
+type AnswerState = DigestState & State<'joining' | 'claim' | 'writes' | 'health'>
 
 export const answers = (merged$: Observable<Merged>, state: AnswerState): Observable<Outgoing> =>
   merged$.pipe(mapToMany(({ message, origin }) => answersTo(state, message).map((answer) => replyTo(origin, answer))))
@@ -31,11 +32,13 @@ const replyToDigest = (state: AnswerState, digest: DigestMessage): Message => {
   const remembered = rememberedGeneration(digest, peers)
   const usedBytes = list.bytes + declined.bytes + (remembered === undefined ? 0 : sizes.deltaHeader(remembered))
   const deltas = pack(state, missing, usedBytes)
+  // A new node must not take a part of the members for the whole cluster.
+  const omitsMembers = missing.some((delta) => delta.peer.status === 'alive' && isOutdatedIntroduction(state, delta))
   return {
     type: 'reply',
     ...envelopeOf(state),
     exchange: digest.exchange,
-    isJoining: joining.hasJoined ? undefined : true,
+    isJoining: joining.hasJoined && !omitsMembers ? undefined : true,
     declined: declined.names,
     rows: list.rows,
     deltas: remembered === undefined ? deltas : [remembered, ...deltas],
@@ -60,12 +63,15 @@ const deltasMessage = (state: State<'own'>, deltas: readonly Delta[]): DeltasMes
 const pack = (state: AnswerState, missing: readonly MissingDelta[], usedBytes = 0): Delta[] =>
   packDepthFirst(withoutSecrets(state, missing), state.budget.bytes - usedBytes, state)
 
-/** This node keeps its own state to itself while its name is contested, and does not introduce itself while it fetches the cluster's. */
 const withoutSecrets = (state: AnswerState, missing: readonly MissingDelta[]): MissingDelta[] =>
-  missing.filter(
-    ({ peer, isUnknownPeer }) =>
-      peer !== state.own || (state.claim.incumbent === undefined && !(isUnknownPeer === true && isFetching(state))),
-  )
+  missing.filter((delta) => !isOwnSecret(state, delta) && !isOutdatedIntroduction(state, delta))
+
+/** This node keeps its own state to itself while its name is contested, and does not introduce itself while it fetches the cluster's. */
+const isOwnSecret = (state: AnswerState, { peer, isUnknownPeer }: MissingDelta): boolean =>
+  peer === state.own && (state.claim.incumbent !== undefined || (isUnknownPeer === true && isFetching(state)))
+
+const isOutdatedIntroduction = (state: AnswerState, { peer, isUnknownPeer }: MissingDelta): boolean =>
+  isUnknownPeer === true && mayBeLongGone(state, peer.name)
 
 /** Answers pulls, one at a time for each connection. */
 export const pullAnswers = (

@@ -64,7 +64,9 @@ export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): r
   const known = state.peers.get(delta.name)
   if (known?.generation !== delta.generation) {
     const peer = introduce(state, delta, sender)
-    return [{ kind: 'introduced', peer }, ...mergeEntries(state, peer, delta)]
+    const written = mergeEntries(state, peer, delta)
+    if (delta.status === 'left') declareLeft(state, peer, state.now.monotonicMs - delta.ageMs)
+    return [{ kind: 'introduced', peer }, ...written]
   }
   if (delta.senderMaxVersion > known.maxVersion) mergeAddress(state, delta)
   // Subscribers see a peer recover before its writes, and leave after them.
@@ -253,7 +255,7 @@ const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): boolea
   if (!isNearLimit || !replica.canApply(delta)) return true
   peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
   const missingBytes = peers.bytes + growthBytes(replica, delta, maxEntries) - settings.maxStateBytes
-  return missingBytes <= 0 || (replica.status === 'alive' && evictGone(state, missingBytes))
+  return missingBytes <= 0 || (replica.status === 'alive' && replica.announced && evictGone(state, missingBytes))
 }
 
 /** How many bytes a copy grows by a delta. If the limit of keys may cut the delta, this is the most that any part of it needs. */

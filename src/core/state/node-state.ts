@@ -107,4 +107,6 @@ class LocalHealth {
   lastRequest = 0
   /** Whether the peers may have declared this node failed, and it has not refreshed its view since. */
   isViewStale = false
+  /** A sign of life from before this awake time may come from a peer whose end no node gossips any more. */
+  outdatedBeforeMs = -Infinity
 }

@@ -1,6 +1,6 @@
 import { merge } from 'rxjs'
 import type { FlatOptions } from '../../../src/api/options/config.js'
-import { delta } from '../../core/support/make.js'
+import { delta, set } from '../../core/support/make.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
@@ -91,5 +91,38 @@ describe('a goodbye', () => {
     cluster.leave('a')
     cluster.advanceBy(100)
     expect(c.statuses).toEqual({ a: 'left', b: 'left' })
+  })
+})
+
+describe('a peer whose goodbye overtakes its join', () => {
+  it.each([
+    ['joins, writes and leaves if it left after this node started', 4000, ['joined', 'set', 'left']],
+    ['stays hidden if it left before this node started', 6000, []],
+  ])('%s', (_, ageMs, expected) => {
+    const [a] = new RecordedCluster().join('a')
+    const kinds: string[] = []
+    merge(a.gossip.updates$, a.gossip.membership$).subscribe(({ kind }) => kinds.push(kind))
+    a.tell(delta({ status: 'left', ageMs, entries: [set(1, 'reload')] }))
+    expect(kinds).toEqual(expected)
+  })
+
+  it('takes no capacity from a failed peer if it stays hidden', () => {
+    const a = new RecordedCluster({ ...smallMessages, maxStateBytes: 2048 }).add('a')
+    const entries = [1, 2, 3].map((version) => set(version, `k${version}`, 'x'.repeat(400)))
+    a.tell(delta({ name: 'f', status: 'failed', entries }), delta({ name: 'l', status: 'left', ageMs: 10, entries }))
+    expect(a.statuses).toEqual({ f: 'failed', l: 'left' })
+  })
+
+  it('reaches all nodes with the value that it has set in between [slow]', async () => {
+    const cluster = new RecordedCluster({}, { link: { latencyMs: 1, jitterMs: 1 } })
+    const nodes = cluster.join(...hosts(10))
+    for (const name of hosts(3, 'script')) {
+      const { gossip } = cluster.add(name)
+      await cluster.settle(gossip.ready())
+      gossip.set('reload', true)
+      await cluster.settle(gossip.leave())
+      cluster.advanceBy(5000)
+      expect(nodes.map((node) => node.updatesOf(name))).toEqual(nodes.map(() => ['set reload@1']))
+    }
   })
 })

@@ -204,3 +204,26 @@ describe('a copy of a machine, which has the same generation as the original', (
     expect([[c, copy].filter(({ isRunning }) => isRunning).length, a.statuses.c]).toEqual([1, 'alive'])
   })
 })
+
+describe('a process that moves to a machine whose clock is behind', () => {
+  it.each([
+    ['at once after a goodbye', 'leave', 2000, 100],
+    ['at once after a goodbye that no peer gossips any more', 'leave', 35_000, 100],
+    ['after it has watched its crashed predecessor', 'crash', 2000, 14_000],
+  ] as const)('is ready only when a peer accepts it: %s', (_, end, afterMs, withinMs) => {
+    const { cluster, a } = three()
+    cluster[end]('c')
+    cluster.advanceBy(afterMs)
+    const moved = cluster.add('c', { host: 'elsewhere', clockOffsetMs: -hour })
+    cluster.until(() => moved.gossip.status === 'ready', withinMs)
+    cluster.advanceBy(50)
+    expect(a.gossip.peers.get('c')).toMatchObject({ status: 'alive', generation: moved.sender.generation })
+  })
+})
+
+test('an established node first watches a later process that has left, because a third one may have its name', () => {
+  const { c } = three()
+  const { generation } = c.sender
+  c.tell(c.delta({ generation: generation + 1, address: { host: 'elsewhere', port: 7000 }, status: 'left' }))
+  expect(c.sender.generation).toBe(generation)
+})

@@ -53,9 +53,10 @@ describe('a value that expires', () => {
   })
 
   it('is relayed with its remaining time, and afterwards as a tombstone with the same version', () => {
-    const { cluster, a } = reader()
-    a.gossip.set('k', 1, { ttlMs: 100 })
-    a.tell(delta({ entries: [set(1, 'k', 1, 100)] }))
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    for (const { gossip } of [a, b]) gossip.set('k', 1, { ttlMs: 100 })
+    a.tell(b.delta({ entries: [set(1, 'k', 1, 100)] }))
     const sentAfter = (ms: number) => {
       cluster.advanceBy(ms)
       return a.replyTo([row({ name: 'teller' })]).deltas.flatMap(({ entries }) => entries)
@@ -148,5 +149,42 @@ describe('a map with a pending expiry is cleared', () => {
     cluster[fault]('a')
     cluster.advanceBy(10_000)
     expect(map.size).toBe(0)
+  })
+})
+
+describe('the expiry of a lease', () => {
+  it('follows a write that has waited in a stalled connection', () => {
+    const cluster = new RecordedCluster({ pauseToleranceMs: 20_000 })
+    const [reader, writer] = cluster.join('reader', 'writer')
+    cluster.network.partition(['writer'])
+    writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
+    cluster.advanceBy(6000)
+    cluster.network.heal()
+    cluster.until(() => reader.updates.length > 0, 10_000)
+    cluster.advanceBy(2000)
+    expect(reader.updatesOf('writer')).toEqual(['set lease@1', 'expired lease@2'])
+  })
+
+  it('takes a new version if the lease was written just before a peer failed', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer')
+    cluster.network.partition(['writer'])
+    while (writer.statuses['reader'] === 'alive') {
+      writer.gossip.set('lease', 'job-1', { ttlMs: 1000 })
+      cluster.advanceBy(10)
+    }
+    const { maxVersion } = writer.state.own
+    cluster.advanceBy(1000)
+    expect(writer.state.own.maxVersion).toBe(maxVersion + 1)
+  })
+
+  it('takes no version while all live peers answer', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer', 'crashed')
+    cluster.crash('crashed')
+    cluster.advanceBy(5000)
+    writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
+    cluster.advanceBy(6000)
+    expect(writer.state.own.maxVersion).toBe(1)
   })
 })

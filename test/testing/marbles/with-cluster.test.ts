@@ -181,6 +181,14 @@ describe('an expiry in a marble test', () => {
     })
   })
 
+  test('goes from a diagram through the sink, and ends on a peer', () => {
+    withCluster(inSeconds, ({ cluster, hot, expectStream }) => {
+      const lease = { key: 'lease:1', value: 'mine', expiresAt: Date.now() + 5000 }
+      hot('                                            -l-----', { l: lease }).subscribe(cluster.gossip('a').sink())
+      expectStream(cluster.gossip('b').updates$).toBe('-s---e-', { s: { kind: 'set' }, e: { kind: 'expired' } })
+    })
+  })
+
   test('is refused before the test if it comes from the real clock', () => {
     jest.spyOn(Date, 'now').mockReturnValue(Date.UTC(2027, 0, 1) + 123)
     const cluster = new SimulatedCluster()

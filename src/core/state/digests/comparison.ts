@@ -113,7 +113,7 @@ export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: Pee
   const remembered = peers.ended(name)
   if (remembered === undefined || remembered.generation < generation) return undefined
   if (remembered.generation === generation && remembered.heartbeat <= heartbeat) return undefined
-  return withoutEntries(remembered, 'failed')
+  return withoutEntries(remembered, remembered.status)
 }
 
 /**

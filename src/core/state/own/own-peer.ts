@@ -40,8 +40,8 @@ export class OwnPeer implements PeerState {
   /** The max version at the last push. */
   pushedVersion = 0
   readonly #tombstones: TombstoneQueue
-  /** The values up to this version may expire here sooner than on other nodes; see `shortenLeases`. */
-  #shortenedVersion = 0
+  /** The values up to this version may expire here sooner than on other nodes. */
+  #announcedExpiryVersion = 0
 
   constructor(
     readonly name: PeerName,
@@ -79,7 +79,7 @@ export class OwnPeer implements PeerState {
   /** Replaces an expired entry by its tombstone. That takes a new version only if other nodes may have a later deadline. */
   expire(entry: Entry, nowMs: number): void {
     const tombstone = expired(entry, this.sizes)
-    if (entry.version <= this.#shortenedVersion)
+    if (entry.version <= this.#announcedExpiryVersion)
       return this.#append({ ...tombstone, version: this.maxVersion + 1 }, nowMs)
     this.entries.replace(entry, tombstone)
     if (entry.version <= this.gcVersion) return this.entries.drop(tombstone)
@@ -87,12 +87,17 @@ export class OwnPeer implements PeerState {
     if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
   }
 
+  /** Lets each current value take a new version when it expires, because another node may have a later deadline for it. */
+  announceExpiries(): void {
+    this.#announcedExpiryVersion = this.maxVersion
+  }
+
   /**
    * Makes the values expire `byMs` sooner. They keep their versions, because subscribers of other nodes would take a new version for a
    * new write. Those nodes learn of the earlier deadline when it has passed.
    */
   shortenLeases(byMs: number): void {
-    this.#shortenedVersion = this.maxVersion
+    this.announceExpiries()
     for (const entry of this.entries) {
       if (entry.deadlineMs !== Infinity) this.entries.replace(entry, { ...entry, deadlineMs: entry.deadlineMs - byMs })
     }

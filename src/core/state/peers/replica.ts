@@ -41,7 +41,7 @@ export class Replica implements PeerState {
   maxVersion = 0
   gcVersion = 0
   entries: VersionedMap
-  /** Whether the application knows the peer. A peer that was introduced as failed or left is hidden. */
+  /** Whether the application knows the peer. One that was introduced as failed, or had left before this node started, is hidden. */
   announced = false
   resync: Resync | undefined
   /** The probes that the peer failed since its last heartbeat or ack. */

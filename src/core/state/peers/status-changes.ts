@@ -43,9 +43,12 @@ export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
   replica.backPressure = undefined
 }
 
-/** Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. */
+/**
+ * Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. The caller declares a goodbye
+ * after it has merged the writes.
+ */
 export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Delta, sender: PeerName): Replica => {
-  const { peers, random, now } = state
+  const { own, peers, random, now } = state
   const former = peers.get(delta.name)
   if (former === undefined && peers.isTaken) {
     for (const gone of (peers.left.size > 0 ? peers.left : peers.failed).pick(random, 1)) forget(state, gone)
@@ -53,9 +56,10 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
   const isRestart = former?.announced === true
   const lost = isRestart ? former.entries.snapshot() : undefined
   const replica = peers.add(delta)
-  replica.announced = isRestart || delta.status === 'alive'
+  // The goodbye of a short-lived peer may overtake the rumor of its join.
+  const hasLeftSinceStart = delta.status === 'left' && now.monotonicMs - delta.ageMs > own.statusSinceMs
+  replica.announced = isRestart || delta.status === 'alive' || hasLeftSinceStart
   if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
-  if (delta.status === 'left') declareLeft(state, replica, now.monotonicMs - delta.ageMs)
   if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
   return replica
 }

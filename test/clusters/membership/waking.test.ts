@@ -1,0 +1,64 @@
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
+
+/** The members that a node introduces to one that knows none. */
+const introducedBy = (node: RecordedNode): string[] =>
+  node
+    .replyTo([])
+    .deltas.map(({ name }) => name)
+    .sort()
+
+describe('a node that wakes', () => {
+  it.each([
+    [10_000, ['a', 'b']],
+    [20_000, ['a']],
+  ])('after %i ms introduces %j, and all live peers after their next heartbeat', (pausedMs, expected) => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', 'b')
+    cluster.pause('a')
+    cluster.advanceBy(pausedMs)
+    cluster.resume('a')
+    expect(introducedBy(a)).toEqual(expected)
+    cluster.advanceBy(2000)
+    expect(introducedBy(a)).toEqual(['a', 'b'])
+  })
+
+  it('on a machine whose monotonic clock has stood still passes on a failure, but no goodbye that only seems recent', () => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', 'crashed', 'departed')
+    cluster.crash('crashed')
+    cluster.leave('departed')
+    cluster.advanceBy(5000)
+    cluster.time('a').step(3_600_000)
+    expect(introducedBy(a)).toEqual(['a', 'crashed'])
+  })
+
+  it('lets no new node join with only a part of the members', () => {
+    const cluster = new RecordedCluster()
+    cluster.join('a', 'b', 'c')
+    cluster.time('a').step(3_600_000)
+    const { gossip } = cluster.add('new')
+    cluster.until(() => gossip.status === 'ready', 3000, 1)
+    expect([...gossip.peers.keys()].sort()).toEqual(['a', 'b', 'c'])
+  })
+
+  it.each([1, 2, 3, 4])('shows newer members no peer that has left meanwhile, with the seed %i [slow]', (seed) => {
+    const cluster = new RecordedCluster({}, { seed })
+    const add = (name: string) => cluster.add(name, { seeds: ['api'], machine: name })
+    const departed = hosts(4, 'old')
+    for (const name of ['api', 'sleeper', ...departed]) add(name)
+    cluster.advanceBy(3000)
+    cluster.network.isolate('sleeper') // a suspended machine buffers no packets
+    cluster.pause('sleeper')
+    for (const name of departed) cluster.leave(name)
+    cluster.advanceBy(500)
+    for (const name of departed) cluster.switchOff(name)
+    cluster.advanceBy(65_000)
+    const newer = hosts(4, 'new').map(add)
+    cluster.advanceBy(2000)
+    cluster.network.heal()
+    cluster.resume('sleeper')
+    cluster.advanceBy(10_000)
+    expect(newer.flatMap(({ events }) => events).filter(({ peer }) => departed.includes(peer))).toEqual([])
+  })
+})
