@@ -1,5 +1,17 @@
 import type { Command } from 'commander'
-import { filter, firstValueFrom, merge, type Observable, of, startWith, switchMap, takeUntil, tap, timer } from 'rxjs'
+import {
+  debounceTime,
+  filter,
+  firstValueFrom,
+  merge,
+  type Observable,
+  of,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
 import type { Diagnostic } from '../index.js'
 import { collect, type CliEnvironment, readSecret, UsageError, whenAborted } from './command.js'
 import { Observer } from './observer.js'
@@ -77,6 +89,14 @@ export const observe = async (
   } finally {
     await gossip.stop()
   }
+}
+
+/** For a command that follows the cluster. Without this warning, a lost connection would look like a cluster in which nothing changes. */
+export const warnOfSilence = ({ gossip, replies$ }: Observer, { stderr }: CliEnvironment): void => {
+  const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
+  replies$
+    .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(stopped$))
+    .subscribe(() => void stderr.write('no node answers; still trying\n'))
 }
 
 /** The advice for each kind of problem. The most specific kind comes first. */

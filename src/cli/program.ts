@@ -7,6 +7,7 @@ import { agent } from './commands/agent.js'
 import { deadLetters, entity } from './commands/entity.js'
 import { get, owner, sharedMap, why } from './commands/inspect.js'
 import { members, watch } from './commands/members.js'
+import { marbles, recordCluster } from './commands/record.js'
 import { simulate } from './commands/simulate.js'
 import { top } from './commands/top.js'
 
@@ -24,6 +25,7 @@ const key: AddCommand = (program, { stdout }) =>
 const readingCommands = [members, watch, get, sharedMap, owner, entity, deadLetters, why, top]
 const commandGroups = {
   'Look into a running cluster, from any machine that reaches a node:': readingCommands,
+  'Turn an incident into a test:': [recordCluster, marbles],
   'Change a cluster:': [set, remove, leave, agent],
   'Prepare a cluster:': [key, simulate],
 }

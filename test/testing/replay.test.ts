@@ -81,7 +81,7 @@ describe('a replayed node emits what the recorded node emitted, in the same orde
     expect(replayed.times.filter((ms, i) => Math.abs(ms - live.times[i]!) > 1)).toEqual([])
   })
 
-  it('in a few random histories', () => fc.assert(property, { numRuns: 2 }))
+  it('in one random history', () => fc.assert(property, { numRuns: 1 }))
   it('in many random histories [slow]', () => fc.assert(property, { numRuns: 60 }))
 })
 

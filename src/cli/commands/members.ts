@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { debounceTime, filter, map, merge, type Observable, startWith, takeUntil } from 'rxjs'
+import { filter, map, merge, type Observable } from 'rxjs'
 import { formatAddress, parseAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import { type Json, jsonEqual } from '../../core/lib/json.js'
@@ -7,8 +7,8 @@ import { type Emit, handle } from '../../core/lib/operators.js'
 import { generationStartMs } from '../../core/state/generation.js'
 import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../index.js'
 import { memberStates, stateOf } from '../../lib/words.js'
-import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
-import { type AddCommand, collect, parseAssignment, whenAborted } from '../command.js'
+import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
+import { type AddCommand, collect, parseAssignment } from '../command.js'
 import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
 
 type MembersFlags = ClusterFlags & FilterFlags & { readonly json?: boolean }
@@ -46,12 +46,11 @@ export const watch: AddCommand = (program, environment) =>
     .action((keys: readonly string[], flags: MembersFlags) => {
       const isSelected = memberFilter(flags)
       const keyTests = keys.map(matching)
-      return observe(flags, environment, ({ gossip, sourceName, replies$ }) => {
+      return observe(flags, environment, (observer) => {
+        const { gossip, sourceName } = observer
         const { length } = membersOf(gossip, isSelected)
         environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${sourceName}\n`)
-        replies$
-          .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(environment.signal)))
-          .subscribe(() => void environment.stderr.write('no node answers; still trying\n'))
+        warnOfSilence(observer, environment)
         return selectedEvents$(gossip, isSelected).pipe(
           filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
           map((event) => (flags.json ? JSON.stringify({ ...event, ...noEvidence }) : lineOf(event))),

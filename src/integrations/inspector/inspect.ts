@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { Counter, Gauge, Registry } from 'prom-client'
 import { isObservable, Subject, Subscription } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
-import { ConfigError, type Gossip } from '../../index.js'
+import { ConfigError, type Gossip, type RecordOptions } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { bindError } from '../../lib/ports.js'
@@ -15,6 +15,7 @@ import { checkMaps } from '../../feed/maps.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 import { accessOf, checkAccess } from './access.js'
 import { announce, History } from './history.js'
+import { RecentRecording } from './recent-recording.js'
 import { answer, type Inspected, type InspectedMap } from './routes.js'
 
 /** Where the inspector listens, who may use it, and what it shows. */
@@ -46,6 +47,13 @@ export interface InspectorOptions {
    * By default it shows no jobs.
    */
   readonly jobs?: Pick<Jobs, 'statuses$'> | undefined
+  /**
+   * Keeps a recording of the last five to ten minutes, which the dashboard offers as a download for `replay`. In a busy cluster it has
+   * the last 4 to 8 MiB of changes. By default the inspector records nothing.
+   *
+   * @example { keys: ['lease:*'] }
+   */
+  readonly record?: Omit<RecordOptions, 'maxBytes'> | undefined
 }
 
 /** A running inspector. */
@@ -73,6 +81,7 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  * - `GET /metrics` for Prometheus
  * - `GET /health/live` and `GET /health/ready`, without a token
  * - `GET /events`: the `clusterFeed` as server-sent events
+ * - `GET /recording`: the last minutes for `replay`, with the option `record`
  * - `GET /entity?type=TYPE&id=ID`: where an entity is, and what waits for it
  * - `GET /dead-letters?type=TYPE`: dead letters, without their events and errors
  * - `GET` and `DELETE /dead-letters/KEY?type=TYPE`, and `POST /dead-letters/KEY/retry?type=TYPE`, with the token
@@ -81,20 +90,22 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  *
  * Start it before the node, and orchestrators see the node join.
  *
- * @throws `ConfigError` without a token on an address that other machines reach, for invalid `maps` or `jobs`, or if the registry has these
+ * @throws `ConfigError` without a token on an address that other machines reach, for invalid `maps`, `jobs` or `record`, or if the registry has these
  *   metrics already; `BindError` if the port is in use; `LifecycleError` if the node has stopped.
  * @example const inspector = await inspect(gossip, { port: 7840, jobs, maps: { flags: { from: flags, keys: 'all' } } })
  */
 export async function inspect(gossip: Gossip, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)
   checkInspectorOptions(options)
-  const { port = 0, host = defaultHost, token, registry = new Registry(), maps, jobs } = options
+  const { port = 0, host = defaultHost, token, registry = new Registry(), maps, jobs, record } = options
   const closing = new Subject<void>()
-  const history = new History(gossip, { maps, jobs })
-  const server = serverOf({ gossip, registry, token, maps, history, closing$: closing })
+  const recording = record === undefined ? undefined : new RecentRecording(gossip, record)
+  const history = new History(gossip, { maps, jobs, recording })
+  const server = serverOf({ gossip, registry, token, maps, history, recording, closing$: closing })
   const { metrics, counting } = nodeMetrics(gossip)
   const resources = new Subscription(() => history.close())
   resources.add(counting)
+  resources.add(() => recording?.close())
   let closed: Promise<void> | undefined
   const close = (): Promise<void> => {
     closed ??= closeServer(server)
@@ -120,7 +131,7 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
 }
 
 const checkInspectorOptions = (options: InspectorOptions): void => {
-  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
+  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs', 'record'])
   const { host = defaultHost, token, maps, jobs } = options
   checkAccess(host, token)
   checkMaps(maps)

@@ -10,6 +10,7 @@ import type { History } from './history.js'
 import { dashboardFile } from './dashboard-files.js'
 import { deadLetter, deadLetterList, entity, retryDeadLetter } from './entity-routes.js'
 import { sendJson, urlOf } from './http.js'
+import type { RecentRecording } from './recent-recording.js'
 
 /** A shared map in the option `maps` of an inspector. */
 export interface InspectedMap extends MapFeedOptions {
@@ -29,6 +30,7 @@ export interface Inspected {
   readonly token: string | undefined
   readonly maps: Readonly<Record<string, InspectedMap>> | undefined
   readonly history: History
+  readonly recording: RecentRecording | undefined
   readonly closing$: Observable<void>
 }
 
@@ -80,6 +82,12 @@ const leave: Handler = async ({ gossip }, response) => {
 
 const history: Handler = (inspected, response) => sendEvents(response, inspected.history.messages$)
 
+const download: Handler = ({ recording }, response) => {
+  if (recording === undefined) throw new HttpError(404, 'this inspector records nothing; set its option "record"')
+  response.setHeader('content-disposition', 'attachment; filename="incident.jsonl"')
+  response.writeHead(200, { 'content-type': 'application/jsonl' }).end(recording.text)
+}
+
 interface Route {
   readonly path: RegExp
   readonly methods: readonly string[]
@@ -93,6 +101,7 @@ const routes: readonly Route[] = [
   { path: /^\/metrics$/, methods: ['GET'], needs: 'read', handle: metrics },
   { path: /^\/events$/, methods: ['GET'], needs: 'read', handle: events },
   { path: /^\/history$/, methods: ['GET'], needs: 'read', handle: history },
+  { path: /^\/recording$/, methods: ['GET'], needs: 'read', handle: download },
   { path: /^\/entity$/, methods: ['GET'], needs: 'read', handle: entity },
   { path: /^\/dead-letters$/, methods: ['GET'], needs: 'read', handle: deadLetterList },
   { path: /^\/dead-letters\/([^/]+)$/, methods: ['GET', 'DELETE'], needs: 'write', handle: deadLetter },

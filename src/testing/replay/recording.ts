@@ -95,9 +95,10 @@ const checkOrder = (recording: Recording): void => {
       if (kind === 'joined' || kind === 'restarted') lastVersions.set(peer, 0)
       checkKnown(peer)
       if (kind === 'forgotten') lastVersions.delete(peer)
-      if (kind !== 'set') continue
-      if (event.version <= (lastVersions.get(peer) ?? 0)) throw damaged(index, `repeats a version of ${show(peer)}`)
-      lastVersions.set(peer, event.version)
+      if (!('key' in event)) continue
+      const lastVersion = lastVersions.get(peer) ?? 0
+      if (kind === 'set' && event.version <= lastVersion) throw damaged(index, `repeats a version of ${show(peer)}`)
+      lastVersions.set(peer, Math.max(lastVersion, event.version))
     }
     for (const { name } of peers) checkKnown(name)
   }

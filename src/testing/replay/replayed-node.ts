@@ -71,11 +71,15 @@ export class ReplayedNode extends GossipNode {
   }
 
   #applyUpdate({ kind, peer, key, value, version, expiresAt }: RecordedUpdate, deadlineMs: number): void {
-    const { entries } = this.#replicaOf(peer)
-    const before = entries.get(key)
-    if (value !== undefined) entries.put({ key, version, kind, value, deadlineMs, bytes: 0 })
-    else if (before !== undefined) entries.drop(before)
-    const update = { peer, key, kind, value, previous: before?.value, version, expiresAt }
+    const replica = this.#replicaOf(peer)
+    const before = replica.entries.get(key)
+    const entry = { key, version, kind, value: value ?? null, deadlineMs, bytes: 0 }
+    // The tombstone of an expired value takes the version of that value.
+    if (version > replica.maxVersion) replica.entries.put(entry)
+    else if (before !== undefined) replica.entries.replace(before, { ...entry, version: before.version })
+    replica.maxVersion = Math.max(replica.maxVersion, version)
+    const previous = before?.kind === 'set' ? before.value : undefined
+    const update = { peer, key, kind, value, previous, version, expiresAt }
     this.#state.journal.emit({ kind: 'update', update })
   }
 
@@ -92,8 +96,8 @@ export class ReplayedNode extends GossipNode {
     for (const [index, key] of memberKeys.entries()) {
       const version = index - memberKeys.length
       replica.entries.put({ key, version, kind: 'set', value: null, deadlineMs: Infinity, bytes: 0 })
+      replica.maxVersion = version
     }
-    replica.maxVersion = Infinity // the copy lacks no write
   }
 
   #applyPeer({ name, address, status, lastFailure, roles, zone, isReady, isDraining }: Peer, sinceMs: number): void {
@@ -101,7 +105,7 @@ export class ReplayedNode extends GossipNode {
     this.peers.setStatus(replica, status, sinceMs)
     replica.address = address
     replica.lastFailure = lastFailure
-    replica.catchUp = { version: 0 }
+    replica.catchUp = { version: replica.maxVersion }
     const values = {
       [rolesKey]: roles,
       [zoneKey]: zone,

@@ -174,6 +174,27 @@ test('watch prints events until Ctrl-C', async () => {
   expect(JSON.parse((await watching).out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'left', peer: 'bob' })
 })
 
+test('record prints the named keys until Ctrl-C, and marbles draws that recording', async () => {
+  const { bob, flags } = await twoNodes()
+  const { status, out, err } = await run(['record', 'lo*', ...flags], {
+    onStderr: () => void bob.leave(),
+    until: /"left"/,
+  })
+  expect({ status, err }).toEqual({ status: 0, err: 'recording through ada\n' })
+  const drawn = await run(['marbles', fileWith('incident.jsonl', out), '--column-ms', '600000'])
+  expect(drawn).toEqual({ status: 0, out: 'ada       -\nada load  s\nbob       l\n', err: '' })
+  const damaged = await run(['marbles', fileWith('damaged.jsonl', out.replace('\n', '\n?'))])
+  expect(damaged.err).toContain('line 2 of the recording is not a JSON object')
+})
+
+test('record ends at --max-bytes, and says so', async () => {
+  const { ada, flags } = await twoNodes()
+  const onStdout = (): void => ada.set('text', 'x'.repeat(2000))
+  const { out, err } = await run(['record', '*', '--max-bytes', '2000', ...flags], { onStdout })
+  expect(out.length).toBeLessThan(2000)
+  expect(err).toBe('recording through ada\nthe recording ends here, at the limit --max-bytes\n')
+})
+
 /** ada has no role. web-1 serves, web-2 drains, and worker-1 has crashed. */
 const mixedCluster = async () => {
   const ada = await startNode('ada')

@@ -1,10 +1,11 @@
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
 import type { Browser, Page } from 'playwright-core'
 import { createEntities, Refusal } from '../../../src/entities/index.js'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
+import { marblesOf, memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 import { startBrowser } from '../../support/browser.js'
 import { afterIncident } from './incident.js'
 
@@ -49,14 +50,14 @@ const busyShareOf = async (page: Page): Promise<number> => {
   return ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
 }
 
-it('the dashboard shows values and the reasons of a failure on a phone, and reconnects after a server restart', async () => {
+it('the dashboard shows values and the reasons of a failure on a phone, offers its recording, and reconnects after a server restart', async () => {
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
   await ada.start()
   await using bob = createGossip({ ...options, name: 'bob', zone: 'east', seeds: [`127.0.0.1:${ada.address.port}`] })
   bob.set('load', 0.5)
   await bob.start()
-  const inspector = await inspect(ada)
+  const inspector = await inspect(ada, { record: { keys: [] } })
   const { page, errors } = await open(inspector.url)
 
   await page
@@ -88,10 +89,16 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   await page.getByRole('link', { name: 'All nodes' }).click()
   await page.getByRole('row', { name: /bob failed/ }).waitFor()
 
+  const link = page.getByRole('link', { name: 'Download the last minutes' })
+  const [download] = await Promise.all([page.waitForEvent('download'), link.click()])
+  expect(download.suggestedFilename()).toBe('incident.jsonl')
+  expect(marblesOf(readFileSync(await download.path(), 'utf8'))).toMatch(/^bob .*f/i)
+
   await inspector.close()
   await page.getByText('Connection lost').waitFor()
   await inspect(ada, { port: Number(new URL(inspector.url).port) })
   await page.getByText('Live', { exact: true }).waitFor()
+  await link.waitFor({ state: 'detached' })
   expect(errors).toEqual([])
 }, 240_000)
 

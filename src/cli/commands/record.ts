@@ -1,0 +1,40 @@
+import { readFileSync } from 'node:fs'
+import { map, tap } from 'rxjs'
+import { record } from '../../index.js'
+import { marblesOf } from '../../testing/index.js'
+import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
+import { type AddCommand, integerIn } from '../command.js'
+import { printable } from '../text.js'
+
+export const recordCluster: AddCommand = (program, environment) =>
+  clusterCommand(program, 'record [keys...]')
+    .summary('print a recording that a test can replay')
+    .description(
+      'Records the membership of a running cluster until Ctrl-C, and the values of the keys that you name. A final * ' +
+        'stands for any string. It asks once a second.',
+    )
+    .option('--max-bytes <bytes>', 'end at this size (default: 16 MiB)', integerIn(1, 2 ** 28))
+    .addHelpText('after', `\nExample:\n  grapevine-rx record 'lease:*' -c orders -s 10.0.0.1:7820 > incident.jsonl`)
+    .action((keys: readonly string[], { maxBytes, ...flags }: ClusterFlags & { readonly maxBytes?: number }) =>
+      observe(flags, environment, (observer) => {
+        environment.stderr.write(`recording through ${observer.sourceName}\n`)
+        warnOfSilence(observer, environment)
+        return record(observer.gossip, { keys, maxBytes }).pipe(
+          map((line) => printable(line.trimEnd())),
+          tap({ complete: () => environment.stderr.write('the recording ends here, at the limit --max-bytes\n') }),
+        )
+      }),
+    )
+
+export const marbles: AddCommand = (program, { stdout }) =>
+  program
+    .command('marbles <file>')
+    .summary('draw a recording')
+    .description(
+      'Draws a row for each peer and for each of its keys. Values: s set, d deleted, e expired. Peers: j joined, f failed, ' +
+        'c recovered, l left, r restarted, x forgotten. An upper-case letter hides an earlier event of another kind.',
+    )
+    .option('--column-ms <ms>', 'the duration of a column (default: 1000)', integerIn(1, 86_400_000))
+    .action((file: string, flags: { readonly columnMs?: number }) => {
+      for (const row of marblesOf(readFileSync(file, 'utf8'), flags).split('\n')) stdout.write(`${printable(row)}\n`)
+    })

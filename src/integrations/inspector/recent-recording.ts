@@ -1,0 +1,74 @@
+import {
+  catchError,
+  defer,
+  EMPTY,
+  filter,
+  merge,
+  type Observable,
+  repeat,
+  scan,
+  skip,
+  Subject,
+  type Subscription,
+  take,
+  tap,
+  timer,
+} from 'rxjs'
+import { type Gossip, record, type RecordOptions } from '../../index.js'
+import { aFunction, anything, checkOptions } from '../../lib/arguments.js'
+import { messageOf } from '../../lib/show.js'
+
+/** A period ends after this time, or after this many bytes of changes. */
+const periodMs = 300_000
+const periodBytes = 4 * 2 ** 20
+
+/**
+ * The last minutes of a node, for `replay`. A recording cannot drop its first lines, because they have the state. So a new one begins
+ * with each period and lasts for two. The older one then always covers a whole period.
+ */
+export class RecentRecording {
+  readonly #recordings: { readonly lines: readonly string[]; readonly subscription: Subscription }[] = []
+  readonly #periods: Subscription
+
+  constructor(gossip: Gossip, options: Omit<RecordOptions, 'maxBytes'>) {
+    checkOptions('option "record"', options, { keys: anything, redact: aFunction }, 'record.')
+    const namespace = gossip.namespace('inspector')
+    const lines$ = record(gossip, { ...options, maxBytes: Infinity }).pipe(
+      catchError((cause: unknown) => {
+        const message = `a recording of the inspector ends early, because "record.redact" threw: ${messageOf(cause)}`
+        namespace.report({ kind: 'handler-failed', message })
+        return EMPTY
+      }),
+    )
+    const full$ = defer(() => this.#begin$(lines$)).pipe(
+      scan((bytes, line) => bytes + Buffer.byteLength(line), 0),
+      filter((bytes) => bytes >= periodBytes),
+    )
+    this.#periods = merge(full$, timer(periodMs, namespace.scheduler)).pipe(take(1), repeat()).subscribe()
+  }
+
+  /** Empty until the node runs. */
+  get text(): string {
+    return this.#recordings[0]?.lines.join('') ?? ''
+  }
+
+  close(): void {
+    this.#periods.unsubscribe()
+    for (const { subscription } of this.#recordings.splice(0)) subscription.unsubscribe()
+  }
+
+  /** Replaces the older recording by a new one. Emits the lines that follow its state. */
+  #begin$(lines$: Observable<string>): Observable<string> {
+    if (this.#recordings.length === 2) this.#recordings.shift()?.subscription.unsubscribe()
+    const lines: string[] = []
+    const changes = new Subject<string>()
+    const subscription = lines$
+      .pipe(
+        tap((line) => lines.push(line)),
+        skip(1),
+      )
+      .subscribe(changes)
+    this.#recordings.push({ lines, subscription })
+    return changes
+  }
+}

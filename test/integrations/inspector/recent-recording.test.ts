@@ -1,0 +1,67 @@
+import { firstValueFrom } from 'rxjs'
+import { inspect } from '../../../src/integrations/inspector/index.js'
+import { RecentRecording } from '../../../src/integrations/inspector/recent-recording.js'
+import { marblesOf, SimulatedCluster } from '../../../src/testing/index.js'
+
+const twoNodes = () => {
+  const cluster = new SimulatedCluster()
+  const [ada, bob] = cluster.startMany(['ada', 'bob'])
+  cluster.advanceBy(3000)
+  const write = (value: string, waitMs = 1000): void => {
+    bob.set('text', value)
+    cluster.advanceBy(waitMs)
+  }
+  return { ada, write }
+}
+
+describe('the recording of an inspector', () => {
+  it('reaches back between five and ten minutes [slow]', () => {
+    const { ada, write } = twoNodes()
+    const recording = new RecentRecording(ada, { keys: 'all' })
+    for (let minute = 0; minute < 9; minute++) write(`minute ${minute}`, 60_000)
+    expect(recording.text.match(/(?<=minute )\d/g)?.join('')).toBe('012345678')
+    write('minute 9', 60_000)
+    expect(recording.text.match(/(?<=minute )\d/g)?.join('')).toBe('456789')
+  })
+
+  it('keeps between 4 and 8 MiB of changes in a busy cluster, without a gap [slow]', () => {
+    const { ada, write } = twoNodes()
+    const recording = new RecentRecording(ada, { keys: 'all' })
+    for (let count = 0; count < 1000; count++) write(String(count).padEnd(14_000), 100)
+    expect(recording.text.length).toBeGreaterThan(4 * 2 ** 20)
+    expect(recording.text.length).toBeLessThan(8 * 2 ** 20)
+    const counts = recording.text.match(/(?<="value":")\d+/g)!.map(Number)
+    expect(counts).toEqual(counts.map((_, index) => 1000 - counts.length + index))
+  })
+
+  it('reports a redact function that throws', async () => {
+    const { ada, write } = twoNodes()
+    const recording = new RecentRecording(ada, { keys: 'all', redact: (value) => decodeURI(value as string) })
+    const reported = firstValueFrom(ada.diagnostics$)
+    write('%')
+    expect((await reported).message).toContain('"record.redact" threw')
+    expect(marblesOf(recording.text)).toBe('bob:7000  -')
+  })
+
+  it('is served only with the token, and ends with the inspector', async () => {
+    const { ada, write } = twoNodes()
+    const token = 'a-token-for-tests'
+    const redact = jest.fn(() => 'hidden')
+    await using inspector = await inspect(ada, { token, record: { keys: ['text'], redact } })
+    write('first')
+    expect((await fetch(`${inspector.url}recording`)).status).toBe(401)
+    const response = await fetch(`${inspector.url}recording`, { headers: { authorization: `Bearer ${token}` } })
+    expect(marblesOf(await response.text())).toContain('bob:7000 text  s')
+    await inspector.close()
+    write('second')
+    expect(redact).toHaveBeenCalledTimes(1)
+  })
+
+  it('exists only with the option, which must name the keys', async () => {
+    const { ada } = twoNodes()
+    await expect(inspect(ada, { record: {} as never })).rejects.toThrow('option "keys" must be')
+    await expect(inspect(ada, { record: { keys: [], maxBytes: 1 } as never })).rejects.toThrow('no option "maxBytes"')
+    await using inspector = await inspect(ada)
+    expect((await fetch(`${inspector.url}recording`)).status).toBe(404)
+  })
+})
