@@ -6,7 +6,7 @@ import { distinct, filter, from, type Observable, take } from 'rxjs'
 import { lostJobs$, offers$ } from './gateway.js'
 import { schema } from './schema.js'
 
-const jobs = ['invoice', 'report', 'backup', 'thumbnail']
+const jobs = ['invoice', 'report', 'backup', 'video']
 const [recordingPath] = process.argv.slice(2)
 
 await using gateway = createGossip({ cluster: 'fleet', name: 'gateway', schema })

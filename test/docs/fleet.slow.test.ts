@@ -1,0 +1,34 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { lostJobs$ } from '../../examples/fleet/gateway.js'
+import { schema } from '../../examples/fleet/schema.js'
+import { replay, SimulatedCluster } from '../../src/testing/index.js'
+import { sourceFlags } from '../support/node-flags.js'
+import { runNode } from '../support/processes.js'
+import { root } from './support.js'
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-fleet-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+
+const run = (file: string, ...args: string[]) =>
+  runNode([...sourceFlags, join('examples/fleet', file), ...args], { cwd: root, timeout: 150_000 })
+
+test('the gateway of the fleet requeues the jobs of a killed worker, in a real run and in its replay', async () => {
+  const recordingPath = join(folder, 'incident.jsonl')
+  const { stdout } = await run('main.ts', recordingPath)
+  const requeued = stdout.match(/(?<=requeues )\w+/g)
+  expect(stdout).toMatch(/^ada failed$[^]*^ada restarted$/m)
+  expect(requeued?.toSorted()).toEqual(['report', 'video'])
+  expect(stdout.match(/(?<=has finished )\w+/g)?.toSorted()).toEqual(['backup', 'invoice', 'report', 'video'])
+
+  const cluster = new SimulatedCluster<typeof schema>({ options: { schema } })
+  const replayed: string[] = []
+  lostJobs$(replay(cluster, readFileSync(recordingPath, 'utf8'))).subscribe((job) => replayed.push(job))
+  cluster.advanceBy(150_000)
+  expect(replayed).toEqual(requeued)
+}, 180_000)
+
+test('the marble test of the fleet passes', async () => {
+  expect((await run('gateway.test.ts')).stdout).toContain('pass 1')
+}, 180_000)
