@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
 import * as rxjs from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
+import { ofKey } from '../../src/index.js'
 import * as protocol from '../../src/protocol/index.js'
 import * as testing from '../../src/testing/index.js'
 import { blockWith } from './support.js'
@@ -9,7 +11,7 @@ import { blockWith } from './support.js'
 /** Without their imports and type arguments, these blocks are plain JavaScript. */
 function runBlock(path: string, text: string): unknown {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  const imports = { ...rxjs, ...testing, ...protocol, TestScheduler, assert, expect, jest }
+  const imports = { ...rxjs, ...testing, ...protocol, TestScheduler, ofKey, readFileSync, assert, expect, jest }
   Object.defineProperty(imports, 'Date', { get: () => Date }) // a marble test replaces it
   return runInNewContext(`(async () => {${code}})()`, imports)
 }
@@ -18,6 +20,7 @@ test.each([
   ['docs/guides/testing-faults.md', 'runUntil('],
   ['docs/guides/testing-marbles.md', 'withCluster('],
   ['docs/guides/testing-marbles.md', 'useFakeTimers('],
+  ['docs/guides/incidents.md', 'withCluster('],
   ['docs/reference/protocol-streams.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', async (path, text) => {
   await expect(runBlock(path, text)).resolves.toBeUndefined()
@@ -42,4 +45,9 @@ test('the sum in docs/guides/services.md adds the values of all nodes, and drops
   cluster.crash('b')
   cluster.advanceBy(5000)
   expect(log).toHaveBeenLastCalledWith('all workers together: 101 requests per second')
+})
+
+test('docs/guides/incidents.md shows the marbles of the recording of the fleet', () => {
+  const marbles = testing.marblesOf(readFileSync('examples/fleet/incident.jsonl', 'utf8'))
+  expect(blockWith('docs/guides/incidents.md', 'ada lease:')).toBe(`${marbles}\n`)
 })

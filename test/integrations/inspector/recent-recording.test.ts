@@ -27,11 +27,11 @@ describe('the recording of an inspector', () => {
   it('keeps between 4 and 8 MiB of changes in a busy cluster, without a gap [slow]', () => {
     const { ada, write } = twoNodes()
     const recording = new RecentRecording(ada, { keys: 'all' })
-    for (let count = 0; count < 1000; count++) write(String(count).padEnd(14_000), 100)
+    for (let count = 0; count < 1300; count++) write(String(count).padEnd(8000), 100)
     expect(recording.text.length).toBeGreaterThan(4 * 2 ** 20)
     expect(recording.text.length).toBeLessThan(8 * 2 ** 20)
     const counts = recording.text.match(/(?<="value":")\d+/g)!.map(Number)
-    expect(counts).toEqual(counts.map((_, index) => 1000 - counts.length + index))
+    expect(counts).toEqual(counts.map((_, index) => 1300 - counts.length + index))
   })
 
   it('reports a redact function that throws', async () => {
