@@ -9,7 +9,7 @@
 export type { ConnectionState } from './server-sent-events.js'
 export { injectCluster, injectPresence, injectSharedMap, provideGossip } from './signals.js'
 export type { Cluster, GossipFeedOptions, GossipFeedStream, SharedValues } from './signals.js'
-export type { Failure, MembershipEvent } from '../../core/state/events.js'
+export type { Failure, MembershipEvent, PeerEvent } from '../../core/state/events.js'
 export type { ClusterFeedMessage, MapChanges, MemberView, ValueDetails } from '../../feed/message.js'
 export { ofKey } from '../../lib/of-key.js'
 export type { GoneUpdate, SetUpdate, Update } from '../../lib/update.js'
