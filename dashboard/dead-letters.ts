@@ -4,7 +4,7 @@ import { fetchJson } from './fetch-json.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'
 
-/** The dead letters of all entity types. A listing reads the database or all members, so the panel does not poll. */
+/** The dead letters of all entity types. A listing reads the database, so the panel does not poll. */
 @Component({
   selector: 'dead-letters',
   template: `

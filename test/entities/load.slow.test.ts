@@ -23,37 +23,45 @@ test('a paused process delays only the entities that it owns, also while another
   expect((await answeredWithin(1000, elsewhere)).length).toBeGreaterThan(0.8 * elsewhere.length)
 })
 
-test('a peak of nine times the load is refused early, and normal service returns within 30 s', async () => {
-  const cluster = new SimulatedCluster({ link: { latencyMs: 1, bytesPerSecond: 100_000 } })
-  const text = 'x'.repeat(10_000)
-  const store = memoryStore()
-  const add = ({ edits }: { edits: number }, _text: string) => ({ state: { edits: edits + 1 } })
-  const [docs] = cluster
-    .startMany(['a', 'b', 'c'])
-    .map((gossip) => createEntities(gossip, 'doc', { store, initial: { edits: 0 }, commands: { add } }))
-  await cluster.advanceByAsync(3000)
-  let sent = 0
-  /** Returns the outcomes of the commands, which fill up as they end. */
-  const offer = async (perSecond: number, seconds: number): Promise<string[]> => {
-    const outcomes: string[] = []
-    for (let second = 0; second < seconds; second++) {
-      for (let i = 0; i < perSecond; i++) {
-        docs!.dispatch(`doc${sent++ % 600}`, 'add', text).then(
-          () => outcomes.push('committed'),
-          (error: unknown) => outcomes.push((error as EntityError).code),
-        )
+// A caller sheds load only from the queue of a single entity. Commands that are spread thinly wait instead.
+test.each([
+  { entityCount: 6, expected: ['OVERLOADED', 'committed'] },
+  { entityCount: 600, expected: ['committed'] },
+])(
+  'a peak of nine times the load on $entityCount entities ends in $expected, and normal service returns within 30 s',
+  async ({ entityCount, expected }) => {
+    // The normal load takes about a third of the links from the caller to its two peers.
+    const cluster = new SimulatedCluster({ link: { latencyMs: 1, bytesPerSecond: 200_000 } })
+    const text = 'x'.repeat(10_000)
+    const store = memoryStore()
+    const add = ({ edits }: { edits: number }, _text: string) => ({ state: { edits: edits + 1 } })
+    const [docs] = cluster
+      .startMany(['a', 'b', 'c'])
+      .map((gossip) => createEntities(gossip, 'doc', { store, initial: { edits: 0 }, commands: { add } }))
+    await cluster.advanceByAsync(3000)
+    let sent = 0
+    /** Returns the outcomes of the commands, which fill up as they end. */
+    const offer = async (perSecond: number, seconds: number): Promise<string[]> => {
+      const outcomes: string[] = []
+      for (let second = 0; second < seconds; second++) {
+        for (let i = 0; i < perSecond; i++) {
+          docs!.dispatch(`doc${sent++ % entityCount}`, 'add', text).then(
+            () => outcomes.push('committed'),
+            (error: unknown) => outcomes.push((error as EntityError).code),
+          )
+        }
+        await cluster.advanceByAsync(1000)
       }
-      await cluster.advanceByAsync(1000)
+      return outcomes
     }
-    return outcomes
-  }
-  const peak = await offer(180, 25)
-  await offer(20, 30)
-  const after = await offer(20, 5)
-  await offer(20, 10)
-  expect(peak).toContain('OVERLOADED')
-  expect(after.filter((outcome) => outcome === 'committed').length).toBeGreaterThanOrEqual(18 * 5)
-})
+    const peak = await offer(180, 25)
+    await offer(20, 30)
+    const after = await offer(20, 5)
+    await offer(20, 10)
+    expect([...new Set(peak)].sort()).toEqual(expected)
+    expect(after.filter((outcome) => outcome === 'committed').length).toBeGreaterThanOrEqual(18 * 5)
+  },
+)
 
 test('a scale-up from 6 to 12 on a tight CPU with 20 commands a second settles within 30 s, and no command times out', async () => {
   const cluster = new SimulatedCluster({ inputCostMs: 0.001 })

@@ -16,12 +16,6 @@ export const mixed = (hash: number): number => {
   return (bits ^ (bits >>> 16)) >>> 0
 }
 
-/** The score of each name for a key, in the order of the names. See `rankedByScore`. */
-export const scoresOf = (key: string, names: readonly string[]): number[] => {
-  const keyHash = fnv(key)
-  return names.map((name) => mixed(fnv(name, keyHash)))
-}
-
 /**
  * Rendezvous hashing (Thaler and Ravishankar 1996): returns the names by their falling score for a key. The first one owns the key.
  *
