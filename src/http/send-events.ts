@@ -1,4 +1,5 @@
 import { type Observable, tap } from 'rxjs'
+import { stackOf } from '../lib/show.js'
 
 /** A response of `node:http`, Express or NestJS. The type is structural, so that the declarations need no `@types/node`. */
 export interface HttpResponse {
@@ -35,7 +36,7 @@ const headers = {
 export const sendEvents = (
   response: HttpResponse,
   messages$: Observable<object>,
-  onError: (error: unknown) => void = console.error,
+  onError: (error: unknown) => void = printError,
 ): void => {
   // The client may have gone while a login was checked, and `close` does not come again.
   if (response.destroyed) return
@@ -59,6 +60,10 @@ export const sendEvents = (
     complete: () => response.end(),
   })
   response.on('close', () => subscription.unsubscribe())
+}
+
+const printError = (error: unknown): void => {
+  process.stderr.write(`grapevine-rx: a stream of server-sent events has failed: ${stackOf(error)}\n`)
 }
 
 /** Only a page of a feed counts: the messages of an application may have `hasMore` for ever, which would lift the bound. */

@@ -70,14 +70,14 @@ test('the feed of the guide to browsers lists its user, ignores odd URLs, and le
     controller.feed({ url, user: { id: 'ada', rooms } }, response)
     return JSON.stringify(await message.finally(() => closed))
   }
-  const logError = jest.spyOn(console, 'error').mockReturnValue()
+  const logError = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
 
   try {
     expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')
     for (const url of ['//', '/feed?topic=%ff', '/feed?topic=__proto__&topic='])
       expect(await firstMessage(url)).not.toContain('ada')
     await expect(firstMessage('/feed', ['lobby', 'x'.repeat(600)])).rejects.toThrow()
-    expect(logError).toHaveBeenCalledWith(expect.any(grapevine.ValueError))
+    expect(logError).toHaveBeenCalledWith(expect.stringContaining('has failed: ValueError'))
     expect(presence.list('lobby').size).toBe(0)
   } finally {
     logError.mockRestore()
