@@ -81,10 +81,11 @@ export class Limiter<R> {
     return this.#countLocally(usage, command, { sendsLater: true })
   }
 
-  flush(): void {
-    for (const usage of this.#dirty) {
-      if (!this.router.isCircuitOpen(usage.key))
-        void this.#send(usage, { ...usage.command, kind: 'read' }, this.cluster.timeoutMs)
+  /** Sends the hits that this process has admitted by itself. */
+  flush(usages: Iterable<Usage> = this.#dirty): void {
+    for (const usage of usages) {
+      if (usage.unsent.length === 0 || this.router.isCircuitOpen(usage.key)) continue
+      void this.#send(usage, { ...usage.command, kind: 'read' }, this.cluster.timeoutMs)
     }
   }
 
@@ -189,6 +190,7 @@ export class Limiter<R> {
       const endsMs = latestOf(groupsAfter(oldest.estimate, -Infinity)) + oldest.command.windowMs
       this.#evictedUntilMs = Math.max(this.#evictedUntilMs, endsMs)
       this.#cache.delete(oldest.key)
+      this.flush([oldest])
     }
     return usage
   }

@@ -1,4 +1,5 @@
-import { repeat } from 'rxjs'
+import { isDeepStrictEqual } from 'node:util'
+import { distinctUntilChanged, map, repeat } from 'rxjs'
 import { highestScoring } from '../../core/lib/hash.js'
 import type { PeerName } from '../../index.js'
 import { slices$ } from '../../lib/slices.js'
@@ -24,7 +25,7 @@ export interface Replica {
 
 /** A share stays this long after its expiry, so that hits which are reported late do not count in the next window. */
 const graceMs = 2000
-const sweepPauseMs = 10_000
+const sweepPauseMs = 30_000
 
 /** The counters that this process has, and the placement of their slots. Those of a slot that has moved away stay until they expire. */
 export class Table {
@@ -39,7 +40,8 @@ export class Table {
   constructor(private readonly cluster: Cluster) {
     const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
     cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
-    cluster.subscriptions.add(cluster.members$.subscribe((members) => this.#place(members)))
+    const candidates$ = cluster.members$.pipe(map(candidatesOf), distinctUntilChanged(isDeepStrictEqual))
+    cluster.subscriptions.add(candidates$.subscribe((candidates) => this.#place(candidates)))
   }
 
   *[Symbol.iterator](): Iterator<string> {
@@ -74,10 +76,7 @@ export class Table {
   }
 
   /** Chooses the owner and the backup of each slot by rendezvous hashing. The backup is in another zone if there is one. */
-  #place(members: readonly Member[]): void {
-    const staying = members.filter(({ isLeaving }) => !isLeaving)
-    const ready = staying.filter(({ isReady }) => isReady)
-    const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
+  #place(candidates: readonly Member[]): void {
     for (const slot of this.slots) {
       const best = (isEligible: (member: Member) => boolean): Member | undefined => {
         const names = candidates.filter(isEligible).map(({ name }) => name)
@@ -92,6 +91,13 @@ export class Table {
       slot.replicas = peers.map(({ name, id }) => slot.replicas.find((replica) => replica.id === id) ?? { name, id })
     }
   }
+}
+
+/** A process that starts or leaves gets slots only if there is no better one. */
+const candidatesOf = (members: readonly Member[]): readonly Member[] => {
+  const staying = members.filter(({ isLeaving }) => !isLeaving)
+  const ready = staying.filter(({ isReady }) => isReady)
+  return [ready, staying].find(({ length }) => length > 0) ?? members
 }
 
 export const unexpired = (counter: Counter, nowMs: number): Counter =>

@@ -3,8 +3,9 @@
  * isolated and keeps answering requests. At the end, each client that has used up its limit tries again.
  */
 import { kinds, type Limiter, limiters } from '../../integrations/rate-limit/limited-cluster.js'
-import { transitMs } from '../disturbance.js'
-import type { History, Process } from '../history.js'
+import { isCut, transitMs } from '../disturbance.js'
+import type { Fault, History, Process } from '../history.js'
+import { isClockFault, isCpuFault } from '../plan.js'
 import type { Run, Workload } from '../workload.js'
 
 const limit = 12
@@ -13,13 +14,13 @@ const windowMs = 365 * 86_400_000
 const newClientEveryMs = 1000
 /** A node reports `rate-limit-local` at most once in this time. */
 const reportIntervalMs = 10_000
+const detectWithinMs = 10_000
 const mergeWithinMs = 20_000
 
 /** Requests that one client sends to one process at the same time. */
 interface Burst {
   readonly process: Process
   readonly wasIsolated: boolean
-  readonly wasInSeparateCluster: boolean
   readonly size: number
   readonly allowed: number
   readonly sentMs: number
@@ -34,6 +35,7 @@ class RateLimitRun implements Run {
   readonly #burstsByClient = new Map<string, Burst[]>()
   #isQuiet = false
   #isolated: Process | undefined
+  #isolation: Fault | undefined
 
   constructor(private readonly history: History) {
     this.#kind = history.dice.one(kinds)
@@ -59,7 +61,10 @@ class RateLimitRun implements Run {
   }
 
   readonly check = (): void => {
-    for (const [client, bursts] of this.#burstsByClient) this.#checkBound(client, bursts)
+    for (const [client, bursts] of this.#burstsByClient) {
+      this.#checkBound(client, bursts)
+      for (const burst of bursts) this.#checkWait(client, burst)
+    }
   }
 
   #act(process: Process): void {
@@ -74,22 +79,12 @@ class RateLimitRun implements Run {
     const { history } = this
     const sentMs = history.nowMs
     const wasIsolated = process === this.#isolated
-    const wasInSeparateCluster = this.#isInSeparateCluster(process)
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
-    const burst = { process, wasIsolated, wasInSeparateCluster, size, allowed, sentMs, answeredMs: history.nowMs }
+    const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
     return burst
-  }
-
-  /** Whether the deploy has replaced all processes that a partition has cut off, and this successor knows no other member. */
-  #isInSeparateCluster({ gossip }: Process): boolean {
-    const { fault, nowMs } = this.history
-    if (fault?.kind !== 'partition' || nowMs > fault.untilMs + mergeWithinMs) return false
-    const cutOffNames = fault.victims.map(({ name }) => name)
-    const knowsOtherSide = [...gossip.members.keys()].some((name) => !cutOffNames.includes(name))
-    return !knowsOtherSide && fault.victims.every(({ endMs }) => endMs <= nowMs)
   }
 
   async #isolate(process: Process): Promise<void> {
@@ -98,7 +93,14 @@ class RateLimitRun implements Run {
     history.note(`FAULT: ${process.id} is isolated`)
     history.cluster.network.partition([process.host])
     this.#isolated = process
-    await history.sleep(history.dice.between(2000, 25_000))
+    const durationMs = history.dice.between(2000, 25_000)
+    this.#isolation = {
+      kind: 'partition',
+      victims: [process],
+      fromMs: history.nowMs,
+      untilMs: history.nowMs + durationMs,
+    }
+    await history.sleep(durationMs)
     history.note('FAULT ends')
     history.cluster.network.heal()
     await history.sleep(3000)
@@ -128,29 +130,67 @@ class RateLimitRun implements Run {
     history.count('used-up limits')
   }
 
-  /** Checks the first burst that exceeds the guide's bound. A separate cluster has a limit of its own. */
+  #checkWait(client: string, { process, sentMs, answeredMs }: Burst): void {
+    const { fault, longestCpuWaitMs } = this.history
+    const pausedMs = fault?.kind === 'pause' && fault.victims.includes(process) ? fault.untilMs - fault.fromMs : 0
+    // A request needs the core to send its batch, and again for its timeout.
+    if (Math.floor(answeredMs - sentMs) > this.#timeoutMs + pausedMs + 2 * longestCpuWaitMs)
+      this.history.violate('no request waits beyond timeoutMs', `${client} from ${sentMs} to ${answeredMs} ms`)
+  }
+
+  /** Each allowed request is charged to a budget of one limit. Without a fault, the whole cluster has a single budget. */
   #checkBound(client: string, bursts: readonly Burst[]): void {
     const { history } = this
     const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
-    let allowed = 0
+    const spent = new Map<string, number>()
     for (const burst of bursts) {
-      if (!burst.wasInSeparateCluster) allowed += burst.allowed
-      if (allowed <= limit * (1 + this.#tolerance)) continue
-      if (this.#isExcused(firstMs, burst.answeredMs)) history.count('clients beyond the bound, with an excuse')
-      else history.violate('no client exceeds the bound', `${client} has got ${allowed} at ${burst.answeredMs} ms`)
-      return
+      const budget = this.#budgetOf(burst)
+      const allowed = (spent.get(budget) ?? 0) + burst.allowed
+      spent.set(budget, allowed)
+      // Each process that starts brings one more allowance.
+      const starts = history.processes.filter(
+        ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
+      )
+      if (allowed > limit * (1 + this.#tolerance * (1 + starts.length / history.plan.size)))
+        return history.violate(
+          'no client exceeds the bound',
+          `${client} has got ${allowed} from ${budget} at ${burst.answeredMs} ms`,
+        )
     }
-    history.count('clients within the bound')
+    const total = [...spent.values()].reduce((sum, allowed) => sum + allowed)
+    history.count(`clients with up to ${Math.ceil(total / (limit * (1 + this.#tolerance)))} times their limit`)
   }
 
-  /** Whether a process has crashed or reported local counting in this time, or has started with a new allowance. */
-  #isExcused(fromMs: number, untilMs: number): boolean {
-    const isWithin = (atMs: number, lastsMs = 0): boolean => fromMs <= atMs + lastsMs && atMs <= untilMs
-    return this.history.processes.some(
-      ({ wasKilled, endMs, startMs, diagnostics }) =>
-        (wasKilled && isWithin(endMs)) ||
-        (this.#tolerance > 0 && isWithin(startMs)) ||
-        diagnostics.some(({ kind, atMs }) => kind === 'rate-limit-local' && isWithin(atMs, reportIntervalMs)),
+  #budgetOf(burst: Burst): string {
+    const { fault } = this.history
+    const inIsolation = this.#isolation && this.#budgetDuring(this.#isolation, burst)
+    if (inIsolation !== undefined) return `${inIsolation} in the isolation`
+    if (fault === undefined || isClockFault(fault.kind)) return 'the cluster'
+    // Both replicas of a counter may have been cut off, and then replaced by the deploy.
+    const mayLoseBoth = fault.kind === 'partition' && fault.victims.length > 1 && burst.sentMs > fault.fromMs
+    return this.#budgetDuring(fault, burst) ?? (mayLoseBoth ? 'the healed cluster' : 'the cluster')
+  }
+
+  /** The extra budget that a fault gives to a burst, if any. The guide lists the same bounds. */
+  #budgetDuring({ kind, victims, fromMs, untilMs }: Fault, burst: Burst): string | undefined {
+    const { history } = this
+    const { process, sentMs, answeredMs } = burst
+    const detectedMs = fromMs + detectWithinMs + transitMs(history)
+    const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
+    if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
+    const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
+    if (!isSettled && this.#hasWarned(burst)) return `${process.id} alone`
+    if (answeredMs <= fromMs + history.plan.latencyMs * 2)
+      return isCpuFault(kind) ? undefined : 'the hits without a backup'
+    const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)
+    if (!splitsCluster) return undefined
+    return victims.some(({ host }) => host === process.host) ? 'the side of the victims' : 'the other side'
+  }
+
+  /** Whether a report of `rate-limit-local` by its own process covers a burst. */
+  #hasWarned({ process, sentMs, answeredMs }: Burst): boolean {
+    return process.diagnostics.some(
+      ({ kind, atMs }) => kind === 'rate-limit-local' && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
     )
   }
 }

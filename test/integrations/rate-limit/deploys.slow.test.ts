@@ -1,7 +1,9 @@
 import { createRateLimitStore } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 import { LimitedCluster, limiters } from './limited-cluster.js'
+import { slotOf } from './scripted-peers.js'
 
 describe('between regions', () => {
   const latencyMs = 300
@@ -83,4 +85,80 @@ test('a store delays readiness by at most 10 s if the node cannot catch up with 
   await cluster.advanceByAsync(10_000)
   expect(cluster.gossip('d').status).toBe('ready')
   expect(await cluster.settle(limiter('client'))).toMatchObject({ isAllowed: true })
+})
+
+describe('the placement of counters', () => {
+  const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
+  const setUp = () => {
+    const deployment = new SimulatedDeployment(
+      ({ gossip }) => limiters.express(gossip, { limit: 10, windowMs: 600_000 }),
+      { createsAppFirst: true, link: { latencyMs: 1 } },
+    )
+    /** The different counts that the clients get from a host. */
+    const hitAll = async (host: string): Promise<number[]> => {
+      const answers = await deployment.cluster.settle(Promise.all(clients.map(deployment.on(host))))
+      return [...new Set(answers.map(({ hits }) => hits))]
+    }
+    return { deployment, cluster: deployment.cluster, hitAll }
+  }
+
+  test('keeps all counts when a zone fails', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    for (const host of 'abc') deployment.start(host, undefined, { options: { zone: host === 'a' ? 'east' : 'west' } })
+    await cluster.advanceByAsync(5000)
+    await hitAll('a')
+    await cluster.advanceByAsync(200)
+    for (const host of 'bc') deployment.crash(host)
+    await cluster.advanceByAsync(15_000)
+    expect(await hitAll('a')).toEqual([2])
+  })
+
+  test('uses a process that is not ready if the last ready one leaves, and a draining one if it is alone', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    deployment.start('a')
+    cluster.prepare('b').delayReady('the application', NEVER)
+    deployment.create('b')
+    cluster.run('b')
+    await cluster.advanceByAsync(5000)
+    await hitAll('a')
+    await deployment.leave('a')
+    expect(await hitAll('b')).toEqual([2])
+    await cluster.settle(cluster.gossip('b').drain())
+    expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[3], []])
+  })
+
+  test('stops warning about crashed processes once another one has joined', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    deployment.startAll('abc', 5000)
+    for (const host of 'bc') deployment.crash(host)
+    await cluster.advanceByAsync(15_000)
+    deployment.start('d')
+    await deployment.ready('d')
+    expect([await hitAll('a'), deployment.messagesOf('rate-limit-local')]).toEqual([[1], []])
+  })
+
+  test('lets a new process count only after it has the registrations of its peers', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    const gossip = cluster.start('a')
+    for (let i = 0; i < 400; i++) gossip.set(`key-${i}`, 'x'.repeat(1000))
+    await cluster.advanceByAsync(30_000)
+    deployment.create('a')
+    await cluster.advanceByAsync(5000)
+    await hitAll('a')
+    cluster.network.setLink('a', 'b', { latencyMs: 20 })
+    cluster.start('b')
+    deployment.create('b')
+    expect(await hitAll('b')).toEqual([2])
+  })
+})
+
+test('a flood of keys in the slot of a client does not lift its limit, even if all counters then move', async () => {
+  const limited = new LimitedCluster('express', { limit: 5, windowMs: 3_600_000 }, 1)
+  const neighbors = Array.from({ length: 20_000 }, (_, i) => `u${i}`).filter((key) => slotOf(key) === slotOf('ben'))
+  for (const key of neighbors) await limited.send('a', key)
+  await limited.send('abc'.repeat(5), 'ben', 500)
+  for (let i = 0; i <= 10_000; i++) void limited.on('a')(`flood ${i}`)
+  await limited.deploy('new')
+  expect(limited.allowed.filter(({ key }) => key === 'ben')).toHaveLength(5)
+  expect([await limited.cluster.settle(limited.latest('ben')), limited.reports]).toMatchObject([{ hits: 16 }, []])
 })

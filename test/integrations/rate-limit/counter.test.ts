@@ -1,0 +1,81 @@
+// Counters and algorithms without a cluster.
+import fc from 'fast-check'
+import {
+  type Command,
+  type Counter,
+  groupsAfter,
+  hitsOf,
+  merge,
+  withGroup,
+  type Writer,
+} from '../../../src/integrations/rate-limit/counter.js'
+import { fixedWindow } from '../../../src/integrations/rate-limit/express.js'
+import { decode, encode } from '../../../src/integrations/rate-limit/protocol.js'
+
+const windowMs = 1000
+const commandOf = (kind: Command['kind']): Command => ({ kind, windowMs, limit: 2, blockMs: 0 })
+const writerOf = (id: number): Writer => ({ id, version: 0 })
+const countAt = (counter: Counter, nowMs = 0): number => hitsOf(groupsAfter(counter, nowMs - windowMs))
+const sent = (counter: Counter, delayMs = 0): Counter => decode(encode(counter, 0), delayMs)
+
+const after = (before: Counter, writer: Writer, kind: Command['kind'], nowMs = 0): Counter => {
+  const counter = sent(before)
+  fixedWindow.apply(counter, writer, commandOf(kind), nowMs)
+  return counter
+}
+
+describe('a merge', () => {
+  test('counts each hit once, in any order and with any repetition', () => {
+    const steps = fc.array(fc.record({ at: fc.nat(2), mergesFrom: fc.nat(2) }), { maxLength: 20 })
+    const property = fc.property(steps, (steps) => {
+      const writers = [0, 1, 2].map(writerOf)
+      const counters: Counter[] = [[], [], []]
+      for (const { at, mergesFrom } of steps)
+        counters[at] = after(merge(counters[at]!, counters[mergesFrom]!), writers[at]!, 'increment')
+      expect([countAt(counters.reduce(merge)), countAt(counters.reduceRight(merge))]).toEqual([
+        steps.length,
+        steps.length,
+      ])
+    })
+    fc.assert(property)
+  })
+
+  test('undoes no reset with an old copy, and keeps a share that has changed since', () => {
+    const first = writerOf(1)
+    const old = after([], first, 'increment')
+    const reset = after(after(old, writerOf(2), 'reset'), writerOf(3), 'reset')
+    expect(countAt(merge(reset, after(old, writerOf(4), 'increment')))).toBe(1)
+    expect(countAt(merge(reset, after(old, first, 'increment')))).toBe(2)
+  })
+
+  test('lets the shares of a fixed window end together, although their copies were delayed', () => {
+    const old = after([], writerOf(1), 'increment')
+    const continued = after(sent(old, 30), writerOf(2), 'increment', 500)
+    const merged = merge(merge(old, continued), sent(old, 70))
+    expect([countAt(merged, 1029), countAt(merged, 1030)]).toEqual([2, 0])
+  })
+})
+
+test.each([
+  ['ignores a late hit of the previous window', { atMs: 999, hits: 1 }, { atMs: 1200, hits: 1 }],
+  ['begins with a late hit that precedes its first one', { atMs: 1000, hits: 1 }, { atMs: 1000, hits: 2 }],
+  ['counts a hit until its end', { atMs: 2199, hits: 1 }, { atMs: 1200, hits: 2 }],
+  ['gives way to the next window at its end', { atMs: 2200, hits: 1 }, { atMs: 2200, hits: 1 }],
+  ['never falls below 0', { atMs: 1300, hits: -3 }, { atMs: 1200, hits: 0 }],
+  ['is not opened by a decrement', { atMs: 2200, hits: -1 }, { atMs: 1200, hits: 1 }],
+])('a fixed window %s', (_, added, expected) => {
+  const writer = writerOf(1)
+  const counter = after(after([], writer, 'increment'), writer, 'increment', 1200)
+  fixedWindow.add(counter, writer, added, commandOf('read'))
+  expect(groupsAfter(counter, -Infinity)).toEqual([expected])
+})
+
+test.each([
+  ['stay exact below 100', 99, 26, { atMs: 26, hits: 2 }],
+  ['combine with an earlier neighbor, at the later time', 100, 26, { atMs: 26, hits: 3 }],
+  ['combine with a later neighbor, at the later time', 100, 24, { atMs: 25, hits: 3 }],
+  ['combine only within a hundredth of the window', 100, 30, { atMs: 30, hits: 2 }],
+])('groups of hits %s', (_, length, atMs, expected) => {
+  const groups = Array.from({ length }, (_, i) => ({ atMs: 5 + 20 * i, hits: 1 }))
+  expect(withGroup(groups, { atMs, hits: 2 }, windowMs)).toContainEqual(expected)
+})

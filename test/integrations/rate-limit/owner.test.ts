@@ -1,0 +1,131 @@
+import { maxCounters } from '../../../src/integrations/rate-limit/owner.js'
+import { keyOf } from '../../../src/integrations/rate-limit/protocol.js'
+import { copyOf, counterWith, silence, slotOf, startWithPeers } from './scripted-peers.js'
+
+const releasing = (client: string, hits: number) => ({ copies: [copyOf(client, hits)], claimants: [] })
+const copies = (length: number, prefix = '') =>
+  Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, counter: counterWith(1) }))
+
+describe('the owner of a slot', () => {
+  test('claims it once, and continues from the counters of its peers', async () => {
+    const { p, own, hit } = await startWithPeers()
+    p.release.mockReturnValue(releasing(own, 5))
+    expect([await hit(own), await hit(own)]).toEqual([6, 7])
+    expect(p.release).toHaveBeenCalledTimes(1)
+  })
+
+  test('releases it to a claimant that gossip has not shown, and asks that claimant before it counts again', async () => {
+    const { q, own, hit } = await startWithPeers()
+    await hit(own)
+    expect(await q.ask('release', [slotOf(own)])).toMatchObject({
+      copies: [{ key: keyOf(own) }],
+      claimants: [q.gossip.name],
+    })
+    q.release.mockReturnValue(releasing(own, 5))
+    expect(await hit(own)).toBe(7)
+  })
+
+  test('also asks the claimants that its peers name', async () => {
+    const { p, q, own, hit } = await startWithPeers()
+    p.release.mockReturnValue({ copies: [], claimants: [q.gossip.name] })
+    q.release.mockReturnValue(releasing(own, 5))
+    expect(await hit(own)).toBe(6)
+  })
+
+  test('asks all peers again if one of them ends during the claim', async () => {
+    const { cluster, store, p, q, own, warnings } = await startWithPeers()
+    p.release.mockReturnValueOnce({ copies: [], claimants: [q.gossip.name] }).mockReturnValue(releasing(own, 5))
+    q.release.mockImplementation(silence)
+    const info = store.increment(own)
+    await cluster.advanceByAsync(100)
+    void q.messages.close()
+    expect([(await cluster.settle(info)).totalHits, warnings]).toEqual([6, []])
+  })
+
+  test('warns and counts anyway if a peer does not answer the claim', async () => {
+    const { p, own, hit, warnings } = await startWithPeers()
+    p.release.mockImplementation(silence)
+    expect([await hit(own), warnings]).toEqual([1, [expect.stringContaining('has not answered the new owner')]])
+  })
+
+  test('stops counting when gossip shows another owner', async () => {
+    const { cluster, p, q, clientOf, hit } = await startWithPeers()
+    const client = clientOf('qa')
+    await hit(client)
+    q.register()
+    await cluster.advanceByAsync(2000)
+    const command = { kind: 'increment', windowMs: 60_000, limit: 4, blockMs: 0 }
+    expect(await p.ask('update', [{ key: keyOf(client), admitted: [], command }])).toEqual(['later'])
+  })
+
+  test('counts without a peer that has another format, and names both versions', async () => {
+    const { cluster, p, remote, hit, warnings } = await startWithPeers()
+    p.register({ format: 2 })
+    await cluster.advanceByAsync(2000)
+    expect([await hit(remote), await hit(remote)]).toEqual([1, 2])
+    expect(warnings).toEqual([expect.stringMatching(/has version 2 .* reads only version 1/)])
+  })
+
+  test('refuses new keys while it is full, but keeps counting known keys and accepting copies [slow]', async () => {
+    const { cluster, store, p, own, clientOf, hit, warnings } = await startWithPeers()
+    await hit(own)
+    for (let i = 0; i < 10; i++) await p.ask('replicate', copies(maxCounters / 10, `${i}.`))
+    await p.ask('replicate', [copyOf(clientOf('aq'), 5)])
+    expect([await hit(own), await hit(clientOf('aq')), warnings]).toEqual([2, 6, []])
+    const late = clientOf('qa')
+    expect([await hit(late), await hit(late), warnings]).toEqual([1, 2, [expect.stringContaining('no room')]])
+    await cluster.advanceByAsync(95_000)
+    await cluster.settle(store.increment(late))
+    expect(warnings).toHaveLength(1)
+  })
+})
+
+describe('replication', () => {
+  test('repeats a change until a peer that stays has acknowledged it', async () => {
+    const { cluster, p, own, hit } = await startWithPeers()
+    p.replicate.mockReturnValueOnce({ isLeaving: true })
+    await hit(own)
+    await cluster.advanceByAsync(1000)
+    expect(p.replicate).toHaveBeenCalledTimes(2)
+  })
+
+  test('sends a counter again that has changed before its acknowledgement', async () => {
+    const { cluster, store, p, own, hit } = await startWithPeers()
+    p.replicate.mockImplementationOnce(() => store.increment(own).then(() => ({ isLeaving: false })))
+    await hit(own)
+    await cluster.advanceByAsync(1000)
+    expect(p.replicate.mock.lastCall?.[0][0]?.counter).toMatch(/,2$/)
+  })
+
+  test('forwards a copy once, and again to a new store with the same name', async () => {
+    const { cluster, p, q, remote } = await startWithPeers()
+    for (let i = 0; i < 2; i++) {
+      await q.ask('replicate', [copyOf(remote, 5)])
+      await cluster.advanceByAsync(300)
+    }
+    expect(p.replicate).toHaveBeenCalledTimes(1)
+    p.register({ id: 1 })
+    await cluster.advanceByAsync(2000)
+    expect(p.replicate).toHaveBeenCalledTimes(2)
+  })
+
+  test('sends the next page only after the acknowledgement of the last one', async () => {
+    const { cluster, p, q } = await startWithPeers()
+    p.replicate.mockImplementation(silence)
+    await q.ask('replicate', copies(2000))
+    await cluster.advanceByAsync(1000)
+    expect(p.replicate).toHaveBeenCalledTimes(1)
+    expect(p.replicate.mock.lastCall?.[0].length).toBeLessThan(1500)
+  })
+
+  test('delays a leave for 5 s without an acknowledgement, and tells senders that the process leaves', async () => {
+    const { cluster, gossip, p, own, hit, warnings } = await startWithPeers()
+    p.replicate.mockReturnValue({ isLeaving: true })
+    await hit(own)
+    const left = gossip.leave()
+    await cluster.advanceByAsync(4900)
+    expect(await p.ask('replicate', [])).toEqual({ isLeaving: true })
+    await cluster.settle(left)
+    expect(warnings).toEqual([expect.stringContaining('ends before its peers have received')])
+  })
+})
