@@ -108,10 +108,9 @@ class RateLimitRun implements Run {
   }
 
   /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
-  #usesUpLimit({ wasIsolated, size, allowed, sentMs, answeredMs }: Burst): boolean {
-    // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
-    const hasTimedOut = Math.round(answeredMs - sentMs) >= this.#timeoutMs
-    if (size < limit || hasTimedOut) return false
+  #usesUpLimit(burst: Burst): boolean {
+    const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
+    if (size < limit || this.#hasTimedOut(burst)) return false
     // The throttler does not count refused requests, and the isolated side may continue from zero.
     if (wasIsolated && this.#kind === 'throttler' && allowed < limit) return false
     const { fault, plan } = this.history
@@ -179,12 +178,18 @@ class RateLimitRun implements Run {
     const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
     if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
     const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
-    if (!isSettled && this.#hasWarned(burst)) return `${process.id} alone`
+    if (!isSettled && this.#hasWarned(burst))
+      return this.#hasTimedOut(burst) ? `the lost hits of ${process.id}` : `${process.id} alone`
     if (answeredMs <= fromMs + history.plan.latencyMs * 2)
       return isCpuFault(kind) ? undefined : 'the hits without a backup'
     const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)
     if (!splitsCluster) return undefined
     return victims.some(({ host }) => host === process.host) ? 'the side of the victims' : 'the other side'
+  }
+
+  #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
+    // After an overload, times are fractional, so the difference may miss the timeout by a rounding error.
+    return Math.ceil(answeredMs - sentMs) >= this.#timeoutMs
   }
 
   /** Whether a report of `rate-limit-local` by its own process covers a burst. */
