@@ -40,7 +40,7 @@ export class Table {
   constructor(private readonly cluster: Cluster) {
     const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
     cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
-    const candidates$ = cluster.members$.pipe(map(candidatesOf), distinctUntilChanged(isDeepStrictEqual))
+    const candidates$ = cluster.members$.pipe(map(candidatesOf), distinctUntilChanged<readonly Member[]>(isDeepStrictEqual))
     cluster.subscriptions.add(candidates$.subscribe((candidates) => this.#place(candidates)))
   }
 
