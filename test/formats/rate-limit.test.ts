@@ -46,7 +46,7 @@ describe.each([
     const addedHits = algorithm.apply(counter, writer, update.command, nowMs)
     extendExpiry(counter, update.command)
     expect({ addedHits, counter: encode(counter, nowMs) }).toEqual(answer)
-    expect(decode(answer.counter, nowMs)).toEqual(counter)
+    expect(encode(decode(answer.counter, 0), 0)).toBe(answer.counter)
     expect([schema.update.request.is([update]), schema.update.response.is([answer])]).toEqual([true, true])
   })
 
@@ -61,6 +61,6 @@ describe.each([
 test.each(['7,2,0,0,0', '7,2,0,0,0,x', '7,2,0,0,0,01', '7,2,0,0,0,0;'])(
   'a process refuses the counter %s',
   (counter) => {
-    expect(schema.replicate.request.is([{ key: 'a', counter }])).toBe(false)
+    expect(schema.replicate.request.is([{ key: 'a', counter, ageMs: 0 }])).toBe(false)
   },
 )

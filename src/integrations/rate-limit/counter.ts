@@ -54,7 +54,7 @@ export const hitsOf = (groups: readonly HitGroup[]): number => groups.reduce((su
 
 export const groupsAfter = (counter: Counter, afterMs: number): HitGroup[] => {
   const found: HitGroup[] = []
-  for (const { groups } of counter) found.push(...groups.filter(({ atMs }) => atMs > afterMs))
+  for (const { groups } of counter) for (const group of groups) if (group.atMs > afterMs) found.push(group)
   return found
 }
 
@@ -104,7 +104,7 @@ export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): 
 }
 
 /**
- * Keeps the higher version of each share. Returns `ours` itself if `theirs` has nothing new.
+ * Keeps the higher version of each share. If one copy has all of these, the result is that copy itself, preferably `ours`.
  *
  * The times of two copies differ by the delay of their messages. So all shares come from one copy where possible, and those of one
  * fixed window still end together.
@@ -116,5 +116,5 @@ export const merge = (ours: Counter, theirs: Counter): Counter => {
     )
   if (sharesNewerThan(ours, theirs).length === 0) return ours
   const kept = sharesNewerThan(theirs, ours)
-  return [...kept, ...sharesNewerThan(kept, theirs)]
+  return kept.length === 0 ? theirs : [...kept, ...sharesNewerThan(kept, theirs)]
 }

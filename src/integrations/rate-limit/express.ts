@@ -64,7 +64,7 @@ export const fixedWindow: Algorithm = {
 }
 
 /** The library compares `resetTime` with `Date.now()`, so it is on that clock, whatever the clock of the owner shows. */
-const present: Present<ClientInfo | undefined> = (counter, { windowMs }, addedHits, nowMs) => {
+const present: Present<ClientInfo | undefined> = ({ counter, addedHits, nowMs }, { windowMs }) => {
   const open = groupsAfter(counter, nowMs - windowMs)
   if (open.length === 0) return undefined
   // The sum is too low if both sides of a partition have taken back the same hit.

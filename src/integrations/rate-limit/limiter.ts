@@ -16,8 +16,15 @@ import {
 import { decode, encodeGroups, keyOf } from './protocol.js'
 import type { Outcome, Router } from './router.js'
 
-/** Turns the counter after a command into the result of a store. */
-export type Present<R> = (counter: Counter, command: Command, addedHits: number, nowMs: number) => R
+/** A counter just after a command. */
+export interface Reading {
+  readonly counter: Counter
+  readonly addedHits: number
+  readonly nowMs: number
+}
+
+/** Turns a reading into the result of a store. */
+export type Present<R> = (reading: Reading, command: Command) => R
 
 /** What this process knows about one key. */
 interface Usage {
@@ -85,7 +92,7 @@ export class Limiter<R> {
   flush(usages: Iterable<Usage> = this.#dirty): void {
     for (const usage of usages) {
       if (usage.unsent.length === 0 || this.router.isCircuitOpen(usage.key)) continue
-      void this.#send(usage, { ...usage.command, kind: 'read' }, this.cluster.timeoutMs)
+      void this.#askOwner(usage, { ...usage.command, kind: 'read' })
     }
   }
 
@@ -115,11 +122,10 @@ export class Limiter<R> {
     const deadlineMs = sentMs + cluster.timeoutMs
     for (let attempts = 1; sentMs < deadlineMs; attempts++) {
       const outcome = await this.#send(usage, command, deadlineMs - sentMs)
-      const nowMs = cluster.nowMs()
-      if (typeof outcome === 'object')
-        return this.present(decode(outcome.counter, nowMs), command, outcome.addedHits, nowMs)
+      if (typeof outcome === 'object') return this.present(outcome, command)
       // A hit that may have arrived is not sent again, because a client should never be refused below its limit.
       if (outcome !== 'later') return this.#countLocally(usage, command, { sendsLater: false })
+      const nowMs = cluster.nowMs()
       const pauseMs = backoffMs(attempts, retryBackoff, cluster.node.random)
       // An attempt without the time for a round trip would time out, and lose its hits.
       const roundTripMs = Math.min(2 * (nowMs - sentMs), cluster.timeoutMs / 4)
@@ -132,7 +138,7 @@ export class Limiter<R> {
   }
 
   /** Sends the unsent hits of a key and a command to the owner, and updates the estimate from its answer. */
-  async #send(usage: Usage, command: Command, timeoutMs: number): Promise<Outcome> {
+  async #send(usage: Usage, command: Command, timeoutMs: number): Promise<Reading | Extract<Outcome, string>> {
     const { cluster } = this
     const sentMs = cluster.nowMs()
     const groups = usage.unsent.filter(({ atMs }) => atMs + command.windowMs > sentMs)
@@ -148,16 +154,17 @@ export class Limiter<R> {
     usage.inFlight = usage.inFlight.filter((group) => !groups.includes(group))
 
     if (outcome === 'later') for (const group of groups) this.#enqueue(usage, group)
-    else if (outcome === 'unknown') this.#giveUpOnOwner(usage)
-    else if (outcome === 'full') cluster.warn('the cluster has no room for the counter of another key')
-    else {
-      usage.hasAnswer = true
-      usage.estimate = decode(outcome.counter, cluster.nowMs())
-      // Answers arrive in order, so this one lacks exactly the unacknowledged hits.
-      for (const group of [...usage.inFlight, ...usage.unsent])
-        this.algorithm.add(usage.estimate, this.#writer, group, command)
-    }
-    return outcome
+    if (outcome === 'unknown') this.#giveUpOnOwner(usage)
+    if (outcome === 'full') cluster.warn('the cluster has no room for the counter of another key')
+    if (typeof outcome === 'string') return outcome
+
+    const nowMs = cluster.nowMs()
+    const counter = decode(outcome.counter, nowMs)
+    // Answers arrive in order, so this one lacks exactly the unacknowledged hits.
+    for (const group of [...usage.inFlight, ...usage.unsent]) this.algorithm.add(counter, this.#writer, group, command)
+    usage.estimate = counter
+    usage.hasAnswer = true
+    return { counter, addedHits: outcome.addedHits, nowMs }
   }
 
   #giveUpOnOwner({ key }: Usage): void {
@@ -169,7 +176,7 @@ export class Limiter<R> {
     const nowMs = this.cluster.nowMs()
     const hits = this.algorithm.apply(usage.estimate, this.#writer, command, nowMs)
     if (sendsLater && hits !== 0) this.#enqueue(usage, { atMs: nowMs, hits })
-    return this.present(usage.estimate, command, hits, nowMs)
+    return this.present({ counter: usage.estimate, addedHits: hits, nowMs }, command)
   }
 
   #enqueue(usage: Usage, group: HitGroup): void {

@@ -69,9 +69,10 @@ export class Owner {
     for (const group of decodeGroups(admitted, nowMs)) algorithm.add(counter, claim.writer, group, command)
     const addedHits = algorithm.apply(counter, claim.writer, command, nowMs)
     extendExpiry(counter, command)
-    if (counter.length > 0) table.set(key, counter)
+    const text = encode(counter, nowMs)
+    if (counter.length > 0) table.set(key, { text, originMs: nowMs })
     this.replication.schedule()
-    return { addedHits, counter: encode(counter, nowMs) }
+    return { addedHits, counter: text }
   }
 
   #needsClaim(slot: Slot): boolean {

@@ -28,35 +28,31 @@ export const encodeGroups = (groups: readonly HitGroup[], originMs: number): num
   return numbers
 }
 
-export const decodeGroups = (numbers: readonly number[], originMs: number): HitGroup[] => {
+export const decodeGroups = (numbers: readonly number[], originMs: number, start = 0): HitGroup[] => {
   const groups: HitGroup[] = []
-  for (let i = 1; i < numbers.length; i += 2)
+  for (let i = start + 1; i < numbers.length; i += 2)
     groups.push({ atMs: originMs + (numbers[i - 1] as number), hits: numbers[i] as number })
   return groups
 }
 
-export const encode = (counter: Counter, originMs: number): string =>
-  counter
-    .map(({ writerId, version, expiresMs, sinceMs, block, groups }) =>
-      [
-        writerId,
-        version,
-        expiresMs - originMs,
-        sinceMs - originMs,
-        ...encodeGroups([block, ...groups], originMs),
-      ].join(),
-    )
-    .join(';')
+/** The numbers of a share that precede its groups. */
+type ShareHead = [number, number, number, number, number, number]
+
+export const encode = (counter: Counter, originMs: number): string => {
+  const shares = counter.map(({ writerId, version, expiresMs, sinceMs, block, groups }) => {
+    const blockMs = block.hits === 0 ? 0 : block.atMs - originMs
+    const head: ShareHead = [writerId, version, expiresMs - originMs, sinceMs - originMs, blockMs, block.hits]
+    return [...head, ...encodeGroups(groups, originMs)].join()
+  })
+  return shares.join(';')
+}
 
 export const decode = (text: string, originMs: number): Counter =>
   (text === '' ? [] : text.split(';')).map((share) => {
-    const [writerId, version, expiresMs, sinceMs, ...rest] = JSON.parse(`[${share}]`) as [
-      number,
-      number,
-      number,
-      number,
-    ]
-    const [block, ...groups] = decodeGroups(rest, originMs) as [HitGroup]
+    const numbers = JSON.parse(`[${share}]`) as ShareHead
+    const [writerId, version, expiresMs, sinceMs, blockMs, hits] = numbers
+    const block = { atMs: originMs + blockMs, hits }
+    const groups = decodeGroups(numbers, originMs, 6)
     return { writerId, version, expiresMs: originMs + expiresMs, sinceMs: originMs + sinceMs, block, groups }
   })
 
@@ -82,7 +78,8 @@ const update = t.type({
 })
 /** After `later`, the sender tries again. `full` refuses a new key. Neither has changed the counter. */
 const answer = t.union([t.type({ addedHits: t.number, counter }), t.keyof({ later: null, full: null })])
-const copy = t.type({ key: t.string, counter })
+/** The origin of the counter's times lies `ageMs` in the past, so a process sends the text that it has stored. */
+const copy = t.type({ key: t.string, counter, ageMs: wholeNumber })
 
 export type Update = t.TypeOf<typeof update>
 export type Answer = t.TypeOf<typeof answer>

@@ -4,8 +4,8 @@ import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
 import type { Cluster } from './cluster.js'
 import { merge } from './counter.js'
-import { type Copy, decode, encode } from './protocol.js'
-import { type Slot, type Table, unexpired } from './table.js'
+import { type Copy, encode } from './protocol.js'
+import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table.js'
 
 /** A request does not wait for the backup, so a crash loses the hits of this time. */
 const intervalMs = 100
@@ -17,7 +17,7 @@ const minTimeoutMs = 2500
 /** A counter as it was when it entered a page, and the set from which an acknowledgement removes its key. */
 interface PageEntry {
   readonly key: string
-  readonly stored: string
+  readonly stored: StoredCounter
   readonly pending: Set<string>
 }
 
@@ -65,10 +65,13 @@ export class Replication {
 
   receive(peer: PeerName, copies: readonly Copy[]): void {
     const nowMs = this.cluster.nowMs()
-    for (const { key, counter } of copies) {
+    for (const { key, counter, ageMs } of copies) {
+      const received = { text: counter, originMs: nowMs - ageMs }
       const ours = this.table.get(key, nowMs)
-      const merged = merge(ours, unexpired(decode(counter, nowMs), nowMs))
-      if (merged !== ours) this.table.set(key, merged, peer)
+      const theirs = liveSharesOf(received, nowMs)
+      const merged = merge(ours, theirs)
+      if (merged === theirs) this.table.set(key, received, peer)
+      else if (merged !== ours) this.table.set(key, { text: encode(merged, nowMs), originMs: nowMs }, peer)
     }
     this.schedule()
   }
@@ -98,9 +101,10 @@ export class Replication {
       const pending = replica?.pending ?? new Set(counters.keys())
       if (replica !== undefined) replica.pending = pending
       for (const key of pending) {
-        const stored = counters.get(key) ?? ''
+        const stored = counters.get(key)
+        if (stored === undefined) continue
         page.push({ key, stored, pending })
-        bytes += key.length + stored.length
+        bytes += key.length + stored.text.length
         if (bytes < pageBytes) continue
         await this.#send(peer, page)
         page = []
@@ -122,6 +126,6 @@ export class Replication {
 
   #copiesOf(page: readonly PageEntry[]): Copy[] {
     const nowMs = this.cluster.nowMs()
-    return page.map(({ key, stored }) => ({ key, counter: encode(decode(stored, 0), nowMs) }))
+    return page.map(({ key, stored }) => ({ key, counter: stored.text, ageMs: nowMs - stored.originMs }))
   }
 }

@@ -5,12 +5,17 @@ import type { PeerName } from '../../index.js'
 import { slices$ } from '../../lib/slices.js'
 import type { Cluster, Member } from './cluster.js'
 import type { Counter } from './counter.js'
-import { decode, encode, slotCount, slotIndexOf } from './protocol.js'
+import { decode, slotCount, slotIndexOf } from './protocol.js'
+
+/** A counter is stored in its wire form, because its objects would take several times the memory. */
+export interface StoredCounter {
+  readonly text: string
+  readonly originMs: number
+}
 
 export interface Slot {
   readonly index: number
-  /** The counters by their keys. They are encoded, because objects would take several times the memory. */
-  readonly counters: Map<string, string>
+  readonly counters: Map<string, StoredCounter>
   owner?: PeerName | undefined
   /** The peers to which this process sends its changes of the slot. */
   replicas: Replica[]
@@ -40,7 +45,10 @@ export class Table {
   constructor(private readonly cluster: Cluster) {
     const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
     cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
-    const candidates$ = cluster.members$.pipe(map(candidatesOf), distinctUntilChanged<readonly Member[]>(isDeepStrictEqual))
+    const candidates$ = cluster.members$.pipe(
+      map(candidatesOf),
+      distinctUntilChanged<readonly Member[]>(isDeepStrictEqual),
+    )
     cluster.subscriptions.add(candidates$.subscribe((candidates) => this.#place(candidates)))
   }
 
@@ -53,14 +61,15 @@ export class Table {
   }
 
   get(key: string, nowMs: number): Counter {
-    return unexpired(decode(this.slotOf(key).counters.get(key) ?? '', 0), nowMs)
+    const stored = this.slotOf(key).counters.get(key)
+    return stored === undefined ? [] : liveSharesOf(stored, nowMs)
   }
 
   /** @param source A peer that has the change already. */
-  set(key: string, counter: Counter, source?: PeerName): void {
+  set(key: string, stored: StoredCounter, source?: PeerName): void {
     const { counters, replicas } = this.slotOf(key)
     if (!counters.has(key)) this.size += 1
-    counters.set(key, encode(counter, 0))
+    counters.set(key, stored)
     for (const { name, pending } of replicas) if (name !== source) pending?.add(key)
   }
 
@@ -100,5 +109,5 @@ const candidatesOf = (members: readonly Member[]): readonly Member[] => {
   return [ready, staying].find(({ length }) => length > 0) ?? members
 }
 
-export const unexpired = (counter: Counter, nowMs: number): Counter =>
-  counter.filter(({ expiresMs }) => expiresMs + graceMs > nowMs)
+export const liveSharesOf = ({ text, originMs }: StoredCounter, nowMs: number): Counter =>
+  decode(text, originMs).filter(({ expiresMs }) => expiresMs + graceMs > nowMs)

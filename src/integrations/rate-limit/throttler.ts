@@ -14,6 +14,7 @@ import {
   write,
   type Writer,
 } from './counter.js'
+import type { Reading } from './limiter.js'
 import { finite, infinite } from './protocol.js'
 import { type Closable, openRateLimit, type RateLimitOptions } from './rate-limit.js'
 
@@ -77,7 +78,7 @@ const nextRoomMs = (groups: readonly HitGroup[], { limit, windowMs }: Command): 
 
 const secondsOf = (ms: number): number => (ms > infinite / 2 ? Infinity : Math.max(0, Math.ceil(ms / 1000)))
 
-const present = (counter: Counter, command: Command, addedHits: number, nowMs: number) => {
+const present = ({ counter, addedHits, nowMs }: Reading, command: Command) => {
   const groups = groupsAfter(counter, -Infinity)
   const isBlocked = addedHits === 0
   const blockEndMs = blockEndOf(counter, command)

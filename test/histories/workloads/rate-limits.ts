@@ -150,7 +150,9 @@ class RateLimitRun implements Run {
       const starts = history.processes.filter(
         ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
       )
-      if (allowed > limit * (1 + this.#tolerance * (1 + starts.length / history.plan.size)))
+      // On a slow core, the answers of an owner also arrive after `timeoutMs`, and look like timeouts.
+      const limits = isCpuFault(history.plan.fault.kind) && this.#hasTimedOut(burst) ? 2 : 1
+      if (allowed > limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size)))
         return history.violate(
           'no client exceeds the bound',
           `${client} has got ${allowed} from ${budget} at ${burst.answeredMs} ms`,
@@ -178,8 +180,11 @@ class RateLimitRun implements Run {
     const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
     if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
     const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs
-    if (!isSettled && this.#hasWarned(burst))
-      return this.#hasTimedOut(burst) ? `the lost hits of ${process.id}` : `${process.id} alone`
+    if (!isSettled && this.#hasWarned(burst)) {
+      if (this.#hasTimedOut(burst)) return `the lost hits of ${process.id}`
+      // A process decides by itself either at once, or when no time is left for another attempt.
+      if (answeredMs === sentMs || answeredMs - sentMs > this.#timeoutMs / 2) return `${process.id} alone`
+    }
     if (answeredMs <= fromMs + history.plan.latencyMs * 2)
       return isCpuFault(kind) ? undefined : 'the hits without a backup'
     const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)

@@ -21,7 +21,8 @@ test('resetTime is on the clock of the process that asks, and never beyond the w
   }
   expect(await resetTimes()).toEqual(new Set([1_060_000]))
   store.init({ windowMs: 1000 })
-  expect(await resetTimes()).toEqual(new Set([1_001_000]))
+  // The shorter window also counts from the first hit, which was about 500 ms ago.
+  for (const resetMs of await resetTimes()) expect(resetMs).toBeCloseTo(1_000_500, -2)
 })
 
 test.each(kinds)('the %s store locks no client out after the clocks were set back by an hour', async (kind) => {

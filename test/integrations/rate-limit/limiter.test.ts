@@ -40,7 +40,7 @@ test("an estimate is the owner's answer plus the hits that the answer lacks", as
   expect(await hit(remote)).toBe(3)
 })
 
-test('admitted hits are sent every 250 ms until the owner accepts them', async () => {
+test('admitted hits are sent after 250 ms, and again until the owner accepts them', async () => {
   const { cluster, p, waits, received } = await start(1)
   p.update.mockReturnValueOnce(['later'])
   await waits()

@@ -4,7 +4,7 @@ import { copyOf, counterWith, silence, slotOf, startWithPeers } from './scripted
 
 const releasing = (client: string, hits: number) => ({ copies: [copyOf(client, hits)], claimants: [] })
 const copies = (length: number, prefix = '') =>
-  Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, counter: counterWith(1) }))
+  Array.from({ length }, (_, i) => ({ key: `${prefix}${i}`, counter: counterWith(1), ageMs: 0 }))
 
 describe('the owner of a slot', () => {
   test('claims it once, and continues from the counters of its peers', async () => {
@@ -107,6 +107,13 @@ describe('replication', () => {
     p.register({ id: 1 })
     await cluster.advanceByAsync(2000)
     expect(p.replicate).toHaveBeenCalledTimes(2)
+  })
+
+  test('passes the age of a counter on, so that its window does not start again', async () => {
+    const { cluster, p, q, remote } = await startWithPeers()
+    await q.ask('replicate', [{ ...copyOf(remote, 5), ageMs: 7000 }])
+    await cluster.advanceByAsync(300)
+    expect(p.replicate.mock.lastCall?.[0]).toMatchObject([{ ageMs: 7100 }])
   })
 
   test('sends the next page only after the acknowledgement of the last one', async () => {

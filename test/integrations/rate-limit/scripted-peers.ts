@@ -18,7 +18,11 @@ export const silence = (): Promise<never> => new Promise(() => {})
 /** A counter in which another writer has just counted some hits. */
 export const counterWith = (hits: number): string => `7,2,60000,-60000,0,0,0,${hits}`
 
-export const copyOf = (client: string, hits: number): Copy => ({ key: keyOf(client), counter: counterWith(hits) })
+export const copyOf = (client: string, hits: number): Copy => ({
+  key: keyOf(client),
+  counter: counterWith(hits),
+  ageMs: 0,
+})
 
 export const slotOf = (client: string): number => slotIndexOf(keyOf(client))
 
