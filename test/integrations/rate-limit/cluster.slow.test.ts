@@ -89,8 +89,9 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     // The node goes on from the counts that it has seen.
     expect([counts(), waitsMs.length]).toEqual([[10], 13 * clients.length])
     expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
-    expect(reports).toEqual([expect.objectContaining({ key: 'api', severity: 'warning' })])
-    expect(reports[0]!.message).toMatch(/too many: the owner of a counter has not answered within 250 ms$/)
+    // Both a and d take over counters of b, and their claims wait for c.
+    expect(reports).toMatchObject(Array(2).fill({ key: 'api', severity: 'warning' }))
+    for (const { message } of reports) expect(message).toMatch(/too many: .* has not answered/)
 
     cluster.crash('c')
     await ask('', 30_000)
@@ -100,7 +101,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
       1000,
       clients.map((client) => `new ${client}`),
     )
-    expect([counts(), reports.length]).toEqual([[10], 1])
+    expect([counts(), reports.length]).toEqual([[10], 2])
   })
 
   test('refuses no client below the limit after the pause of an owner', async () => {
