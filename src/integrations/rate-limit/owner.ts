@@ -31,13 +31,11 @@ export class Owner {
   readonly #claimants = new Set<PeerName>()
   readonly #pauseDetector: PauseDetector
 
-  /** @param membersKnown$ Completes when this process knows whom a claim must ask. */
   constructor(
     private readonly cluster: Cluster,
     private readonly table: Table,
     private readonly replication: Replication,
     private readonly algorithm: Algorithm,
-    private readonly membersKnown$: Observable<unknown>,
   ) {
     const { node, messages, subscriptions } = cluster
     messages.answer('update', (updates) => updates.map((update) => this.answer(update)))
@@ -94,7 +92,7 @@ export class Owner {
       .timer$(claimTimeoutShare * cluster.timeoutMs)
       .pipe(tap(() => cluster.warn('a process has not answered the new owner of a counter in time')))
     cluster.subscriptions.add(
-      concat(this.membersKnown$, released$).pipe(takeUntil(overdue$)).subscribe({ complete: grant }),
+      concat(cluster.node.membersKnown$, released$).pipe(takeUntil(overdue$)).subscribe({ complete: grant }),
     )
   }
 

@@ -2,25 +2,11 @@
  * Builds the parts of one rate limit, and starts and ends them with the gossip node. A hit goes from the `Limiter` through the `Router`
  * to the `Owner` of its key, which counts it in its `Table`. `Replication` then sends the counter to a backup.
  */
-import {
-  concat,
-  defer,
-  EMPTY,
-  find,
-  from,
-  mergeMap,
-  type Observable,
-  onErrorResumeNext,
-  shareReplay,
-  takeUntil,
-  tap,
-  timer,
-} from 'rxjs'
+import { concat, defer, EMPTY, find, mergeMap, type Observable, onErrorResumeNext, takeUntil, tap, timer } from 'rxjs'
 import { delayReadyIfStarting } from '../../api/readiness.js'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, stringLike } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
-import { introduce$, startTimeoutMs } from '../../messages/introduction.js'
 import { Cluster } from './cluster.js'
 import type { Algorithm } from './counter.js'
 import { Limiter, type Present } from './limiter.js'
@@ -61,6 +47,7 @@ interface StoreKind<R> {
 
 /** In a larger cluster, a connection between each pair of processes would make a start too expensive. */
 const maxPreconnectedMembers = 16
+const preconnectTimeoutMs = 5000
 const handoverPollMs = 20
 /** A handover waits for silent peers this long, or `timeoutMs` if that is longer. */
 const minHandoverMs = 5000
@@ -78,15 +65,12 @@ export const openRateLimit = <R>(
 
   const cluster = new Cluster(gossip, `${prefix}.${name}`, name, timeoutMs)
   const { node, messages, subscriptions } = cluster
-  // A peer may seem to lack the rate limit only because its registration has not arrived yet.
-  const introduced$ = introduce$(gossip, node, (peer) => cluster.member(peer) !== undefined)
-  const membersKnown$ = concat(node.membersKnown$, introduced$).pipe(shareReplay({ bufferSize: 1, refCount: false }))
   const table = new Table(cluster)
   const replication = new Replication(cluster, table)
-  const owner = new Owner(cluster, table, replication, algorithm, membersKnown$)
+  const owner = new Owner(cluster, table, replication, algorithm)
   const limiter = new Limiter(cluster, new Router(cluster, table, owner), algorithm, present, tolerance)
 
-  const started = concat(membersKnown$, preconnect$(cluster)).forEach(() => undefined)
+  const started = concat(node.membersKnown$, preconnect$(cluster)).forEach(() => undefined)
   const handover$ = defer(() => handOver$(cluster, limiter, replication))
   delayReadyIfStarting(gossip, `the rate limit ${name}`, started)
   subscriptions.add(gossip.delayLeave(`the counters of the rate limit ${show(name)}`, handover$, { isHandover: true }))
@@ -105,9 +89,9 @@ export const openRateLimit = <R>(
 
 /** Opens the connections of a new process before it owns counters, so that no request waits for their handshakes. */
 const preconnect$ = (cluster: Cluster): Observable<unknown> =>
-  defer(() => (cluster.members.length > maxPreconnectedMembers ? EMPTY : from(cluster.members))).pipe(
+  defer(() => (cluster.members.length > maxPreconnectedMembers ? EMPTY : cluster.members)).pipe(
     mergeMap(({ name }) =>
-      onErrorResumeNext(cluster.messages.request(name, 'update', [], { timeoutMs: startTimeoutMs })),
+      onErrorResumeNext(cluster.messages.request(name, 'update', [], { timeoutMs: preconnectTimeoutMs })),
     ),
   )
 

@@ -89,19 +89,20 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     // The node goes on from the counts that it has seen.
     expect([counts(), waitsMs.length]).toEqual([[10], 13 * clients.length])
     expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
-    // Both a and d take over counters of b, and their claims wait for c.
+    // The requests of a wait for c, and so does d when it claims the counters of b.
     expect(reports).toMatchObject(Array(2).fill({ key: 'api', severity: 'warning' }))
     for (const { message } of reports) expect(message).toMatch(/too many: .* has not answered/)
 
     cluster.crash('c')
     await ask('', 30_000)
     allowed.clear()
+    reports.length = 0
     await ask(
       'ad'.repeat(6),
       1000,
       clients.map((client) => `new ${client}`),
     )
-    expect([counts(), reports.length]).toEqual([[10], 2])
+    expect([counts(), reports]).toEqual([[10], []])
   })
 
   test('refuses no client below the limit after the pause of an owner', async () => {

@@ -71,7 +71,7 @@ test('a store that closes before the start does not keep its node unready', asyn
   expect(gossip.status).toBe('ready')
 })
 
-test('a store delays readiness by at most 10 s if the node cannot catch up with a live peer', async () => {
+test('a store does not keep its node unready if the node cannot catch up with a live peer', async () => {
   const options = { limit: 10, windowMs: 600_000 }
   const deployment = new SimulatedDeployment(({ gossip }) => limiters.express(gossip, options), {
     createsAppFirst: true,

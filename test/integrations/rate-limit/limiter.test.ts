@@ -1,4 +1,5 @@
-import { keyOf } from '../../../src/integrations/rate-limit/protocol.js'
+import { hitsOf } from '../../../src/integrations/rate-limit/counter.js'
+import { decodeGroups, keyOf } from '../../../src/integrations/rate-limit/protocol.js'
 import { counterWith, silence, startWithPeers } from './scripted-peers.js'
 
 /** With a tolerance of 1, the allowance is 2. */
@@ -16,7 +17,7 @@ const start = async (tolerance: number) => {
     p.update.mock.calls
       .flat(2)
       .filter(({ key }) => key === keyOf(remote))
-      .map(({ command, admitted }) => `${command.kind} ${admitted[1] ?? 0}`)
+      .map(({ command, admitted }) => `${command.kind} ${hitsOf(decodeGroups(admitted, 0))}`)
   return { ...setup, waits, received }
 }
 
@@ -32,6 +33,13 @@ test('a request waits for the owner beyond the allowance, which includes hits in
   expect([await waits(), await waits(), await waits(), await waits()]).toEqual([false, false, true, true])
   await cluster.advanceByAsync(100)
   expect([await waits(), await waits()]).toEqual([false, true])
+})
+
+test('a blocked client gets no allowance, even after its hits have left the window', async () => {
+  const { cluster, store, p, remote, waits } = await start(1)
+  p.update.mockReturnValue([{ addedHits: 0, counter: '7,2,60000,0,0,5' }])
+  await cluster.settle(store.get(remote))
+  expect(await waits()).toBe(true)
 })
 
 test("an estimate is the owner's answer plus the hits that the answer lacks", async () => {
