@@ -30,7 +30,7 @@ const putMainTypesFirst = ({ converter }) =>
   })
 
 /** TypeScript expands `GossipOptions` to its private parts: `AllOptions`, and a condition that requires the schema. */
-const expandedGossipOptions = /`AllOptions`(?:(\\<`S`\\>) & \(`string` \*extends\* keyof [^)]*\))?/g
+const expandedGossipOptions = /`AllOptions`(?:(\\<`S`\\>) & \(\[`Schema`\]\S* \*extends\* [^)]*\))?/g
 
 /** Whether a section says only what the signature above it shows. */
 const repeatsSignature = (section) =>
