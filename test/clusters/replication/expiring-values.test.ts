@@ -154,7 +154,7 @@ describe('a map with a pending expiry is cleared', () => {
 
 describe('the expiry of a lease', () => {
   it('follows a write that has waited in a stalled connection', () => {
-    const cluster = new RecordedCluster({ pauseToleranceMs: 20_000 })
+    const cluster = new RecordedCluster()
     const [reader, writer] = cluster.join('reader', 'writer')
     cluster.network.partition(['writer'])
     writer.gossip.set('lease', 'job-1', { ttlMs: 5000 })
@@ -176,6 +176,15 @@ describe('the expiry of a lease', () => {
     const { maxVersion } = writer.state.own
     cluster.advanceBy(1000)
     expect(writer.state.own.maxVersion).toBe(maxVersion + 1)
+  })
+
+  it('takes a new version if a peer does not answer, but has not failed', () => {
+    const cluster = new RecordedCluster()
+    const [, writer] = cluster.join('reader', 'writer')
+    cluster.pause('reader')
+    writer.gossip.set('lease', 'job-1', { ttlMs: 3000 })
+    cluster.advanceBy(3000)
+    expect([writer.statuses, writer.state.own.maxVersion]).toEqual([{ reader: 'alive' }, 2])
   })
 
   it('takes no version while all live peers answer', () => {
