@@ -15,7 +15,7 @@ import {
   suspicionRumors,
 } from './detection/suspicions.js'
 import { type Inputs, write } from './inputs.js'
-import { joining, joinRequests, membersOfSoleSeed, selfChecks } from './joining/joining.js'
+import { inboundJoinRequests, joining, joinRequests, membersOfSoleSeed, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
 import { laterProcesses, nameRefusals, rivalChecks, incumbentChecks } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
@@ -204,6 +204,7 @@ const membership = (
   )
   const requests$ = merge(
     joinRequests(merged$, state),
+    inboundJoinRequests(merged$, state, scheduler),
     rivalChecks(admitted$, state),
     moves(addresses$, outcomes$, state, scheduler),
   )

@@ -57,9 +57,14 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
     attempt,
   }
 
-  const preempted$ = records.changesOf$(job.key).pipe(filter(() => !records.isOwn(job.key)))
+  // An abort makes way for the next attempt. So the last one goes on without its lease, unless another node has the same run.
+  const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
+  const expired$ = lease.expired$.pipe(filter(() => !isLast))
+  const preempted$ = records
+    .changesOf$(job.key)
+    .pipe(filter(() => !records.isOwn(job.key) && (!isLast || records.last(job.key)?.atMs === atMs)))
   const leaseLost = new Error('this node has lost the lease of the run, so another node may repeat it')
-  const aborts$ = merge(lease.expired$, preempted$).pipe(perform(() => controller.abort(leaseLost)))
+  const aborts$ = merge(expired$, preempted$).pipe(perform(() => controller.abort(leaseLost)))
   const timeout: AttemptOutcome = {
     kind: 'failed',
     error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
@@ -74,7 +79,9 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
 
   const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
     if (gossip.status === 'stopped') return EMPTY
-    if (kind === 'completed') return job.write$(started, { ...started, state: 'completed' })
+    // The success of the last attempt also replaces the failure that a peer has recorded when the lease expired.
+    const previous: RunRecord = isLast ? { ...started, state: 'failed' } : started
+    if (kind === 'completed') return job.write$(previous, { ...started, state: 'completed' })
     if (kind === 'failed') return job.failAttempt$(started, messageOf(error), stackOf(error))
     // After a partition, this write would replace the claim of the competitor that has preempted this node.
     if (!records.isOwn(job.key)) return EMPTY
@@ -93,13 +100,14 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
   )
 }
 
-/** A retry after a failure is neither late nor a surprise, so only interruptions count as repetitions. */
+/** An attempt that `retry` has asked for is neither late nor a surprise, so it is not reported. */
 const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => {
   const id = job.idOf(atMs)
   const lateMs = job.schedule === undefined || failures > 0 ? 0 : job.context.clock.nowMs() - atMs
   if (lateMs > lateAfterMs) job.report('job-late', `"${id}" starts ${formatDuration(lateMs)} late`)
+  const cause = job.schedule === undefined ? 'was interrupted or has failed' : 'was interrupted'
   if (attempt > failures + 1)
-    job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one was interrupted`)
+    job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one ${cause}`)
 }
 
 const reportOverrun$ = (job: Job, { atMs, nextMs = Infinity }: RunRecord): Observable<never> => {

@@ -172,7 +172,18 @@ export const reportGap = (job: Job): void => {
   reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
 }
 
-const newRecord = ({ context: { gossip, replica, records }, key, schedule }: Job, atMs: number): RunRecord => {
+/** The role is no part of a job's identity, or a deploy that changes it would repeat a `once`. So two services may share a record. */
+export const reportRoleClash = (job: Job): void => {
+  const record = job.context.records.last(job.key)
+  if (record === undefined || record.role === job.options.role || record.atMs === job.reportedClashMs) return
+  job.reportedClashMs = record.atMs
+  const describe = (role: string | undefined): string => (role === undefined ? 'no role' : `the role "${role}"`)
+  const clash = `the job "${job.name}" has ${describe(job.options.role)} on this node and ${describe(record.role)} on ${record.node}`
+  job.report('job-skipped', `${clash}, and only one node makes each run; if these are two jobs, rename one`)
+}
+
+const newRecord = ({ context, key, schedule, options: { role } }: Job, atMs: number): RunRecord => {
+  const { gossip, replica, records } = context
   const nextMs = schedule?.after(atMs) ?? Infinity
   const runner = { node: gossip.name, processId: replica.id, predecessors: [] }
   const counts = { epoch: records.nextEpoch(key), round: 0, attempt: 0, interruptions: 0, failures: 0 }
@@ -183,6 +194,7 @@ const newRecord = ({ context: { gossip, replica, records }, key, schedule }: Job
     atMs,
     state: 'claimed',
     ...(nextMs < Infinity && { nextMs }),
+    ...(role !== undefined && { role }),
   }
 }
 

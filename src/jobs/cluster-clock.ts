@@ -39,6 +39,11 @@ export class ClusterClock {
     return nowMs
   }
 
+  /** Converts a reading of this node's monotonic clock. */
+  unixMsAt(monotonicMs: number): number {
+    return this.nowMs() - Math.round(this.replica.namespace.clock().monotonicMs - monotonicMs)
+  }
+
   /** Whether this time is more than a minute ahead of most clocks. */
   isInFuture(unixMs: number): boolean {
     const { monotonicMs, wallMs } = this.replica.namespace.clock()

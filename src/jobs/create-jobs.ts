@@ -1,5 +1,5 @@
-import { concat, firstValueFrom, merge, mergeMap, Subject, take, takeUntil, timer } from 'rxjs'
-import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
+import { concat, finalize, firstValueFrom, mergeMap, Subject, take, takeUntil, timer } from 'rxjs'
+import { ConfigError, type Gossip, LifecycleError } from '../index.js'
 import {
   aFlag,
   aFunction,
@@ -21,17 +21,13 @@ import { aStore } from '../storage/store.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DatabaseJobBackend } from './database-backend.js'
 import { Job, storable } from './job.js'
-import { byProgress, hasEnded, jobsFormat, recordsName } from './record.js'
+import { completion$ } from './once.js'
+import { byProgress, recordsName } from './record.js'
 import { Records } from './records.js'
 import { JobRegistry } from './registry.js'
 import { replicatedBackend } from './replicated-backend.js'
 import { Schedule } from './schedule.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
-
-/** The work of `once` has failed, or its record is of a release that this one cannot read. On the node that ran it, `cause` is what it threw. */
-export class JobError extends GossipError {
-  readonly code = 'JOB'
-}
 
 /**
  * Lets this node run scheduled and one-time jobs together with its peers. Jobs may be registered before the node starts, and end when
@@ -66,6 +62,7 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     records,
     clock,
     emit,
+    createdMs: namespace.clock().monotonicMs,
     nextTurn$: nextTurn$(jobsPerTurn, namespace.scheduler),
   }
   const backend = storeClient
@@ -124,7 +121,8 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     once: async (name, work, options = {}) => {
       checkOptions('once', options, { ...jobRules, keepMs: numberIn(1000), whileStarting: aFlag })
       const { keepMs = Infinity } = options
-      const run = () => endOf(register(name, work, { ...options, keepMs })).finally(() => pendingOnce.delete(name))
+      const run = () =>
+        endOf(register(name, work, { ...options, keepMs }), registry).finally(() => pendingOnce.delete(name))
       const pending = pendingOnce.get(name) ?? run()
       pendingOnce.set(name, pending)
       return pending
@@ -145,26 +143,11 @@ const releaseClaimsBeforeTimeout = ({ namespace, closed$ }: MapReplica, registry
 }
 
 /** Settles when the run of `once` has ended on any node, and removes the job. */
-const endOf = (job: Job): Promise<void> =>
+const endOf = (job: Job, registry: JobRegistry): Promise<void> =>
   new Promise((resolve, reject) => {
-    const { replica, records, backend } = job.context
-    const check = (): void => {
-      if (!replica.isCurrent()) return
-      const unreadable = records.unreadable(job.key)
-      if (unreadable !== undefined) {
-        reject(new JobError(jobsFormat.explain(unreadable)))
-        replica.namespace.report(jobsFormat.diagnose(unreadable))
-        return job.unsubscribe()
-      }
-      const record = records.get(job.key)
-      if (record === undefined || !hasEnded(record) || !backend.isCommitted(record)) return
-      const message = `the job ${show(job.name)} failed on ${record.node}: ${record.error}`
-      if (record.state === 'completed') resolve()
-      else reject(new JobError(message, { cause: records.isOwn(job.key) ? job.thrown : undefined }))
-      job.unsubscribe()
-    }
-    job.add(() => reject(closedError(replica)))
-    job.add(merge(replica.isCurrent$, records.changesOf$(job.key)).subscribe(check))
+    const end$ = completion$(job, registry).pipe(finalize(() => job.unsubscribe()))
+    job.add(() => reject(closedError(job.context.replica)))
+    job.add(end$.subscribe({ next: () => resolve(), error: reject }))
   })
 
 const closedError = ({ refusal }: MapReplica): Error =>

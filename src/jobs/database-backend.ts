@@ -15,7 +15,6 @@ import {
   of,
   repeat,
   retry,
-  scan,
   startWith,
   switchMap,
   takeUntil,
@@ -26,28 +25,42 @@ import {
 } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { messageOf } from '../lib/show.js'
+import { hasExpired, LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
 import type { StoreClient } from '../storage/store-client.js'
+import { CallQueue } from './call-queue.js'
 import type { Job, JobContext, JobBackend, Lease } from './job.js'
 import { compareRecords, hasEnded, interrupted, isRunning, nameOf, recordOf, type RunRecord } from './record.js'
 import { replicatedBackend } from './replicated-backend.js'
 import { type JobRow, JobRows, RetryableError, type StoredRecord } from './rows.js'
 
 const renewalIntervalMs = 5000
-/** The runner aborts its work this long after it has sent the last renewal that succeeded. */
+/** The runner loses its lease this long after it has sent the last renewal that succeeded. */
 const leaseMs = 20_000
-/** Each renewal also reaches the peers and restarts their watch. So they poll the row only while a renewal is overdue. */
-const firstPollMs = 1.5 * renewalIntervalMs
-const pollIntervalMs = 5000
-/** A peer ends an attempt after this many polls without a change: 30 s, well beyond the lease. Failed polls do not count. */
-const unchangedPolls = 6
+/** Another process ends the attempt when its lease has this age, well after the runner has noticed the loss. */
+const takeoverAgeMs = 1.5 * leaseMs
+/**
+ * A younger process may be in a restart loop, so it takes over only at its first poll. Otherwise each attempt could begin at the same
+ * late point of a short life, and be killed again.
+ */
+const minUptimeMs = 15_000
+/** Each renewal also reaches the runner's peers and restarts their watch. So they poll the row only while a renewal is overdue. */
+const overdueMs = 1.5 * renewalIntervalMs
+/** A poll that is a little late still counts in full. */
+const pollIntervalMs = maxAgeStepMs - 400
 const retryBackoff = { firstMs: 100, maxMs: 3000 }
 /** An outage must not keep `close` waiting. */
 const maxRetriesWhileClosing = 2
 const concurrentImports = 4
 
-/** Claims, renews and ends the runs of jobs in the rows of a store. */
+/**
+ * Claims, renews and ends the runs of jobs in the rows of a store.
+ *
+ * Renewals and outcomes never wait in the queue, because their lease could expire there. A claim goes before the refreshes of other jobs.
+ * Those arrive in the order of this node's rank, so the node makes its own runs before it competes for the late runs of its peers.
+ */
 export class DatabaseJobBackend implements JobBackend {
   readonly #rows: JobRows
+  readonly #queue: CallQueue
 
   constructor(
     client: StoreClient,
@@ -55,6 +68,7 @@ export class DatabaseJobBackend implements JobBackend {
     private readonly isClosing: () => boolean,
   ) {
     this.#rows = new JobRows(client, context.namespace)
+    this.#queue = new CallQueue(context.namespace.scheduler)
     this.#importAll$().subscribe()
     // A claim in the store asks no peer, so the clock of the cluster must ask for their times itself.
     context.clock.askPeers$().subscribe()
@@ -65,35 +79,55 @@ export class DatabaseJobBackend implements JobBackend {
   }
 
   refresh$({ key }: Job): Observable<unknown> {
-    return defer(() => this.#loadUnlessSuperseded$(key, this.context.records.last(key))).pipe(this.#retrying())
+    const load$ = defer(() => this.#loadUnlessSuperseded$(key, this.context.records.last(key)))
+    return this.#queue.enqueue$('low', load$).pipe(this.#retrying())
   }
 
   claim$(job: Job, claim: RunRecord): Observable<Lease> {
     const started = this.#withExpiry(job, { ...claim, state: 'started' })
-    const renewal$ = this.#commit$(job.key, started.record, started)
-    return this.#commit$(job.key, this.context.records.last(job.key), started).pipe(
+    const claim$ = this.#commit$(job.key, this.context.records.last(job.key), started)
+    const renewal$ = this.#commit$(job.key, started.record, started).pipe(this.#retrying())
+    return this.#queue.enqueue$('high', claim$).pipe(
+      this.#retrying(),
       map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
     )
   }
 
   write$(job: Job, previous: RunRecord | undefined, record: RunRecord): Observable<never> {
-    return this.#commit$(job.key, previous, this.#withExpiry(job, record)).pipe(ignoreElements())
+    const commit$ = this.#commit$(job.key, previous, this.#withExpiry(job, record))
+    const isFirstRecord = record.round === 0
+    return (isFirstRecord ? this.#queue.enqueue$('low', commit$) : commit$).pipe(this.#retrying(), ignoreElements())
   }
 
   failover$(job: Job, running: RunRecord): Observable<never> {
     // In the deploy that adds the store, an old process holds no lease.
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
-    const endAttempt$ = (row: JobRow): Observable<unknown> => {
+    const { namespace, replica } = this.context
+    const watch = new LeaseWatch(namespace.clock)
+    const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
+      switchMap((row) => this.#ageLease$(job, running, row, watch)),
+      catchError(ignoreRetryable$),
+    )
+    const isRunnerPeer = replica.replicaSet.live.get(running.node)?.id === running.processId
+    return timer(isRunnerPeer ? overdueMs : 0, pollIntervalMs, namespace.scheduler).pipe(
+      exhaustMap(() => this.#queue.enqueue$('low', poll$)),
+      ignoreElements(),
+    )
+  }
+
+  /** Saves the present age of the lease, or ends the attempt if the lease has expired. */
+  #ageLease$(job: Job, running: RunRecord, row: JobRow, watch: LeaseWatch): Observable<unknown> {
+    const loaded = row.stored?.lease ?? { renewal: row.version }
+    const lease = watch.aged(loaded)
+    const mayTakeOver = !watch.hasPolled || this.#msSince(job.context.createdMs) >= minUptimeMs
+    if (mayTakeOver && hasExpired(lease, takeoverAgeMs)) {
       const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
       return this.#save$(row, running, this.#withExpiry(job, interrupted(running, { isGraceful })))
     }
-    return timer(firstPollMs, pollIntervalMs, this.context.namespace.scheduler).pipe(
-      exhaustMap(() => this.#loadUnlessSuperseded$(job.key, running).pipe(catchError(ignoreRetryable$))),
-      scan<JobRow, PolledRow, undefined>(countRepeats, undefined),
-      filter(({ repeats }) => repeats >= unchangedPolls),
-      exhaustMap(({ row }) => endAttempt$(row).pipe(catchError(ignoreRetryable$))),
-      ignoreElements(),
-    )
+    const saved$: Observable<unknown> = watch.isUnchanged(loaded)
+      ? this.#rows.save$(row, { ...this.#withExpiry(job, running), lease })
+      : of('nothing to save')
+    return saved$.pipe(tap(() => watch.remember([lease])))
   }
 
   /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */
@@ -117,7 +151,6 @@ export class DatabaseJobBackend implements JobBackend {
         if (this.#msSince(sentMs) > leaseMs / 2)
           throw new RetryableError('the process was paused before it read the reply')
       }),
-      this.#retrying(),
     )
   }
 
@@ -175,6 +208,7 @@ export class DatabaseJobBackend implements JobBackend {
     const cached = this.#importable(key)
     if (cached === undefined) return EMPTY
     return this.#commit$(key, cached.record, cached).pipe(
+      this.#retrying(),
       catchError((cause: unknown) => {
         const message = `this node cannot copy the record of the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
         this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message })
@@ -214,17 +248,6 @@ export class DatabaseJobBackend implements JobBackend {
     return this.context.namespace.clock().monotonicMs - monotonicMs
   }
 }
-
-/** A row, and how many polls have found its version again. */
-interface PolledRow {
-  readonly row: JobRow
-  readonly repeats: number
-}
-
-const countRepeats = (last: PolledRow | undefined, row: JobRow): PolledRow => ({
-  row,
-  repeats: last?.row.version === row.version ? last.repeats + 1 : 0,
-})
 
 const ignoreRetryable$ = (error: unknown): Observable<never> =>
   error instanceof RetryableError ? EMPTY : throwError(() => error as Error)

@@ -5,5 +5,6 @@
  * @module
  */
 export type { RetryOptions } from '../lib/retry.js'
-export { createJobs, JobError } from './create-jobs.js'
+export { createJobs } from './create-jobs.js'
+export { JobError } from './once.js'
 export type * from './types.js'

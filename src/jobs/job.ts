@@ -47,6 +47,8 @@ export interface JobContext {
   readonly records: Records
   readonly backend: JobBackend
   readonly clock: ClusterClock
+  /** When the process created its jobs, on the monotonic clock. */
+  readonly createdMs: number
   /** Spreads the jobs over turns of the event loop, because all of them may be due together. */
   readonly nextTurn$: Observable<unknown>
   readonly emit: (event: JobEvent) => void
@@ -60,6 +62,8 @@ export class Job extends Subscription {
   thrown: unknown
   /** Up to when this node has checked for runs of its cron expression that another node's expression has skipped. */
   checkedGapMs: number | undefined
+  /** The scheduled time of the last run that this node has reported for its other role. */
+  reportedClashMs: number | undefined
   /** The scheduled time of the first run that had not ended, by the last record that this node took for valid. */
   lastDueMs: number | undefined
   /** The warning that this node has reported about the node that runs the job, for as long as that node is unresponsive. */
@@ -84,7 +88,7 @@ export class Job extends Subscription {
 
   /** When this node registered the job, in Unix ms on the clock of the cluster. */
   get registeredAt(): number {
-    return this.context.clock.nowMs() - Math.round(this.context.namespace.clock().monotonicMs - this.#registeredMs)
+    return this.context.clock.unixMsAt(this.#registeredMs)
   }
 
   get hasRole(): boolean {
@@ -119,7 +123,7 @@ export class Job extends Subscription {
     const { namespace, clock } = this.context
     const failures = running.failures + 1
     if (failures > this.#retry.maxRetries || !this.hasAttemptAfter(running))
-      return this.failRun$(running, reason, details)
+      return this.failRun$({ ...running, failedAtMs: clock.nowMs() }, reason, details)
     const delayMs = this.#retry.delayMs(failures, namespace.random)
     const subject = `attempt ${running.attempt} of "${this.idOf(running.atMs)}"`
     this.report('job-failed', `${subject} failed, and a retry follows in ${formatDuration(delayMs)}: ${details}`)

@@ -22,7 +22,7 @@ export const runRecord = t.intersection([
     epoch: t.number,
     /** The scheduled time; 0 for `once`. */
     atMs: unixMs,
-    /** Counts the claims of this run. 0 in the first record of a schedule, which only marks the time of its registration. */
+    /** Rises with each claim of this run. 0 in the first record of a schedule, which only marks the time of its registration. */
     round: t.number,
     /** Counts the claims whose work may have begun. */
     attempt: t.number,
@@ -42,7 +42,11 @@ export const runRecord = t.intersection([
     nextMs: unixMs,
     /** The period before this run in which the writer's expression has no run. Another expression may have some. */
     gap: t.type({ fromMs: unixMs, untilMs: unixMs }),
+    /** The writer's option `role`. It reveals two services that use one name. */
+    role: t.string,
     error: t.string,
+    /** When the work threw or timed out, if that has ended the run. */
+    failedAtMs: unixMs,
     /** The end of the backoff of a pending run whose last attempt has failed. */
     retryAtMs: unixMs,
     /** Present if a store has committed this record. */
@@ -61,6 +65,14 @@ export const interrupted = (running: RunRecord, { isGraceful }: { readonly isGra
   ...running,
   state: 'pending',
   interruptions: running.interruptions + (isGraceful ? 0 : 1),
+})
+
+/** The record of a failed run that gets another attempt, and all its retries again. */
+export const reopened = ({ error: _error, failedAtMs: _failedAtMs, ...failed }: RunRecord): RunRecord => ({
+  ...failed,
+  state: 'pending',
+  round: failed.round + 1,
+  failures: 0,
 })
 
 /** The `predecessors` of a claim that follows this record. */

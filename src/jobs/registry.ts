@@ -2,7 +2,7 @@ import { BehaviorSubject, EMPTY, filter, type Observable, switchMap, take } from
 import { LifecycleError } from '../index.js'
 import { show } from '../lib/show.js'
 import { attempt$ } from './attempt.js'
-import { claims$, reportGap } from './claims.js'
+import { claims$, reportGap, reportRoleClash } from './claims.js'
 import type { Job } from './job.js'
 import { nameOf, type RunRecord } from './record.js'
 import type { Records } from './records.js'
@@ -28,6 +28,10 @@ export class JobRegistry {
     this.records.touch(job.key)
   }
 
+  hasAttempt({ key }: Job): boolean {
+    return this.#attempts.has(key)
+  }
+
   /** Removes all jobs, and aborts their attempts. */
   clear(): void {
     for (const job of this.#jobs.values()) job.unsubscribe()
@@ -41,10 +45,11 @@ export class JobRegistry {
     return names
   }
 
-  /** Runs after each change of the record. It also reports gaps, because a separate `tap` would cost each waiting job about 1 kB. */
+  /** Runs after each change of the record. It also reports skipped runs, because a separate `tap` would cost each waiting job about 1 kB. */
   #search$(job: Job): Observable<RunRecord> {
     reportGap(job)
-    return this.#attempts.has(job.key) ? EMPTY : claims$(job)
+    reportRoleClash(job)
+    return this.hasAttempt(job) ? EMPTY : claims$(job)
   }
 
   #begin(job: Job, claim: RunRecord): void {

@@ -1,17 +1,20 @@
-// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry.
+// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the age of the lease.
 import * as t from 'io-ts'
 import { defer, map, type Observable } from 'rxjs'
 import type { Namespace } from '../index.js'
 import { versionOf } from '../lib/format.js'
+import { type StoredLease, storedLease } from '../storage/lease-watch.js'
 import type { StoreClient, StoreReply } from '../storage/store-client.js'
 import { neverDue } from '../storage/store.js'
-import { jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
+import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
 
 /** The contents of a row. */
 export interface StoredRecord {
   readonly record: RunRecord
   /** In Unix ms, or `Infinity`. */
   readonly expiresAt: number
+  /** Of a running attempt. A save without it renews the lease. */
+  readonly lease?: StoredLease | undefined
 }
 
 /** A row as it was loaded. A job without a row has version 0. */
@@ -24,7 +27,7 @@ export interface JobRow {
 /** A call has failed or met a conflict. The caller should load the row again, and need not report anything. */
 export class RetryableError extends Error {}
 
-const metaCodec = t.partial({ expiresAt: t.number })
+const metaCodec = t.partial({ expiresAt: t.number, lease: storedLease })
 
 /** Loads and saves the rows of jobs. Each stream emits once, or fails with a `RetryableError`. */
 export class JobRows {
@@ -37,17 +40,17 @@ export class JobRows {
     return this.client.load$(recordsName, [key]).pipe(
       map((reply) => {
         const { version = 0, state = null, meta = '{}' } = valueOf(reply).rows.get(key) ?? {}
-        return { key, version, stored: state === null ? undefined : this.#decode(key, state, meta) }
+        return { key, version, stored: state === null ? undefined : this.#decode(key, version, state, meta) }
       }),
     )
   }
 
   /** Replaces the row by compare-and-set. Emits the monotonic time at which the save was sent, from which a lease counts. */
-  save$({ key, version: expectedVersion }: JobRow, { record, expiresAt }: StoredRecord): Observable<number> {
+  save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, lease }: StoredRecord): Observable<number> {
     return defer(() => {
       const sentMs = this.namespace.clock().monotonicMs
       const version = this.client.nextVersion(expectedVersion)
-      const meta = JSON.stringify(expiresAt < Infinity ? { expiresAt } : {})
+      const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), lease })
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
       return this.client.save$(recordsName, [write]).pipe(
         map((reply) => {
@@ -58,10 +61,13 @@ export class JobRows {
     })
   }
 
-  #decode(key: string, stateJson: string, metaJson: string): StoredRecord {
+  #decode(key: string, version: number, stateJson: string, metaJson: string): StoredRecord {
     const record: unknown = JSON.parse(stateJson)
     const meta: unknown = JSON.parse(metaJson)
-    if (runRecord.is(record) && metaCodec.is(meta)) return { record, expiresAt: meta.expiresAt ?? Infinity }
+    if (runRecord.is(record) && metaCodec.is(meta)) {
+      const { expiresAt = Infinity, lease = { renewal: version } } = meta
+      return { record, expiresAt, lease: isRunning(record) ? lease : undefined }
+    }
     const subject = `the row of the job "${nameOf(key)}"`
     const consequence = 'this node keeps the row, and the job waits'
     this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))

@@ -8,11 +8,11 @@ import type { Store } from '../storage/store.js'
  */
 export interface Jobs extends AsyncDisposable {
   /**
-   * Runs `work` at the times of a cron expression. Runs of one job follow each other and do not overlap. Unsubscribing removes the job
-   * from this node, after a run that has begun. Only ready nodes that have registered the job run it, so two versions of a service may
-   * have different jobs.
+   * Runs `work` at the times of a cron expression. Each run waits until the previous one has ended or lost its lease. Unsubscribing
+   * removes the job from this node, after a run that has begun. Only ready nodes that have registered the job run it, so two
+   * versions of a service may have different jobs.
    *
-   * @param name Identifies the job in the cluster.
+   * @param name Identifies the job in the cluster, whatever its role.
    * @param expression Five fields, or six with seconds first, in the syntax of croner.
    * @throws `ConfigError` for an invalid expression, time zone or option; `LifecycleError` if this node has scheduled the name
    *   already, and after `close`.
@@ -21,7 +21,8 @@ export interface Jobs extends AsyncDisposable {
   schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable
   /**
    * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
-   * call it later. The result of `work` is not kept.
+   * call it later. The result of `work` is not kept. If the work has thrown or timed out, the call of a process that has started
+   * since then runs it again, within `maxAttempts`.
    *
    * Rejects with a `JobError` if the work has failed or this release cannot read its record, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
    * or the node stops first.
@@ -91,8 +92,8 @@ export interface JobRun {
   /** Starts at 1. A higher number means that another attempt may have done a part of the work. */
   readonly attempt: number
   /**
-   * Aborts after `timeoutMs`, on `close`, and when this node stops or loses the lease of the run. Work that ends early because of it
-   * must throw, as `signal.throwIfAborted()` does. Work that returns counts as completed.
+   * Aborts after `timeoutMs`, on `close`, and when this node stops or loses the lease of a run that has attempts left. Work
+   * that ends early because of it must throw, as `signal.throwIfAborted()` does. Work that returns counts as completed.
    */
   readonly signal: AbortSignal
 }
@@ -101,7 +102,7 @@ export interface JobRun {
 export interface JobEvent extends Omit<JobRun, 'signal'> {
   /**
    * - `started`, `completed`.
-   * - `failed`: the work threw, or took longer than `timeoutMs`. Another attempt follows only with `retry`.
+   * - `failed`: the work threw, or took longer than `timeoutMs`. Only `retry` or a later `once` makes another attempt.
    * - `aborted`: this node stopped or lost the run. The cluster repeats the run unless it has ended elsewhere.
    */
   readonly kind: 'started' | 'completed' | 'failed' | 'aborted'
@@ -152,7 +153,7 @@ export interface JobOptions {
   readonly retry?: RetryOptions | undefined
   /**
    * The most attempts that one run may have, whatever has ended the earlier ones: a failure, a crash or a shutdown. The run then
-   * fails. With `1`, work that has begun is not repeated.
+   * fails. With `1`, work that has begun is not repeated. The last attempt goes on if it loses its lease, so the next run can overlap it.
    *
    * @defaultValue A run fails after five attempts whose process has crashed or lost its lease, so that a job cannot kill all
    * processes in turn. `retry` has its own limit, and graceful shutdowns have none.

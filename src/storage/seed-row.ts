@@ -3,6 +3,7 @@ import * as t from 'io-ts'
 import { formatAddress } from '../core/lib/address.js'
 import type { Peer } from '../index.js'
 import { Format } from '../lib/format.js'
+import { storedLease } from './lease-watch.js'
 
 export const seedsFormat = new Format('store-seeds', 1)
 /** The id of the row is the name of the cluster, so clusters that share a store stay apart. */
@@ -10,21 +11,28 @@ export const seedsType = 'grapevine-rx:seeds'
 
 /** A member lists itself unless this many of its live peers are listed. Each side of a split therefore has entries of its own. */
 const wantedEntries = 5
-/** Bounds the row if many members are cut off from each other. The entry that was renewed longest ago goes first. */
+/** While a process waits, more members list themselves, because it may be able to reach one of them. */
+const wantedEntriesForWaiting = 16
+/** Bounds the row if many processes are cut off from each other. The entry that was renewed longest ago goes first. */
 const maxEntries = 32
 
 const seedEntry = t.intersection([
+  storedLease,
   t.type({
     /** The advertised `host:port`. */
     address: t.string,
-    /** The version of the row that last renewed the entry. */
-    renewal: t.number,
+    /** A random id of the process that renews it. */
+    processId: t.number,
   }),
-  /** A random id of the process that renews it. An entry that a leaving peer has written has none. */
-  t.partial({ processId: t.number }),
+  t.partial({
+    /** Present if the process has reached no member. The members dial it, and it delays no bootstrap. */
+    isWaiting: t.literal(true),
+  }),
 ])
 
 export type SeedEntry = t.TypeOf<typeof seedEntry>
+
+export const isOfMember = ({ isWaiting }: SeedEntry): boolean => isWaiting !== true
 
 export const seedRowState = t.type({ format: t.literal(seedsFormat.version), entries: t.readonlyArray(seedEntry) })
 
@@ -33,42 +41,48 @@ export interface SeedView {
   /** The entry with which this node would list itself. */
   readonly own: SeedEntry
   readonly isListed: boolean
-  /** The unexpired entries at other addresses. */
+  /** The unexpired entries at other addresses, with their present ages. */
   readonly others: readonly SeedEntry[]
-  /** Whether all of those have missed a renewal. */
-  readonly areOthersOverdue: boolean
+  /** Whether the entries of all members among them have aged in this poll. */
+  readonly haveMembersAged: boolean
+  /** Whether an earlier poll has given this node seeds to try. */
+  readonly hasSeeds: boolean
   readonly peers: readonly Peer[]
 }
 
 /** Returns the entries to save, or `undefined` to leave the row as it is. */
 export type SeedRule = (view: SeedView) => readonly SeedEntry[] | undefined
 
+export const asObserver: SeedRule = () => undefined
+
 /**
- * Only a node that finds no other entry lists itself before it has joined, so the compare-and-set elects one founder.
- *
- * Members may also miss their renewals because the database takes no writes. Saving overdue entries unchanged tests that: a failure
- * restarts their expiry.
+ * Only a node that finds no member lists itself as one before it has joined, so the compare-and-set elects one founder. A node that
+ * reaches no member saves their ages, and leaves its address, because they may be able to reach it.
  */
-export const whileJoining: SeedRule = ({ own, others, areOthersOverdue }) => {
-  if (others.length === 0) return [own]
-  return areOthersOverdue ? others : undefined
+export const whileJoining: SeedRule = ({ own, isListed, others, haveMembersAged, hasSeeds, peers }) => {
+  if (!others.some(isOfMember)) return [...others, own].slice(-maxEntries)
+  const wantsEntry = hasSeeds && addressesOf(peers, 'alive').size === 0 && others.length < maxEntries
+  const entries = wantsEntry ? [...others, { ...own, isWaiting: true as const }] : others
+  return haveMembersAged || (wantsEntry && !isListed) ? entries : undefined
 }
 
 /** The entry of a failed peer stays until it expires, because that peer may run on the other side of a partition. */
 export const asMember: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
-  if (countLive(entries, view.peers) < wantedEntries) return [...entries, view.own].slice(-maxEntries)
+  const wanted = entries.every(isOfMember) ? wantedEntries : wantedEntriesForWaiting
+  if (countLive(entries, view.peers) < wanted) return [...entries, view.own].slice(-maxEntries)
   return view.isListed ? entries : undefined
 }
 
-/** The last listed member lists a live peer in its place. The last member of all empties the row, so the next start need not wait. */
+/**
+ * The last member of all empties the row, so the next start need not wait. While a peer stays, the last listed member keeps its entry
+ * until another one is listed. It does not list that peer itself, because the peer may just have begun to leave, too.
+ */
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
   if (countLive(entries, view.peers) > 0) return view.isListed ? entries : undefined
-  const live = view.peers.filter(({ status }) => status === 'alive')
-  const successor = live.find(({ isDraining }) => !isDraining) ?? live[0]
-  if (successor === undefined) return entries
-  return [...entries, { address: formatAddress(successor.address), renewal: view.own.renewal }]
+  const hasStayingPeer = view.peers.some(({ status, isDraining }) => status === 'alive' && !isDraining)
+  return hasStayingPeer ? [...entries, view.own] : entries
 }
 
 const addressesOf = (peers: readonly Peer[], status: Peer['status']): ReadonlySet<string> =>
@@ -76,37 +90,12 @@ const addressesOf = (peers: readonly Peer[], status: Peer['status']): ReadonlySe
 
 const countLive = (entries: readonly SeedEntry[], peers: readonly Peer[]): number => {
   const live = addressesOf(peers, 'alive')
-  return entries.filter(({ address }) => live.has(address)).length
+  return entries.filter((entry) => isOfMember(entry) && live.has(entry.address)).length
 }
 
 /** A new process with another name may have the address of one that has left. */
 const withoutLeftPeers = ({ others, peers }: SeedView): readonly SeedEntry[] => {
   const live = addressesOf(peers, 'alive')
   const left = addressesOf(peers, 'left')
-  return others.filter(({ address }) => live.has(address) || !left.has(address))
+  return others.filter(({ address, isWaiting = false }) => isWaiting || live.has(address) || !left.has(address))
 }
-
-/** A longer gap between two reads may hide an outage, during which no member could renew its entry. */
-const maxReadGapMs = 10_000
-
-/** For how long this node has seen each entry unchanged. It uses only its own monotonic clock, so wrong wall clocks do no harm. */
-export class EntryAges {
-  #firstReadMs = new Map<string, number>()
-  #lastReadMs = -Infinity
-
-  record(entries: readonly SeedEntry[], nowMs: number): void {
-    if (nowMs - this.#lastReadMs > maxReadGapMs) this.reset()
-    this.#firstReadMs = new Map(entries.map(keyOf).map((key) => [key, this.#firstReadMs.get(key) ?? nowMs]))
-    this.#lastReadMs = nowMs
-  }
-
-  ageMs(entry: SeedEntry): number {
-    return this.#lastReadMs - (this.#firstReadMs.get(keyOf(entry)) ?? this.#lastReadMs)
-  }
-
-  reset(): void {
-    this.#firstReadMs.clear()
-  }
-}
-
-const keyOf = ({ address, renewal }: SeedEntry): string => `${address} ${renewal}`

@@ -4,7 +4,6 @@ import {
   EMPTY,
   filter,
   ignoreElements,
-  map,
   merge,
   type Observable,
   of,
@@ -13,7 +12,6 @@ import {
   switchMap,
   take,
   takeUntil,
-  tap,
   throwError,
   timer,
 } from 'rxjs'
@@ -23,9 +21,11 @@ import { filterMap } from '../core/lib/operators.js'
 import type { Gossip, Namespace, SeedRegistry } from '../index.js'
 import { checkValue } from '../lib/arguments.js'
 import { versionOf } from '../lib/format.js'
+import { hasExpired, LeaseWatch } from './lease-watch.js'
 import {
   asMember,
-  EntryAges,
+  asObserver,
+  isOfMember,
   type SeedEntry,
   seedRowState,
   type SeedRule,
@@ -58,12 +58,11 @@ export const storeSeeds = (store: Store): SeedRegistry => {
 
 /** The longest pause after a poll, by its outcome. Each pause is up to a quarter shorter, so that the nodes rarely conflict. */
 const pausesMs = { conflict: 200, failed: 1000, joining: 1000, listed: 5000, unlisted: 30_000 }
-const overdueMs = 7000
 /** Three renewals. It also leaves unlisted members the time to detect that all listed ones have crashed. */
 const expiryMs = 15_000
 /** A member polls at most this long after a change of the membership, and the jitter spreads the members over that time. */
 const reactionMs = 2000
-/** A leave waits no longer for the database. The peers then remove the entry, or it expires. */
+/** A leave waits no longer for the database or for a successor. The peers then remove the entry, or it expires. */
 const withdrawalMs = 2000
 
 /** The version is 0 if the row does not exist. */
@@ -80,7 +79,7 @@ class SeedRegistration {
   readonly #node: Namespace
   readonly #client: StoreClient
   readonly #processId: number
-  readonly #ages = new EntryAges()
+  readonly #watch: LeaseWatch
   #hasListedItself = false
 
   constructor(
@@ -89,6 +88,7 @@ class SeedRegistration {
   ) {
     this.#node = gossip.namespace('seeds')
     this.#client = new StoreClient(gossip, store, { subject: 'the seeds' })
+    this.#watch = new LeaseWatch(this.#node.clock)
     this.#processId = Math.floor(this.#node.random() * 2 ** 32)
   }
 
@@ -100,7 +100,7 @@ class SeedRegistration {
     const leaving = new Subject<void>()
     const withdrawal$ = defer(() => {
       leaving.next()
-      return this.#rule === asMember ? this.#withdraw$() : EMPTY
+      return this.#rule === asObserver ? EMPTY : this.#withdraw$()
     })
     this.gossip.delayLeave('the seeds in the store', withdrawal$, { isHandover: true })
     return this.#onceAccepted$(this.#follow$()).pipe(takeUntil(leaving))
@@ -108,7 +108,7 @@ class SeedRegistration {
 
   get #rule(): SeedRule {
     const { node } = internalsOf(this.gossip)
-    if (node?.isObserver !== false) return () => undefined
+    if (node?.isObserver !== false) return asObserver
     return node.hasJoined ? asMember : whileJoining
   }
 
@@ -142,7 +142,7 @@ class SeedRegistration {
   #withdraw$(): Observable<unknown> {
     return this.#poll$(whenLeaving).pipe(
       repeat({ delay: () => this.#pause$('conflict') }),
-      filter(({ kind }) => kind !== 'conflict'),
+      filter(({ kind }) => kind === 'unlisted'),
       take(1),
       takeUntil(timer(withdrawalMs, this.#node.scheduler)),
     )
@@ -156,45 +156,46 @@ class SeedRegistration {
   #poll$(rule: SeedRule): Observable<PollResult> {
     return this.#load$().pipe(
       switchMap((row) => (row === undefined ? of<PollResult>({ kind: 'failed' }) : this.#apply$(rule, row))),
-      tap(({ kind }) => {
-        if (kind === 'failed') this.#ages.reset()
-        if (kind === 'listed') this.#hasListedItself = true
-      }),
     )
   }
 
   #apply$(rule: SeedRule, row: SeedRow): Observable<PollResult> {
-    this.#ages.record(row.entries, this.#node.scheduler.now())
     const version = this.#client.nextVersion(row.version)
     const own = { address: formatAddress(this.gossip.address), renewal: version, processId: this.#processId }
     const listed = row.entries.find(({ address }) => address === own.address)
     if (listed !== undefined) this.#checkOwnEntry(listed)
-    const others = row.entries.filter((entry) => entry !== listed && this.#ages.ageMs(entry) < expiryMs)
-    const areOthersOverdue = others.every((entry) => this.#ages.ageMs(entry) >= overdueMs)
+    const loaded = row.entries.filter((entry) => entry !== listed)
+    const others = loaded.map((entry) => this.#watch.aged(entry)).filter((entry) => !hasExpired(entry, expiryMs))
     const entries = rule({
       own,
       isListed: listed !== undefined,
       others,
-      areOthersOverdue,
+      haveMembersAged: loaded.filter(isOfMember).every((entry) => this.#watch.isUnchanged(entry)),
+      hasSeeds: this.#watch.hasPolled,
       peers: [...this.gossip.peers.values()],
     })
-    const seeds = others.map(({ address }) => address)
-    if (entries === undefined) return of({ kind: 'unlisted', seeds })
+    const seeds = (rule === asMember ? others : others.filter(isOfMember)).map(({ address }) => address)
+    const succeed$ = (stored: readonly SeedEntry[]): Observable<PollResult> => {
+      this.#watch.remember(stored)
+      if (!stored.includes(own)) return of({ kind: 'unlisted', seeds })
+      this.#hasListedItself = true
+      // A node that is its own only seed bootstraps a cluster, so it gets its address only after the commit.
+      return of({ kind: 'listed', seeds: [...seeds, own.address] })
+    }
+    if (entries === undefined) return succeed$(row.entries)
 
     const state = JSON.stringify({ format: seedsFormat.version, entries })
     const write = { id: this.#node.cluster, expectedVersion: row.version, version, state, meta: '{}', ...neverDue }
     return this.#client.save$(seedsType, [write]).pipe(
-      map((reply): PollResult => {
-        if (reply.kind === 'store-failed') return { kind: 'failed' }
-        if (reply.value.size === 0) return { kind: 'conflict' }
-        // A node that is its own only seed bootstraps a cluster, so it gets its address only after the commit.
-        return entries.includes(own) ? { kind: 'listed', seeds: [...seeds, own.address] } : { kind: 'unlisted', seeds }
+      switchMap((reply): Observable<PollResult> => {
+        if (reply.kind === 'store-failed') return of({ kind: 'failed' })
+        return reply.value.size === 0 ? of({ kind: 'conflict' }) : succeed$(entries)
       }),
     )
   }
 
   /** Two machines with the same address would otherwise run two clusters in silence. */
-  #checkOwnEntry({ address, processId = this.#processId }: SeedEntry): void {
+  #checkOwnEntry({ address, processId }: SeedEntry): void {
     if (!this.#hasListedItself || processId === this.#processId) return
     const message =
       `another process also lists ${address} as its address in the store, so the two cannot meet: ` +

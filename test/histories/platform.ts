@@ -21,8 +21,11 @@ import type { History, Process } from './history.js'
 import { recoveryWithinMs } from './slow-core.js'
 import type { Application, Run } from './workload.js'
 
-/** The DNS name that lists all running processes. It is the seed of each. */
+/** The DNS name that lists all running processes. It is the default seed of each. */
 const service = 'pods'
+
+/** Shorter than the expiry of any lease in a store. */
+const shortLifeMs = 12_000
 
 const machines = ['m1', 'm2', 'm3']
 
@@ -56,7 +59,9 @@ export class Platform {
     const machine = this.#chooseMachine(wish.machine)
     const clockOffsetMs = this.#wrongClock?.index === processes.length ? this.#wrongClock.offsetMs : 0
     cluster.network.setDns(service, [...history.running.map((other) => other.host), host])
-    const gossip = cluster.prepare(host, { seeds: [service], clockOffsetMs, ...(machine && { machine }) })
+    const registry = this.run.seedsOf?.(host, () => process.time)
+    const seeding = registry === undefined ? { seeds: [service] } : { options: { seeds: registry } }
+    const gossip = cluster.prepare(host, { ...seeding, clockOffsetMs, ...(machine && { machine }) })
     const ended$ = new AsyncSubject<void>()
     const process: Process = {
       id: host + "'".repeat(processes.filter((earlier) => earlier.host === host).length),
@@ -120,6 +125,16 @@ export class Platform {
   kill(process: Process): void {
     this.#noteKill(process)
     this.history.cluster.crash(process.host)
+  }
+
+  /** Starts a process and kills it after 12 s, again and again, until one meets the condition. That one keeps running. */
+  async restartUntil(isHealthy: (process: Process) => boolean): Promise<void> {
+    const process = this.start()
+    await this.history.sleep(shortLifeMs)
+    if (isHealthy(process)) return
+    this.history.count('kills in a restart loop')
+    this.kill(process)
+    await this.restartUntil(isHealthy)
   }
 
   switchOff(machine: string): void {

@@ -1,3 +1,5 @@
+import type { SeedRegistry } from 'grapevine-rx'
+import type { SchedulerLike } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Platform } from './platform.js'
 
@@ -15,6 +17,8 @@ export interface Workload {
 
 /** A workload in one history. It uses only the public API, and reports with `history.violate`, at any time. */
 export interface Run {
+  /** The seeds of a process, in place of the DNS name. `time` returns its scheduler once it has started. */
+  readonly seedsOf?: (host: string, time: () => SchedulerLike) => SeedRegistry
   /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
   /** Is called when a peak begins. It lets a workload meet a limit of its own, where a slow core would only make its batches larger. */

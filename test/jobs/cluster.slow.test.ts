@@ -287,10 +287,6 @@ describe('once', () => {
     const expected = new JobError(`the job "import" failed on ${node}:7000: Error: no file`)
     expect([...outcomes.values()].map(String)).toEqual([expected, expected, expected].map(String))
     expect(outcomes.get(node)).toMatchObject({ code: 'JOB', cause: error })
-
-    fleet.start('later')
-    await fleet.cluster.advanceByAsync(2000)
-    expect([String(outcomes.get('later')), fleet.events.length]).toEqual([String(expected), 2])
   })
 
   test('resolves on the other nodes after one of them has repeated the work of a crashed node', async () => {

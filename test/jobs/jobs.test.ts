@@ -192,6 +192,27 @@ test('a starting node runs only the jobs with whileStarting, and says why the ot
   expect(log.sort()).toEqual(['import', 'migrate', 'report'])
 })
 
+test.each([
+  { method: 'schedule', role: 'mail', described: 'the role "mail"' },
+  { method: 'once', role: 'mail', described: 'the role "mail"' },
+  { method: 'once', role: undefined, described: 'no role' },
+])('$method with $described reports that another service uses its name', ({ method, role, described }) => {
+  const fleet = new JobFleet(({ name, jobs, work }) => {
+    const options = { role: name === 'orders' ? name : role }
+    return method === 'once'
+      ? jobs.once('cleanup', work(2000), options)
+      : jobs.schedule('cleanup', '1 0 * * * *', work(2000), options)
+  })
+  for (const name of ['orders', 'mail']) {
+    fleet.start(name, { options: { roles: [name] } })
+    fleet.cluster.advanceBy(1600)
+  }
+  expect(fleet.calls).toMatchObject([{ node: 'orders' }])
+  expect(fleet.messagesOf('job-skipped')).toEqual([
+    expect.stringContaining(`has ${described} on this node and the role "orders" on orders:7000`),
+  ])
+})
+
 test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
   const fleet = new JobFleet(() => undefined)
   const a = fleet.start('a')

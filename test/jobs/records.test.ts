@@ -128,7 +128,7 @@ describe('a single node with a job for each minute', () => {
   test.each<[string, Fields, ScheduleOptions, string[], string[]]>([
     ['starts a due run with new counts', { ...due, attempt: 6, interruptions: 5 }, {}, ['run 0 attempt 1'], []],
     ['goes on after a failed run', { ...due, state: 'failed' }, {}, ['run 0 attempt 1'], []],
-    ['leaves a run to the nodes with its role', due, { role: 'worker' }, [], []],
+    ['leaves a run to the nodes with its role', { ...due, role: 'worker' }, { role: 'worker' }, [], []],
     ['does not make up for the past of a new expression', { ...due, atMs: at(-600), nextMs: at(9) }, {}, [], []],
     [
       'skips and reports old runs',
@@ -156,7 +156,7 @@ describe('a single node with a job for each minute', () => {
     ['counts its own restart as the fifth crash', { node: 'a:7000', interruptions: 4 }, {}, [], ['job-failed']],
     ['waits for an unresponsive claimer', { state: 'claimed' }, {}, [], ['job-late']],
     ['fails a run that is unresponsive for timeoutMs', {}, { timeoutMs: 500 }, [], ['job-late', 'job-failed']],
-    ['does not watch a runner without having its role', {}, { role: 'worker' }, [], []],
+    ['does not watch a runner without having its role', { role: 'worker' }, { role: 'worker' }, [], []],
     ['resets a record in the future', { atMs: at(600) }, {}, [], ['clock-skew']],
   ])('%s', (_, fields, options, starts, reports) => {
     const node = finding(fields, options)
@@ -223,14 +223,15 @@ describe('a single node with a job for each minute', () => {
     ['the last valid record', at(-120), '2025-12-31T23:59:00.000Z'],
     ['its registration, if its own clock was wrong', at(3600), '2026-01-01T00:01:00.000Z'],
   ])('reports the runs that a reset skips since %s', (_, atMs, from) => {
-    const { cluster, gossip, write } = finding({ ...completed, atMs, nextMs: atMs + 60_000 }, { role: 'worker' })
+    const role = 'worker'
+    const { cluster, gossip, write } = finding({ ...completed, role, atMs, nextMs: atMs + 60_000 }, { role })
     const messages: string[] = []
     gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'job-skipped' && messages.push(message))
     const skewMs = Math.max(0, atMs - at(0))
     cluster.time('a').step(skewMs)
     cluster.advanceBy(61_000)
     cluster.time('a').step(-skewMs)
-    write({ ...completed, atMs: at(3660) })
+    write({ ...completed, role, atMs: at(3660) })
     cluster.advanceBy(100)
     expect(messages).toEqual([expect.stringContaining(`from ${from} until before 2026-01-01T00:01:01`)])
   })

@@ -3,7 +3,7 @@ import { ConfigError } from 'grapevine-rx'
 import { createJobs, JobError, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
 import { recordsName, type RunRecord } from '../../src/jobs/record.js'
-import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
+import { type Fate, refusingEveryTenthCall, SimulatedDatabase } from '../storage/simulated-database.js'
 import { JobFleet, kindsOf, type Member, overlapping, range } from './fleet.js'
 
 const alone = { seeds: [] }
@@ -129,6 +129,33 @@ describe('a lease', () => {
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
+  test('does not age while the database takes no writes', () => {
+    const { fleet, cluster, database, outage, stored } = beforeRun('ab', 9000)
+    const { node } = fleet.untilNextCall()
+    cluster.advanceBy(3000)
+    database.fateOf = ({ method }) => (method === 'save' ? 'refused' : undefined)
+    cluster.advanceBy(40_000)
+    outage(10_000, node)
+    cluster.advanceBy(4000)
+    expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
+  })
+
+  test('passes on early in a life if each process lives for 12 s, and every tenth call fails', () => {
+    const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
+      jobs.once('migration', work(5000)).catch(nothing),
+    )
+    fleet.start('killed')
+    fleet.crash(fleet.untilNextCall().node)
+    database.fateOf = refusingEveryTenthCall()
+    for (const host of 'abcde') {
+      fleet.start(host)
+      cluster.advanceBy(12_000)
+      fleet.crash(host)
+    }
+    expect(fleet.calls[1]?.startMs).toBeGreaterThan(30_000)
+    expect(kindsOf(fleet.events)).toContain('completed')
+  })
+
   test('ends at the next renewal if the row has a later record', () => {
     const { fleet, cluster, database, stored } = beforeRun('a', 600_000)
     fleet.untilNextCall()
@@ -137,10 +164,9 @@ describe('a lease', () => {
     expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'aborted'], 'failed'])
   })
 
-  test.each(['outage', 'leave', 'close'])('with maxAttempts 1 is not followed by another attempt: %s', (fault) => {
-    const { fleet, cluster, outage, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
+  test.each(['leave', 'close'])('with maxAttempts 1 is not followed by another attempt: %s', (fault) => {
+    const { fleet, cluster, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
     fleet.untilNextCall()
-    if (fault === 'outage') outage(21_000)
     if (fault === 'leave') void cluster.gossip('a').leave({ timeoutMs: 10 })
     if (fault === 'close') void fleet.on('a').jobs.close()
     fleet.start('b', alone)
@@ -187,6 +213,57 @@ describe('a lease', () => {
   })
 })
 
+describe('an attempt that no process may repeat', () => {
+  test('goes on during an outage for all', () => {
+    const { fleet, cluster, outage, stored } = beforeRun('a', 30_000, { maxAttempts: 1 })
+    fleet.untilNextCall()
+    outage(25_000)
+    cluster.advanceBy(6000)
+    expect([kindsOf(fleet.events), stored().state]).toEqual([['started', 'completed'], 'completed'])
+  })
+
+  test('replaces "interrupted" by its success, and its own caller waits for that', async () => {
+    const { fleet, cluster, outage, stored } = withDatabase()
+    const call = ({ jobs, work }: Member) => jobs.once('import', work(45_000), { maxAttempts: 1 }).catch(String)
+    const ownResult = call(fleet.start('a'))
+    fleet.untilNextCall()
+    const otherResult = call(fleet.start('b', alone))
+    outage(40_000, 'a')
+    expect(await otherResult).toContain('was interrupted')
+    expect(await cluster.settle(ownResult)).toBeUndefined()
+    expect([fleet.calls.length, stored('once:import').state]).toEqual([1, 'completed'])
+  })
+
+  test.each([
+    { claim: 'the next run', laterMs: 1000, events: ['started'] },
+    { claim: 'the same run', laterMs: 0, events: ['started', 'aborted'] },
+  ])('has the events $events after another node has claimed $claim', ({ laterMs, events }) => {
+    const { fleet, cluster, database, stored } = beforeRun('a', 600_000, { maxAttempts: 1 })
+    fleet.untilNextCall()
+    const claim = { ...stored(), processId: 1, round: 2, atMs: stored().atMs + laterMs }
+    database.edit(recordsName, 'schedule:report', { state: JSON.stringify(claim) })
+    cluster.advanceBy(5100)
+    expect(kindsOf(fleet.events)).toEqual(events)
+  })
+})
+
+test('a process makes four calls at a time for jobs that are due together, and ends a claim before it begins another', () => {
+  const { fleet, cluster, database } = withDatabase(({ jobs, work }) => {
+    for (const i of range(1, 12)) jobs.schedule(`tenant-${i}`, '2 0 * * * *', work(60_000))
+  })
+  const callsMs: number[] = []
+  database.fateOf = () => {
+    callsMs.push(fleet.nowMs)
+    return { requestMs: 40, replyMs: 40 }
+  }
+  fleet.start('a')
+  cluster.advanceBy(3000)
+  const inFlightAt = (nowMs: number): number => callsMs.filter((ms) => ms <= nowMs && nowMs < ms + 80).length
+  expect(Math.max(...callsMs.map(inFlightAt))).toBe(4)
+  expect(fleet.calls).toHaveLength(12)
+  expect(fleet.calls[0]!.startMs).toBeLessThan(2000 + 4 * 80)
+})
+
 describe('after the end of all processes', () => {
   test('the last process has reported no loss, because the store has its records', async () => {
     const { fleet, cluster } = withDatabase()
@@ -228,7 +305,7 @@ describe('after the end of all processes', () => {
       jobs.once('killed', work()),
       jobs.once('completed', work(), { role: 'absent' }),
       jobs.once('expired', work()),
-      jobs.once('failed', work()),
+      jobs.once('failed', work(), { maxAttempts: 1 }),
     ])
     cluster.advanceBy(45_000)
     const resolved = { status: 'fulfilled' }

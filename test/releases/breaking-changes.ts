@@ -30,7 +30,7 @@ export const breakingChanges: readonly BreakingChange[] = [
     edits: [
       { file: 'jobs/record.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
       { file: 'jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
-      { file: 'jobs/create-jobs.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
+      { file: 'jobs/once.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
     ],
     stage: 'upgrade of a',
     feature: 'jobs',

@@ -14,11 +14,11 @@ export class SeededCluster extends SimulatedDeployment<Gossip, Partial<GossipOpt
   /** The nodes that have bootstrapped a cluster: they have joined without the reply of a member. */
   readonly founders: string[] = []
 
-  constructor(seed = 1) {
+  constructor(seed = 1, latencyMs = 1) {
     super(({ gossip }) => gossip, {
       createsAppFirst: true,
       seed,
-      link: { latencyMs: 1 },
+      link: { latencyMs },
       watch: ({ address }, input, effects) => {
         const isFromMember = input.kind === 'message' && !(input.message.type === 'reply' && input.message.isJoining)
         if (!isFromMember && effects.some(({ kind }) => kind === 'joined')) this.founders.push(address.host)

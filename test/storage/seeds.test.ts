@@ -2,10 +2,11 @@ import { ConfigError, createGossip } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'
 import { storeSeeds } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
+import { timer } from 'rxjs'
 import { seedsFormat, seedsType } from '../../src/storage/seed-row.js'
 import { goldenExamples } from '../formats/golden.js'
 import { hostsOf, SeededCluster } from './seeded-cluster.js'
-import type { Fate } from './simulated-database.js'
+import { type Fate, refusingEveryTenthCall } from './simulated-database.js'
 
 test.each<Fate | undefined>([undefined, 'reply lost', 'resent', 'not durable'])(
   'concurrent starts form one cluster if the fate of the first save is %s',
@@ -30,7 +31,7 @@ test('a node bootstraps at once on an empty store, after a crash at its own addr
   expect(shop.diagnostics.filter(({ kind }) => kind !== 'unencrypted')).toEqual([])
 })
 
-test('the last listed member lists a live peer when it leaves', async () => {
+test('the last listed member leaves when a peer that stays has listed itself', async () => {
   const shop = await new SeededCluster().form(['a'])
   await shop.joinAll(['b'])
   await shop.cluster.advanceByAsync(100)
@@ -39,7 +40,94 @@ test('the last listed member lists a live peer when it leaves', async () => {
   expect(shop.listedHosts).toEqual(['b'])
 })
 
-describe('a node behind a blocked port does not bootstrap', () => {
+describe('after an orderly stop of all, the row is empty', () => {
+  test.each([0, 20, 200])('if the leaves are %i ms apart, and gossip takes 80 ms', async (gapMs) => {
+    const shop = await new SeededCluster(1, 80).form(['a', 'b'])
+    shop.on('a').delayLeave('state', timer(300, shop.cluster.scheduler), { isHandover: true })
+    shop.cluster.leave('a')
+    await shop.cluster.advanceByAsync(gapMs)
+    await shop.leaveAll(['a', 'b'])
+    expect(shop.listedHosts).toEqual([])
+  })
+
+  test('if the database refuses a call', async () => {
+    const shop = await new SeededCluster().form(['a'])
+    const fates: Fate[] = ['refused']
+    shop.database.fateOf = () => fates.pop()
+    await shop.leaveAll(['a'])
+    expect(shop.listedHosts).toEqual([])
+  })
+
+  test('if a node leaves before it has learned of its election', async () => {
+    const shop = new SeededCluster()
+    shop.database.fateOf = () => ({ requestMs: 1, replyMs: 100 })
+    shop.start('a')
+    await shop.until(() => shop.database.rowOf(seedsType, 'simulation') !== undefined)
+    await shop.leaveAll(['a'])
+    expect([shop.founders, shop.listedHosts]).toEqual([[], []])
+  })
+})
+
+describe('a node joins members whose ports are closed', () => {
+  test('after their next poll', async () => {
+    const shop = await new SeededCluster().form(['closed'])
+    shop.cluster.network.blockInbound('closed')
+    await shop.joinAll(['a'], 6000)
+    expect(shop.founders).toEqual(['closed'])
+  })
+
+  test.each(['drop', 'reject'] as const)('by a rule to %s, and gets their large values [slow]', async (how) => {
+    const shop = await new SeededCluster(1, 80).form(['closed'])
+    const keys = hostsOf('key', 20)
+    for (const key of keys) shop.on('closed').set(key, 'x'.repeat(8000))
+    shop.cluster.network.blockInbound('closed', how)
+    await shop.joinAll(['a'], 12_000)
+    expect(keys.filter((key) => shop.on('a').value('closed:7000', key) === undefined)).toEqual([])
+    expect(shop.founders).toEqual(['closed'])
+  })
+
+  test('over real sockets [slow]', async () => {
+    const options = { cluster: 'shop', seeds: storeSeeds(memoryStore()) }
+    const closed = createGossip({ ...options, advertise: '127.0.0.1:1' })
+    const joining = createGossip(options)
+    try {
+      for (const node of [closed, joining]) await Promise.all([node.start(), node.ready()])
+      expect([...joining.peers.keys()]).toEqual([closed.name])
+    } finally {
+      await Promise.all([closed.stop(), joining.stop()])
+    }
+  })
+
+  test('through an unlisted member, if its own port is closed, too [slow]', async () => {
+    const shop = await new SeededCluster().form(hostsOf('a', 6))
+    for (const host of [...shop.listedHosts, 'late']) shop.cluster.network.blockInbound(host)
+    await shop.joinAll(['late'], 35_000)
+    expect(shop.founders).toHaveLength(1)
+  })
+})
+
+test('the entry of a killed node expires although each process lives for 12 s, and every tenth call fails', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.crash('old')
+  shop.database.fateOf = refusingEveryTenthCall()
+  for (const host of ['first', 'second']) {
+    shop.start(host)
+    await shop.cluster.advanceByAsync(12_000)
+    shop.crash(host)
+  }
+  expect(shop.founders).toEqual(['old', 'second'])
+})
+
+test('40 waiting nodes keep the row at 32 entries, and make an entry expire no earlier than one does [slow]', async () => {
+  const shop = await new SeededCluster().form(['old'])
+  shop.crash('old')
+  for (const host of hostsOf('new', 40)) shop.start(host)
+  await shop.cluster.advanceByAsync(14_900)
+  expect([shop.founders, shop.listedHosts.length]).toEqual([['old'], 32])
+  expect(await shop.cluster.runUntilAsync(() => shop.founders.length === 2, 5000, 100)).toBeDefined()
+})
+
+describe('a node that is cut off from the members does not bootstrap', () => {
   const setUp = async () => {
     const shop = await new SeededCluster().form(['a'])
     shop.start('blocked')
@@ -110,14 +198,14 @@ test('a node of another cluster stops before it uses the store', async () => {
 })
 
 test('a node reads the golden row, and writes entries of the same form', async () => {
-  const shop = await new SeededCluster().form(['a'])
-  const golden = goldenExamples(seedsFormat)['a member and a successor'] as { entries: object[] }
+  const shop = new SeededCluster()
+  const golden = goldenExamples(seedsFormat)['a member and a waiting process'] as { entries: object[] }
   shop.database.edit(seedsType, 'simulation', { state: JSON.stringify(golden) })
-  await shop.form(['c'])
+  await shop.joinAll(['c'])
   const added = { address: 'c:7000', renewal: expect.any(Number) as number, processId: expect.any(Number) as number }
   const { entries, ...header } = JSON.parse(shop.database.rowOf(seedsType, 'simulation')!.state!) as typeof golden
   expect(header).toEqual({ format: 1 })
-  expect(entries).toEqual(expect.arrayContaining([golden.entries[1], added]))
+  expect(entries).toEqual([{ ...golden.entries[1], ageMs: expect.any(Number) as number }, added])
 })
 
 test.each(['{"format":2}', '{broken'])('the row %s is reported, and does not count as empty', async (state) => {

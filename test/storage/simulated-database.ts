@@ -38,6 +38,15 @@ interface TypedWrite {
 
 const usual = { requestMs: 1, replyMs: 1 }
 
+/** A `fateOf` for a database that is short of connections. */
+export const refusingEveryTenthCall = (): (() => Fate | undefined) => {
+  let calls = 0
+  return () => {
+    calls += 1
+    return calls % 10 === 0 ? 'refused' : undefined
+  }
+}
+
 /** The memory store behind a network, in virtual time. A call that is on its way has its effect, whatever becomes of its process. */
 export class SimulatedDatabase {
   /** Decides about each call. `undefined` means a usual one. */

@@ -13,6 +13,7 @@ import {
   take,
   takeWhile,
   tap,
+  throttleTime,
   timer,
 } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
@@ -142,6 +143,24 @@ export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Obs
   )
 
 /**
+ * A node with seeds from a store must not bootstrap beside members that it cannot dial. They find its address in the store and dial it,
+ * so it asks for their reply over that connection. The throttle keeps two joining nodes from asking each other in a loop.
+ */
+export const inboundJoinRequests = (
+  merged$: Observable<Merged>,
+  state: JoinState,
+  scheduler: SchedulerLike,
+): Observable<Request> =>
+  merged$.pipe(
+    takeWhile(() => !state.joining.hasJoined),
+    filter(({ message }) => message.type === 'digest' && state.seeds.isArbitrated),
+    throttleTime(state.settings.probeTimeoutMs, scheduler),
+    handle(({ message, origin }, emit) =>
+      emit({ purpose: 'peer', to: message.sender.address, over: origin, digest: takeLargestDigest(state) }),
+    ),
+  )
+
+/**
  * Records which member has replied and which values it has, before the node answers the reply. The first complete exchange in which this
  * node introduces itself establishes its claim to the name.
  */
@@ -246,7 +265,7 @@ const reasonToWait = (state: JoinState): string => {
     return `DNS has no address for ${formatAddress(unresolved)}; correct "seeds", or let the name list nodes that are not ready`
   }
   const searching = `it has reached no member${seeds.others.length > 0 ? ` at ${listOf(seeds.others)}` : ''}`
-  if (seeds.list.some(({ isArbitrated }) => isArbitrated)) {
+  if (seeds.isArbitrated) {
     return `${searching}, although the store lists running members; let firewalls pass this port, and check "advertise" of those members`
   }
   if (!mayBootstrap(state)) {

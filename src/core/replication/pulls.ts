@@ -35,7 +35,7 @@ import {
 } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 
-type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
+type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips' | 'joining' | 'seeds'>
 
 /** A node that has offered writes which this node lacks. */
 interface PullSource {
@@ -123,14 +123,17 @@ const pullTimeout = ({ roundTrips, settings }: PullState, scheduler: SchedulerLi
   )
 
 /** Records the versions that the sender of a message has and this node lacks. */
-const noteOffers = (state: PullState, sources: PullSources, { message, origin }: Merged): void => {
-  const { offers } = state
+const noteOffers = (state: PullState, sources: PullSources, { message, origin, request }: Merged): void => {
+  const { offers, joining, seeds } = state
   const isRumor = message.type === 'rumor'
+  // A node that joins through a store may be unable to dial the sender: see `inboundJoinRequests`.
+  const isInbound = request === undefined || request.over !== undefined
+  const keepsOrigin = isRumor || (isInbound && !joining.hasJoined && seeds.isArbitrated)
   for (const { name, generation, senderMaxVersion: version } of 'deltas' in message ? message.deltas : []) {
     if (lacking(state, name, { generation, version }) === undefined) continue
     const source = sourceOf(state, sources, message.sender)
     if (message.type !== 'deltas' || message.pull === undefined)
-      source.origin = isRumor ? keptOrigin(origin) : undefined
+      source.origin = keepsOrigin ? keptOrigin(origin) : undefined
     const known = offers.get(name)
     const heard = { generation, version, source: source.sender.name }
     const offer = known !== undefined && isBetter(sources, known, heard) && lacking(state, name, known) ? known : heard

@@ -19,7 +19,7 @@ import type { Digest } from '../state/digests/digest.js'
 import type { DigestMessage, RefusalMessage, ReplyMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { type Admitted, envelopeOf, type Incoming } from '../state/routing.js'
+import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo } from '../state/routing.js'
 import { maxPendingExchanges } from '../state/tuning.js'
 
 /** An exchange that this node starts. */
@@ -32,6 +32,8 @@ export interface Request {
   readonly digest: Digest
   /** Set if the digest needs a new connection. */
   readonly route?: 'new' | undefined
+  /** Set if the digest goes back over a connection that the other node has opened. */
+  readonly over?: Origin
   /** Set if the request checks a rumor. This node then passes the reply on as a rumor. */
   readonly isForRumor?: boolean
 }
@@ -168,7 +170,8 @@ export const pendingExchanges = (
       // Forged rumors can cause any number of exchanges, so the oldest one ends at the limit.
       if (pending.size >= maxPendingExchanges) pending.values().next().value?.subscriber.next({ kind: 'unsent' })
       pending.set(message.exchange, { to: message.to, request, subscriber })
-      journal.emit({ kind: 'send', to: request.to, message, route: request.route })
+      const { to, route, over } = request
+      journal.emit(over === undefined ? { kind: 'send', to, message, route } : replyTo(over, message))
       return () => pending.delete(message.exchange)
     })
 
@@ -183,7 +186,9 @@ export const pendingExchanges = (
   }
 
   const matchFailure = ({ address, ...failure }: SendFailure): void => {
-    for (const { to, subscriber } of [...pending.values()]) if (to === address) subscriber.next(failure)
+    for (const { to, request, subscriber } of [...pending.values()]) {
+      if (to === address && request.over === undefined) subscriber.next(failure)
+    }
   }
 
   return { sendDigest, matching$: merge(admitted$.pipe(perform(matchMessage)), failures$.pipe(perform(matchFailure))) }

@@ -1,4 +1,4 @@
-/** Jobs with a store. Beside the fault of its plan, a history may have faults of the database, and may end with a kill of all processes. */
+/** Jobs with a store. Beside the fault of its plan, a history may have faults of the database, and may end with a kill of all processes and a restart loop. */
 import { createJobs, JobError, type JobRun, type Jobs } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, tap, timer } from 'rxjs'
@@ -12,6 +12,8 @@ import type { Application, Run, Workload } from '../workload.js'
 const periodMs = 5000
 const schedules = { report: {}, payout: { maxAttempts: 1 } }
 const failoverWithinMs = 45_000
+/** A restart loop loses a part of each life, and a flaky database a part of the polls. */
+const restartLoopWithinMs = { sound: 60_000, flaky: 96_000, failing: 144_000 }
 
 /** One call of the work of a job. */
 interface Attempt {
@@ -37,6 +39,8 @@ class StoredJobsRun implements Run {
   readonly #pendingCalls = new Set<{ readonly name: string; readonly process: Process }>()
   /** When the store first had a record of each job. */
   readonly #recordedMs = new Map<string, number>()
+  /** Whether new processes are of the release whose first process is killed during its upgrade. */
+  #hasUpgrade = false
 
   constructor(private readonly history: History) {
     this.#faults = new DatabaseFaults(history)
@@ -55,6 +59,8 @@ class StoredJobsRun implements Run {
       jobs.schedule(name, `*/${periodMs / 1000} * * * * *`, work$, options)
     // This work outlasts a lease, but not a graceful shutdown.
     this.#once(process, jobs, 'migration', 22_000)
+    if (history.processes.length > history.plan.size) this.#sendInvoices(process, jobs)
+    if (this.#hasUpgrade) this.#once(process, jobs, 'upgrade', 3000)
     return {
       ready: jobs.ready(),
       act: () => this.#once(process, jobs, `task-${Math.floor(history.nowMs / 5000)}`, 800),
@@ -64,11 +70,21 @@ class StoredJobsRun implements Run {
   async afterDeploy(platform: Platform): Promise<void> {
     const { history } = this
     if (history.fault === undefined || history.dice.chance(0.5)) return
+    const upgrades = (): Attempt[] => this.#attempts.filter(({ run }) => run.name === 'upgrade')
+    this.#hasUpgrade = true
+    platform.start()
+    while (upgrades().length === 0) await history.sleep(1000)
     history.note('FAULT: all processes are killed')
     history.count('kills of all processes')
     for (const process of history.running) platform.kill(process)
     await history.sleep(history.dice.between(1000, 15_000))
-    await Promise.all([platform.start(), platform.start()].map((process) => platform.untilUp(process)))
+    const deadlineMs = history.nowMs + restartLoopWithinMs[this.#faults.kind]
+    const restart = () => platform.restartUntil(() => upgrades().some(({ isCompleted }) => isCompleted))
+    // Over a slow link, two processes would spend most of each life on joining.
+    const replicas = history.plan.latencyMs === 1 ? 2 : 1
+    await Promise.all(Array.from({ length: replicas }, restart))
+    if (history.nowMs > deadlineMs)
+      history.violate('a restart loop completes killed work in time', `not by ${seconds(deadlineMs)}`)
   }
 
   check(): void {
@@ -93,6 +109,16 @@ class StoredJobsRun implements Run {
           if (cause instanceof JobError) this.history.violate('once does not fail', cause.message)
         },
       )
+  }
+
+  /** No process may repeat this work, so only the end of its own process may abort it. */
+  #sendInvoices(process: Process, jobs: Jobs): void {
+    const name = `invoices-${process.id}`
+    jobs
+      .once(name, (run) => this.#work$(process, run, 22_000), { maxAttempts: 1 })
+      .catch((cause: unknown) => {
+        if (cause instanceof JobError) this.history.violate('no outage aborts the last attempt', cause.message)
+      })
   }
 
   #work$(runner: Process, run: JobRun, durationMs: number): Observable<unknown> {

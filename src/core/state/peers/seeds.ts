@@ -110,9 +110,14 @@ export class Seeds {
     })
   }
 
+  /** Whether the list comes from a store, which decides who bootstraps the cluster. */
+  get isArbitrated(): boolean {
+    return this.list?.[0]?.isArbitrated === true
+  }
+
   /** Whether the source of the seeds has elected this node to bootstrap the cluster. */
   get isElected(): boolean {
-    return this.others.length === 0 && this.list?.[0]?.isArbitrated === true
+    return this.others.length === 0 && this.isArbitrated
   }
 
   at(address: string): Seed | undefined {

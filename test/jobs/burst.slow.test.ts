@@ -1,0 +1,46 @@
+import { createEntities } from 'grapevine-rx/entities'
+import { type Fate, SimulatedDatabase } from '../storage/simulated-database.js'
+import { JobFleet, range } from './fleet.js'
+
+const schedules = 600
+const callMs = 80
+/** A run that no other process competes for loads its row, and then loads and saves it for the claim and for the outcome. */
+const callsPerRun = 5
+
+/** Gives each call the first free one of ten connections. */
+const connectionPool = (): ((nowMs: number) => Fate) => {
+  const freeAtMs = Array<number>(10).fill(0)
+  return (nowMs) => {
+    freeAtMs.sort((a, b) => a - b)
+    freeAtMs[0] = Math.max(freeAtMs[0]!, nowMs) + callMs
+    return { requestMs: freeAtMs[0] - nowMs, replyMs: 0 }
+  }
+}
+
+test('600 schedules that are due together make few extra calls, and delay no command of an entity by a second', async () => {
+  const fleet = new JobFleet(({ jobs, work }) => {
+    for (const i of range(1, schedules)) jobs.schedule(`tenant-${i}`, '5 0 0 * * *', work())
+  })
+  const { cluster } = fleet
+  const database = new SimulatedDatabase(cluster.scheduler)
+  fleet.storeFor = (host) => database.storeFor(host, () => cluster.time(host))
+  const carts = createEntities(fleet.startThree().on('a').gossip, 'cart', {
+    store: fleet.storeFor('a'),
+    initial: 0,
+    commands: { add: (items) => ({ state: items + 1 }) },
+  })
+  await cluster.advanceByAsync(4900)
+
+  const pools = new Map(cluster.names.map((host) => [host, connectionPool()]))
+  let calls = 0
+  database.fateOf = ({ host }) => {
+    calls += 1
+    return pools.get(host)!(fleet.nowMs)
+  }
+  for (const i of range(1, 15)) {
+    await cluster.settle(carts.dispatch(`cart-${i}`, 'add'), 1000)
+    await cluster.advanceByAsync(1000)
+  }
+  expect(fleet.calls).toHaveLength(schedules)
+  expect(calls).toBeLessThan(1.3 * callsPerRun * schedules)
+})

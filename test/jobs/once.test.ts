@@ -1,0 +1,70 @@
+// What a call of `once` does after its work has thrown.
+import type { OnceOptions } from 'grapevine-rx/jobs'
+import { memoryStore } from 'grapevine-rx/testing'
+import { tap } from 'rxjs'
+import { JobFleet, type Member } from './fleet.js'
+
+const failure = expect.stringMatching(/^JobError: .*connection lost/) as string
+
+const setUp = ({ hasStore = true, failingAttempts = 1 } = {}) => {
+  const fleet = new JobFleet(() => undefined)
+  const store = memoryStore()
+  if (hasStore) fleet.storeFor = () => store
+  const failEarlyAttempts = (): void => {
+    if (fleet.calls.length <= failingAttempts) throw new Error('connection lost')
+  }
+  const call = ({ jobs, work }: Member, options?: OnceOptions): Promise<string> =>
+    jobs.once('migration', (run) => work(1000)(run).pipe(tap(failEarlyAttempts)), options).then(() => 'done', String)
+  /** Returns a moment after the call has ended, so that the next process starts later than that. */
+  const resultOn = async (member: Member, options?: OnceOptions): Promise<string> => {
+    const result = await fleet.cluster.settle(call(member, options))
+    fleet.cluster.advanceBy(10)
+    return result
+  }
+  return { fleet, call, resultOn }
+}
+
+describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
+  test('runs once more for the processes that start later, and not for earlier ones', async () => {
+    const { fleet, call, resultOn } = setUp({ hasStore })
+    fleet.startAll('ab', 1000)
+    for (const host of 'aab') expect(await resultOn(fleet.on(host))).toEqual(failure)
+    const later = Promise.all([call(fleet.start('c')), call(fleet.start('d'))])
+    expect(await fleet.cluster.settle(later)).toEqual(['done', 'done'])
+    expect(fleet.calls).toMatchObject([{ attempt: 1 }, { attempt: 2 }])
+    expect(fleet.messagesOf('job-repeated')).toEqual([expect.stringContaining('attempt 2')])
+  })
+
+  test('rejects a caller that has waited, even if its clock says that it started later', async () => {
+    const { fleet, call, resultOn } = setUp({ hasStore })
+    void call(fleet.start('a'))
+    fleet.untilNextCall()
+    expect(await resultOn(fleet.start('b', { clockOffsetMs: 4000 }))).toEqual(failure)
+  })
+})
+
+test('each later process gets all retries of a failed once, up to maxAttempts', async () => {
+  const { fleet, resultOn } = setUp({ failingAttempts: Infinity })
+  const options = { retry: { maxRetries: 1, firstDelayMs: 10 }, maxAttempts: 5 }
+  for (const host of 'abcd') {
+    expect(await resultOn(fleet.start(host), options)).toEqual(failure)
+    fleet.crash(host)
+  }
+  expect(fleet.calls.map(({ node }) => node).join('')).toBe('aabbc')
+})
+
+test.each([30_000, 86_400_000])(
+  'a failed once runs again although a clock that was %i ms ahead has dated it',
+  async (clockOffsetMs) => {
+    const { fleet, resultOn } = setUp()
+    await resultOn(fleet.start('a', { clockOffsetMs }))
+    fleet.crash('a')
+    expect(await resultOn(fleet.start('b'))).toBe('done')
+  },
+)
+
+test('a later process without the role of a failed once gets its failure', async () => {
+  const { fleet, resultOn } = setUp()
+  await resultOn(fleet.start('a', { options: { roles: ['worker'] } }), { role: 'worker' })
+  expect(await resultOn(fleet.start('b'), { role: 'worker' })).toEqual(failure)
+})
