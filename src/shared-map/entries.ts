@@ -13,7 +13,7 @@ export interface MapEntry {
   readonly stamp: number
   /** The id of the replica that made the write. It breaks ties between equal stamps. */
   readonly writerId: number
-  /** Absent in a deletion. `null` is an ordinary value. */
+  /** Absent in a deletion, and in an expired entry that comes from a store. `null` is an ordinary value. */
   readonly value?: Json
   /**
    * When the entry becomes a tombstone, in Unix ms by the clock of its writer. It is the same on all replicas, so they all drop the
@@ -48,13 +48,28 @@ export const entryOf = ({
 export const valueAt = (entry: MapEntry | undefined, wallMs: number): Json | undefined =>
   (entry?.visibleUntil ?? Infinity) > wallMs ? entry?.value : undefined
 
+export const isDeletion = ({ value, visibleUntil }: MapEntry): boolean =>
+  value === undefined && visibleUntil === undefined
+
+/** An entry whose value is erased. It still defeats older writes and has the same hash, and it is expired by any clock. */
+const erased = ({ key, stamp, writerId, expiresAt = 0 }: MapEntry): MapEntry => ({
+  key,
+  stamp,
+  writerId,
+  expiresAt,
+  visibleUntil: 0,
+})
+
+export const withoutExpiredValue = (entry: MapEntry, wallMs: number): MapEntry =>
+  (entry.visibleUntil ?? Infinity) <= wallMs ? erased(entry) : entry
+
 export const { maxDepth } = defaults.limits
 
 /**
  * An entry in a message or in durable storage. It is a tuple, because field names would be a third of a small entry.
  *
  * `visibleForMs` counts from a time that the functions below call `fromMs`: the wall clock of this node for a message, and
- * `storageEpochMs` for durable storage.
+ * `storageEpochMs` for durable storage. An entry with `expiresAt` but without `visibleForMs` is erased.
  */
 type EncodedEntry = readonly [
   key: string,
@@ -73,25 +88,26 @@ const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json 
 /** Written by hand, because it runs for each entry of a large map, and io-ts has no tuples with optional elements. */
 const isEncodedEntry = (json: unknown): json is EncodedEntry => {
   if (!Array.isArray(json)) return false
-  const [key, stamp, writerId, value, expiresAt, visibleForMs] = json as unknown[]
+  const [key, stamp, writerId, value, expiresAt, visibleForMs = 0] = json as unknown[]
   const counts = expiresAt === undefined ? [stamp, writerId] : [stamp, writerId, expiresAt, visibleForMs]
   return typeof key === 'string' && counts.every(isCount) && isWithinDepth(value, maxDepth)
 }
 
 const decodeEntry = (
-  [key, stamp, writerId, value, expiresAt, visibleForMs = 0]: EncodedEntry,
+  [key, stamp, writerId, value, expiresAt, visibleForMs]: EncodedEntry,
   fromMs: number,
 ): MapEntry => {
+  if (expiresAt === undefined) return entryOf({ key, stamp, writerId, value })
+  if (visibleForMs === undefined) return erased({ key, stamp, writerId, expiresAt })
   const visibleUntil = Math.min(Math.floor(fromMs) + visibleForMs, Number.MAX_SAFE_INTEGER)
   return entryOf({ key, stamp, writerId, value, expiresAt, visibleUntil })
 }
 
-const encodeEntry = (
-  { key, stamp, writerId, value, expiresAt, visibleUntil = 0 }: MapEntry,
-  fromMs: number,
-): EncodedEntry => {
-  if (value === undefined) return [key, stamp, writerId]
+const encodeEntry = (entry: MapEntry, fromMs: number): EncodedEntry => {
+  const { key, stamp, writerId, value = null, expiresAt, visibleUntil = 0 } = entry
+  if (isDeletion(entry)) return [key, stamp, writerId]
   if (expiresAt === undefined) return [key, stamp, writerId, value]
+  if (entry.value === undefined) return [key, stamp, writerId, null, expiresAt]
   return [key, stamp, writerId, value, expiresAt, Math.max(0, visibleUntil - Math.floor(fromMs))]
 }
 

@@ -4,7 +4,7 @@ import { perform } from '../core/lib/operators.js'
 import type { Namespace } from '../index.js'
 import { fnv, mixed } from '../core/lib/hash.js'
 import { slices$ } from '../lib/slices.js'
-import { bytesOf, type MapEntry } from './entries.js'
+import { bytesOf, isDeletion, type MapEntry } from './entries.js'
 
 const bucketCount = 1024
 export const buckets: readonly number[] = Array.from({ length: bucketCount }, (_, bucket) => bucket)
@@ -97,7 +97,9 @@ export class EntryTable {
   }
 
   wins(entry: MapEntry, current: MapEntry): boolean {
-    return (this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId) > 0
+    const lead = this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId
+    // A write wins over its own erased form, which repairs an early erasure by a node with a wrong clock.
+    return lead === 0 ? entry.value !== undefined && current.value === undefined : lead > 0
   }
 
   /** Stores an entry if it wins, and freezes its value. Returns the current entry of the key, which a subscriber may have replaced. */
@@ -154,7 +156,7 @@ export class EntryTable {
   #purgeSurplus(bucket: number, tombstones: readonly MapEntry[]): void {
     const room = { deleted: keptPerBucket, expired: keptPerBucket }
     for (const entry of tombstones.toSorted((a, b) => (b.expiresAt ?? 0) - (a.expiresAt ?? 0))) {
-      const kind = entry.value === undefined ? 'deleted' : 'expired'
+      const kind = isDeletion(entry) ? 'deleted' : 'expired'
       if (room[kind] > 0 && bytesOf(entry) <= maxKeptBytes) room[kind] -= 1
       else this.#purge(bucket, entry)
     }

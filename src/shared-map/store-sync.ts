@@ -17,12 +17,13 @@ import {
   takeUntil,
   takeWhile,
   tap,
+  throwError,
   timer,
 } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { messageOf } from '../lib/show.js'
 import type { StoreClient } from '../storage/store-client.js'
-import { BucketRows } from './bucket-rows.js'
+import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from './context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
 import { bucketOf } from './entry-table.js'
@@ -64,6 +65,8 @@ export class StoreSync implements DurableStorage {
   /** All writes up to this sequence number are committed. */
   readonly #committedUpTo = new BehaviorSubject(0)
   readonly #saveRequests = new Subject<void>()
+  /** Emits the reason when the database refuses a row with a write of this node. */
+  readonly #refusals = new Subject<string>()
   /** The buckets that the initial load still lacks. `undefined` until the store has listed them. */
   #unloaded: Set<number> | undefined
   readonly #isLoaded = new BehaviorSubject(false)
@@ -114,6 +117,18 @@ export class StoreSync implements DurableStorage {
   }
 
   saveOwnWrites$(): Observable<unknown> {
+    const refused$ = this.#refusals.pipe(switchMap((reason) => throwError(() => new Error(reason))))
+    return merge(refused$, this.#commit$()).pipe(take(1))
+  }
+
+  saveAll$(): Observable<unknown> {
+    return defer(() => {
+      for (const bucket of this.#rows.dirty) this.#requireCommit(bucket)
+      return this.#commit$()
+    })
+  }
+
+  #commit$(): Observable<unknown> {
     return defer(() => {
       const lastWrite = this.#lastWrite
       this.#saveRequests.next()
@@ -121,13 +136,6 @@ export class StoreSync implements DurableStorage {
         filter((committed) => committed >= lastWrite),
         take(1),
       )
-    })
-  }
-
-  saveAll$(): Observable<unknown> {
-    return defer(() => {
-      for (const bucket of this.#rows.dirty) this.#requireCommit(bucket)
-      return this.saveOwnWrites$()
     })
   }
 
@@ -147,6 +155,7 @@ export class StoreSync implements DurableStorage {
       tap((stored) => {
         this.#unloaded ??= new Set(stored)
         this.#recordLoad([])
+        this.#rows.markExpiredAsDirty()
       }),
       map((stored) => [...this.#uncommitted.keys(), ...this.#rows.dirty, ...stored, ...this.#rows.unreadable]),
       repeat({ delay: () => timer(pollIntervalMs, this.context.namespace.scheduler) }),
@@ -191,8 +200,8 @@ export class StoreSync implements DurableStorage {
     const unsaved = loaded.filter((bucket) => this.#uncommitted.has(bucket) || this.#rows.dirty.has(bucket))
     const lastWrite = this.#lastWrite
     return this.#rows.save$(unsaved).pipe(
-      tap((committed) => this.#recordCommit(committed, lastWrite)),
-      map((committed) => unsaved.filter((bucket) => !committed.includes(bucket))),
+      tap((outcomes) => this.#recordSave(outcomes, lastWrite)),
+      map((outcomes) => outcomes.filter(({ kind }) => kind === 'conflict').map(({ bucket }) => bucket)),
     )
   }
 
@@ -201,15 +210,17 @@ export class StoreSync implements DurableStorage {
     if (this.#unloaded?.size === 0) this.markLoaded()
   }
 
-  /** The store has committed these buckets with all writes up to `lastWrite`. Later writes were made during the save. */
-  #recordCommit(buckets: readonly number[], lastWrite: number): void {
-    for (const bucket of buckets) {
+  /** The save has included all writes up to `lastWrite`. Later writes were made during the save. */
+  #recordSave(outcomes: readonly SaveOutcome[], lastWrite: number): void {
+    for (const { bucket } of outcomes.filter(({ kind }) => kind === 'committed')) {
       const last = this.#uncommitted.get(bucket)?.last ?? 0
       if (last <= lastWrite) this.#uncommitted.delete(bucket)
       else this.#uncommitted.set(bucket, { first: lastWrite + 1, last })
     }
     const limits = Array.from(this.#uncommitted.values(), ({ first }) => first - 1)
     this.#committedUpTo.next(Math.min(this.#lastWrite, ...limits))
+    for (const outcome of outcomes)
+      if (outcome.kind === 'refused' && this.#uncommitted.has(outcome.bucket)) this.#refusals.next(outcome.reason)
   }
 
   /** Retries for as long as the store fails. `StoreClient` reports the outage. */

@@ -108,7 +108,7 @@ export class Values {
     if (value !== entry.value) this.#decoded.set(entry, value)
     if (replaced?.visibleUntil !== undefined) this.#expiries.delete(replaced)
 
-    const arrivesExpired = entry.value !== undefined && this.#expiries.hasExpired(entry)
+    const arrivesExpired = this.#expiries.hasExpired(entry)
     if (value !== undefined && !arrivesExpired) {
       if (entry.visibleUntil !== undefined) this.#expiries.add(entry)
       if (!isEqual) this.#emit({ kind: 'set', key, value, previous })

@@ -30,7 +30,7 @@ import { randomId } from '../lib/random.js'
 import { show } from '../lib/show.js'
 import type { GuardedStore } from './guarded-store.js'
 import { versionAfter } from './row-version.js'
-import { neverDue, type StoreOptions } from './store.js'
+import { neverDue, NotSavedError, type StoreOptions } from './store.js'
 
 export const identityFormat = new Format('store-identity', 1)
 export const identityType = 'grapevine-rx:store'
@@ -157,8 +157,13 @@ export class IdentityCheck {
   }
 }
 
-const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> =>
-  error instanceof ConfigError ? of({ kind: 'refused', error }) : throwError(() => error as Error)
+const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
+  if (error instanceof ConfigError) return of({ kind: 'refused', error })
+  const isPermanent = error instanceof NotSavedError && error.isPermanent
+  if (!isPermanent) return throwError(() => error as Error)
+  const message = `the database refuses the identity row of the store: ${error.message}; limit your constraints to your own types`
+  return of({ kind: 'refused', error: new ConfigError(message, { cause: error }) })
+}
 
 const decodeIdentity = (state: string): Identity => {
   const json: unknown = JSON.parse(state)

@@ -19,11 +19,11 @@ export const queryOf = (pool: PostgresPool): Query => {
   checkValue(subject, pool, aPool)
   if ('unsafe' in pool) {
     checkNeverCancels(pool)
-    return async (text, values) => (await pool.unsafe(text, values as never[])) as never[]
+    return async (text, values) => rowsOfUnsafe(await pool.unsafe(text, values as never[])) as never[]
   }
   // Without a listener, the pool ends the process when the server closes an idle connection. The next query reports an outage.
   pool.on?.('error', () => undefined)
-  return async (text, values) => rowsOf(await pool.query(text, values)) as never[]
+  return async (text, values) => rowsOfQuery(await pool.query(text, values)) as never[]
 }
 
 const subject = 'the first argument of postgresStore'
@@ -45,10 +45,16 @@ const checkNeverCancels = (sql: object): void => {
 }
 
 /** The clients of some ORMs also have a method `query`, with another result. */
-const rowsOf = (result: unknown): unknown[] => {
+const rowsOfQuery = (result: unknown): unknown[] => {
   const { rows } = fieldsOf(result)
   if (Array.isArray(rows)) return rows
   throw new ConfigError(`${subject} must be ${aPool.name}, but its "query" returns ${show(result)} instead of { rows }`)
+}
+
+/** The HTTP client of Neon also has a method `unsafe`, which runs nothing. */
+const rowsOfUnsafe = (result: unknown): unknown[] => {
+  if (Array.isArray(result)) return result
+  throw new ConfigError(`${subject} must be ${aPool.name}, but its "unsafe" returns no rows`)
 }
 
 /**
@@ -56,6 +62,8 @@ const rowsOf = (result: unknown): unknown[] => {
  * come after the commit.
  */
 const refusals = /^(0A...|2....|3[DF]...|40001|40P01|4[24]...|53300|5[45]...|57014|57P03|P0...)$/
+/** Invalid data, a violated constraint, a value that is too large for an index, and an exception of a trigger. */
+const rowRefusals = /^(2[23]...|54000|P0001)$/
 const diskFull = '53100'
 const insufficientPrivilege = '42501'
 
@@ -71,6 +79,11 @@ export const provesNoCommit = (error: unknown): boolean => {
   // A table that cannot grow rolls the statement back. A write-ahead log that cannot grow is a PANIC, which may follow the commit.
   return code === diskFull ? severity === 'ERROR' : refusals.test(String(code))
 }
+
+export const isRowRefused = (error: unknown): boolean => rowRefusals.test(String(fieldsOf(error).code))
+
+/** Whether a read has failed in its condition `onPrimary`. */
+export const isFromStandby = (error: unknown): boolean => fieldsOf(error).routine === 'pg_current_wal_lsn'
 
 export const isPermissionDenied = (error: unknown): boolean => fieldsOf(error).code === insufficientPrivilege
 

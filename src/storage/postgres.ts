@@ -1,7 +1,15 @@
 import { checkOptions, stringLike } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
-import { reasonOf } from '../lib/show.js'
-import { isPermissionDenied, type PostgresPool, provesNoCommit, type Query, queryOf } from './postgres-driver.js'
+import { reasonOf, show } from '../lib/show.js'
+import {
+  isFromStandby,
+  isPermissionDenied,
+  isRowRefused,
+  type PostgresPool,
+  provesNoCommit,
+  type Query,
+  queryOf,
+} from './postgres-driver.js'
 import { type Statements, statementsFor, writeParameters } from './postgres-sql.js'
 import { checkSchemaVersion } from './schema-version.js'
 import {
@@ -32,7 +40,7 @@ export interface PostgresStoreOptions extends StoreOptions {
 export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions = {}): SqlStore => {
   checkOptions('postgresStore', options, { ...storeOptionRules, schema: aSchemaName })
   const { schema = 'grapevine', ...storeOptions } = options
-  const query = queryOf(pool)
+  const query = explainingStandby(queryOf(pool))
   const sql = statementsFor(schema)
   const selectIds = async (text: string, values: unknown[]): Promise<string[]> =>
     (await query<{ id: string }>(text, values)).map(({ id }) => id)
@@ -46,7 +54,7 @@ export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions 
     },
     save: (type, writes) =>
       selectIds(statementFor(writes, sql), [type, ...valuesOf(writes)]).catch((error: unknown) => {
-        throw provesNoCommit(error) ? new NotSavedError(error) : error
+        throw provesNoCommit(error) ? new NotSavedError(error, { isPermanent: isRowRefused(error) }) : error
       }),
     due: async (types, nowMs, limit) => {
       const rows = await query<Omit<DueRow, 'dueMs'> & { dueMs: string }>(sql.due, [types, nowMs, limit])
@@ -58,8 +66,17 @@ export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions 
 
 const aSchemaName = stringLike('up to 63 letters, digits, "_" or "-", without the prefix "pg_"', /^(?!pg_)[\w-]{1,63}$/)
 
+/** A standby counts as an outage, because a failover may promote it. */
+const explainingStandby =
+  (query: Query): Query =>
+  (text, values) =>
+    query<never>(text, values).catch((error: unknown) => {
+      throw isFromStandby(error) ? new Error('the server is a standby; connect the store to the primary') : error
+    })
+
 const setUp = async (query: Query, sql: Statements, schema: string): Promise<void> => {
   try {
+    await checkEncoding(query, sql)
     await createTables(query, sql)
     const [row] = await query<{ version: string }>(sql.readVersion)
     checkSchemaVersion(`the schema "${schema}"`, row && Number(row.version))
@@ -68,6 +85,15 @@ const setUp = async (query: Query, sql: Statements, schema: string): Promise<voi
     const advice = 'run store.setUpSql as an administrator, and grant this role the use of the schema and its tables'
     throw new ConfigError(`the store cannot set up the schema "${schema}": ${reasonOf(cause)}; ${advice}`, { cause })
   }
+}
+
+/** `SQL_ASCII` stores the bytes of UTF-8 as they are. */
+const checkEncoding = async (query: Query, sql: Statements): Promise<void> => {
+  const [row] = await query<{ encoding: string }>(sql.readEncoding)
+  if (row?.encoding === 'UTF8' || row?.encoding === 'SQL_ASCII') return
+  throw new ConfigError(
+    `the database has the encoding ${show(row?.encoding)}, which cannot hold all strings; create one with ENCODING 'UTF8'`,
+  )
 }
 
 /** If several processes create the tables at once, the others wait for the first one's commit, fail, and then find the tables. */

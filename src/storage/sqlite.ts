@@ -2,6 +2,7 @@ import { resolve } from 'node:path'
 import { defer, firstValueFrom, type Observable, of, retry, throwError, timer } from 'rxjs'
 import { backoffMs } from '../core/lib/backoff.js'
 import { checkOptions, checkValue, hasMethod, where } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
 import { systemRandom } from '../lib/random.js'
 import { reasonOf } from '../lib/show.js'
 import { maxRowVersion } from './row-version.js'
@@ -85,6 +86,7 @@ class Connection {
   }
 
   setUp(): void {
+    checkClient(this.#open())
     this.#open().exec('PRAGMA journal_mode = WAL')
     if (this.select(findTables).length === 0) this.#inTransaction(() => this.#open().exec(setUpSql))
     checkSchemaVersion('the SQLite database', this.select<{ version: number }>(readVersion)[0]?.version)
@@ -155,7 +157,7 @@ class Connection {
       return result
     } catch (error) {
       this.#rollBack()
-      throw isCommitting ? error : new NotSavedError(error)
+      throw isCommitting ? error : new NotSavedError(error, { isPermanent: violatesConstraint(error) })
     }
   }
 
@@ -174,14 +176,36 @@ class Connection {
   }
 }
 
-/** The trigger gives a manual UPDATE a new version, so that no process overwrites it from its cache. */
+const checkClient = (database: SqliteDatabase): void => {
+  const statement = database.prepare('SELECT 1 AS one')
+  const rows: unknown = hasMethod(statement, 'all') ? statement.all() : undefined
+  if (!Array.isArray(rows))
+    throw new ConfigError('sqliteStore needs a synchronous client, such as node:sqlite or better-sqlite3')
+  const [{ one }] = rows as [{ one?: unknown }]
+  if (one !== 1)
+    throw new ConfigError(
+      'sqliteStore needs rows as objects with plain numbers; switch off "readBigInts", "returnArrays" and "defaultSafeIntegers"',
+    )
+}
+
+const sqliteConstraint = 19
+
+/** better-sqlite3 names the result code. `node:sqlite` gives its number, whose low byte is the class. */
+const violatesConstraint = (error: unknown): boolean => {
+  const { code, errcode } = Object(error) as { code?: unknown; errcode?: unknown }
+  return String(code).startsWith('SQLITE_CONSTRAINT') || Number(errcode) % 256 === sqliteConstraint
+}
+
+const randomVersion = `1 + abs(random() % ${maxRowVersion})`
+
+/** postgres-sql.ts explains the defaults, the trigger and the view. */
 const setUpSql = `CREATE TABLE IF NOT EXISTS grapevine_rows (
   type TEXT NOT NULL,
   id TEXT NOT NULL,
-  version INTEGER NOT NULL,
+  version INTEGER NOT NULL DEFAULT (${randomVersion}),
   state TEXT,
-  meta TEXT NOT NULL,
-  due_ms INTEGER,
+  meta TEXT NOT NULL DEFAULT '{"format":1}',
+  due_ms INTEGER DEFAULT (strftime('%s', 'now') * 1000),
   event_kind TEXT,
   event_due_ms INTEGER,
   saved_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
@@ -191,13 +215,15 @@ CREATE INDEX IF NOT EXISTS grapevine_rows_due ON grapevine_rows (type, due_ms) W
 CREATE INDEX IF NOT EXISTS grapevine_rows_events ON grapevine_rows (type, event_kind, event_due_ms) WHERE event_kind IS NOT NULL;
 CREATE INDEX IF NOT EXISTS grapevine_rows_live ON grapevine_rows (type, id) WHERE state IS NOT NULL;
 CREATE TRIGGER IF NOT EXISTS grapevine_renew_version AFTER UPDATE ON grapevine_rows WHEN new.version = old.version BEGIN
-  UPDATE grapevine_rows SET version = 1 + abs(random() % ${maxRowVersion}), saved_at = CURRENT_TIMESTAMP WHERE rowid = new.rowid;
+  SELECT RAISE(ABORT, 'this UPDATE sets a state to NULL or to invalid JSON; only a command may delete an entity')
+    WHERE new.state IS NOT old.state AND NOT (typeof(new.state) = 'text' AND json_valid(new.state));
+  UPDATE grapevine_rows SET version = ${randomVersion}, saved_at = CURRENT_TIMESTAMP WHERE rowid = new.rowid;
 END;
-CREATE TABLE IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
+CREATE VIEW IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
 
 const failWhenLocked = 'PRAGMA busy_timeout = 0'
 
-const findTables = `SELECT 1 FROM sqlite_master WHERE name = 'grapevine_schema_version'`
+const findTables = `SELECT 1 FROM sqlite_master WHERE name = 'grapevine_rows'`
 
 const readVersion = 'SELECT version FROM grapevine_schema_version'
 
@@ -230,7 +256,7 @@ const list = `
 
 const insert = `
   INSERT INTO grapevine_rows (version, state, meta, due_ms, event_kind, event_due_ms, type, id) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
-  ON CONFLICT DO NOTHING RETURNING id`
+  ON CONFLICT (type, id) DO NOTHING RETURNING id`
 
 const update = `
   UPDATE grapevine_rows SET version = ?, state = ?, meta = ?, due_ms = ?, event_kind = ?, event_due_ms = ?, saved_at = CURRENT_TIMESTAMP

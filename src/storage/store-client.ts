@@ -40,6 +40,8 @@ export interface FailedCall {
   readonly reason: string
   /** Whether the call may have written its rows, or still may. */
   readonly isInDoubt: boolean
+  /** Whether the database refuses the contents of one of its rows, so that the same save would fail again. */
+  readonly isPermanent: boolean
 }
 
 type Operation = 'setUp' | 'load' | 'save' | 'due' | 'list' | 'unsubscribe'
@@ -155,7 +157,8 @@ export class StoreClient {
     if (this.#reports.tryAcquire(operation, this.#node.scheduler.now()))
       this.#node.report({ kind: 'store-failed', ...about(this.user, reason) })
     const wasSent = this.storeId !== undefined
-    return { kind: 'store-failed', reason, isInDoubt: operation === 'save' && wasSent && !isUnsaved }
+    const isInDoubt = operation === 'save' && wasSent && !isUnsaved
+    return { kind: 'store-failed', reason, isInDoubt, isPermanent: isUnsaved && error.isPermanent }
   }
 }
 

@@ -103,7 +103,7 @@ export interface SqlStore extends Store {
    * Creates or migrates the tables. All processes may call it at once, and it needs no DDL rights if the tables are current. A node calls
    * it by itself, so you need it only in a separate migration step.
    *
-   * @throws `ConfigError` if this release cannot use the version of the tables, or if the role lacks the rights to create them.
+   * @throws `ConfigError` if the client, the encoding or the version of the tables is unsuitable, or the role may not create them.
    */
   setUp(): Promise<void>
   /** The SQL that `setUp` runs, for an operator or a migration tool. It changes nothing if the tables are current. */
@@ -116,10 +116,13 @@ export interface SqlStore extends Store {
  */
 export class NotSavedError extends GossipError {
   readonly code = 'NOT_SAVED'
+  /** Whether the database refuses the contents of a row, as a constraint does. The commands of that row then fail without a retry. */
+  readonly isPermanent: boolean
 
   /** @param cause The error of the database. */
-  constructor(cause: unknown) {
+  constructor(cause: unknown, { isPermanent = false }: { readonly isPermanent?: boolean } = {}) {
     super(reasonOf(cause), { cause })
+    this.isPermanent = isPermanent
   }
 }
 

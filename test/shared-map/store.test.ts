@@ -37,6 +37,12 @@ const setFate = (fate?: Fate, of = database): void => {
 
 const rowOf = (key: string, of = database) => of.rowOf(type, String(bucketOf(key)))
 
+/** Moves the clock of a process forward, and lets it poll the store. */
+const skipTime = (host: string, ms: number): void => {
+  cluster.time(host).step(ms)
+  cluster.advanceBy(5100)
+}
+
 /** What a new process finds after all processes were killed. */
 const survivors = (): object => {
   for (const host of cluster.names) cluster.crash(host)
@@ -56,6 +62,49 @@ describe('a shared map with a store', () => {
     expect(survivors()).toEqual({ '\0': '\ud800', expires: 1 })
     cluster.time('next').step(60_000)
     expect(deployment.on('next').get('expires')).toBeUndefined()
+  })
+
+  it('erases an expired value from an idle row, once, and its entry still defeats an older write', async () => {
+    const a = join('a')
+    a.set('session', 'older')
+    await cluster.settle(a.replicated())
+    const older = rowOf('session')!
+    a.set('session', 'secret', { ttlMs: 60_000 })
+    await cluster.settle(a.replicated())
+    skipTime('a', 360_000)
+    const erased = rowOf('session')!
+    expect(erased.meta).not.toContain('secret')
+    skipTime('a', 360_000)
+    expect([rowOf('session'), survivors()]).toEqual([erased, {}])
+    database.edit(type, older.id, older)
+    cluster.advanceBy(5100)
+    expect([rowOf('session')?.meta, contentOf(deployment.on('next'))]).toEqual([erased.meta, {}])
+  })
+
+  it('restores a value that a node with a wrong clock has erased early', async () => {
+    const a = join('a')
+    join('b')
+    a.set('session', 'valid', { ttlMs: 600_000 })
+    await cluster.settle(a.replicated())
+    cluster.advanceBy(5100)
+    const savers: string[] = []
+    database.fateOf = ({ method, host }) => void (method === 'save' && savers.push(host))
+    skipTime('b', 1_800_000)
+    cluster.advanceBy(15_000)
+    expect([savers, survivors()]).toEqual([['b', 'a'], { session: 'valid' }])
+  })
+
+  it('rejects replicated() at once if a row violates a constraint, and saves the other rows', async () => {
+    const a = join('a')
+    database.fateOf = ({ writes }) =>
+      writes.some(({ meta }) => meta.includes('forbidden')) ? 'violates a constraint' : undefined
+    a.set('x', 'forbidden')
+    a.set('y', 1)
+    await expect(cluster.settle(a.replicated(), 200)).rejects.toThrow('a row violates a constraint')
+    expect(rowOf('y')).toBeDefined()
+    a.set('x', 'allowed')
+    await cluster.settle(a.replicated())
+    expect(survivors()).toEqual({ x: 'allowed', y: 1 })
   })
 
   it('excludes a file, and refuses an object that is no store', () => {

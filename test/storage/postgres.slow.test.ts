@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { ConfigError } from 'grapevine-rx'
 import { NotSavedError, postgresStore, type SqlStore, type Store, type StoreWrite } from 'grapevine-rx/storage'
 import { checkStore } from 'grapevine-rx/testing'
@@ -35,6 +36,23 @@ const beforeEachInsert = (statement: string) =>
   admin.query(`
     CREATE FUNCTION grapevine.fault() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ${statement}; RETURN NEW; END';
     CREATE TRIGGER fault BEFORE INSERT ON grapevine.rows FOR EACH ROW EXECUTE FUNCTION grapevine.fault()`)
+
+type Plan = Record<'Shared Hit Blocks' | 'Shared Read Blocks' | 'WAL Bytes', number>
+
+/** Runs a call of the store, and returns what its statement has cost. */
+const planOf = async (call: (store: Store) => unknown): Promise<Plan> => {
+  const plans: Plan[] = []
+  const query = async (text: string, values?: unknown[]) => {
+    const explain = `EXPLAIN (ANALYZE, BUFFERS, WAL, FORMAT JSON) ${text}`
+    const { rows } = await admin.query<{ 'QUERY PLAN': [{ Plan: Plan }] }>(explain, values)
+    plans.push(rows[0]!['QUERY PLAN'][0].Plan)
+    return { rows: [] }
+  }
+  await call(postgresStore({ query }))
+  return plans[0]!
+}
+
+const pagesOf = (plan: Plan): number => plan['Shared Hit Blocks'] + plan['Shared Read Blocks']
 
 beforeAll(async () => {
   const port = await reservePorts()
@@ -116,16 +134,48 @@ describe.each(drivers)('with the package %s', (driver) => {
     })
 
     test('setUp refuses a later version by name', async () => {
-      await admin.query('UPDATE grapevine.schema_version SET version = 2')
+      await admin.query('CREATE OR REPLACE VIEW grapevine.schema_version AS SELECT 2 AS version')
       await expect(store.setUp()).rejects.toThrow(/the schema "grapevine" has version 2 .* only version 1/)
     })
 
     test('a manual UPDATE changes the version, so a save from a cache cannot undo it', async () => {
-      await admin.query(`UPDATE grapevine.rows SET state = CASE id WHEN 'a' THEN '7'::json END`)
+      await admin.query(`UPDATE grapevine.rows SET state = '7'`)
       expect(await store.save('any', [write('a', 1)])).toEqual([])
       expect(await store.load('any', ['a'])).toMatchObject([{ state: '7' }])
+    })
+
+    test('a manual UPDATE cannot set a state to NULL, but may pass over a tombstone', async () => {
+      await store.save('any', [{ ...write('b', 1), state: null }])
+      await expect(admin.query('UPDATE grapevine.rows SET state = NULL')).rejects.toThrow("state of any 'a' to NULL")
+      await admin.query('UPDATE grapevine.rows SET state = to_json(state::text::int + 1)')
       expect(await store.list('any', '', 10)).toEqual(['a'])
     })
+
+    test.each(['TRUNCATE', 'DROP TABLE'])('the store is new after a %s of all tables', async (statement) => {
+      const { rows } = await admin.query<{ tablename: string }>(
+        `SELECT * FROM pg_tables WHERE schemaname = 'grapevine'`,
+      )
+      for (const { tablename } of rows) await admin.query(`${statement} grapevine.${tablename}`)
+      await store.setUp()
+      expect(await store.save('any', [write('a')])).toEqual(['a'])
+    })
+
+    test('no row is created while the table lacks its primary key', async () => {
+      await admin.query('ALTER TABLE grapevine.rows DROP CONSTRAINT rows_pkey')
+      await expect(store.save('any', [write('a')])).rejects.toThrow(NotSavedError)
+    })
+
+    test.each([[['a']], [['a', 'b']]])(
+      'a save of %j does not write an unchanged state of 100 kB again',
+      async (ids) => {
+        const state = JSON.stringify(randomBytes(50_000).toString('hex'))
+        const writesAt = (version: number) => ids.map((id) => write(id, version, state))
+        await store.save('any', writesAt(1))
+        const plan = await planOf((one) => one.save('any', writesAt(2)))
+        expect(plan['WAL Bytes']).toBeLessThan(2500)
+        expect(await store.load('any', ['a'])).toMatchObject([{ version: 3, state }])
+      },
+    )
 
     test('an open transaction blocks no other row, and an insert soon stops waiting for it', async () => {
       await admin.query(`BEGIN; UPDATE grapevine.rows SET state = '7' WHERE id = 'a'`)
@@ -135,11 +185,20 @@ describe.each(drivers)('with the package %s', (driver) => {
       await admin.query('ROLLBACK')
     })
 
-    test.each(['check_violation', 'disk_full'])(
-      'a save that meets %s says that it has written nothing',
-      async (error) => {
+    test.each([
+      { error: 'check_violation', isPermanent: true },
+      { error: 'invalid_text_representation', isPermanent: true },
+      { error: 'program_limit_exceeded', isPermanent: true },
+      { error: 'raise_exception', isPermanent: true },
+      { error: 'disk_full', isPermanent: false },
+    ])(
+      'a save that meets $error says that it has written nothing, and whether a retry can help',
+      async ({ error, isPermanent }) => {
         await beforeEachInsert(`RAISE ${error}`)
-        await expect(store.save('any', [write('a', 1), write('c')])).rejects.toThrow(NotSavedError)
+        await expect(store.save('any', [write('a', 1), write('c')])).rejects.toMatchObject({
+          code: 'NOT_SAVED',
+          isPermanent,
+        })
         expect(await store.load('any', ['a', 'c'])).toMatchObject([{ id: 'a', version: 1 }])
       },
     )
@@ -166,6 +225,31 @@ test('postgres.js is refused with query_timeout, which would cancel the wait for
   expect(() => postgresStore(postgres(server.connectionString, { query_timeout: 5 }))).toThrow('"query_timeout"')
 })
 
+test('setUp refuses a database whose encoding cannot hold all strings', async () => {
+  const storeWith = async (encoding: string): Promise<SqlStore> => {
+    await admin.query(`CREATE DATABASE "${encoding}" TEMPLATE template0 ENCODING '${encoding}'`)
+    return postgresStore(poolOfGuide('pg', new URL(encoding, urlOf('PostgreSQL')).href))
+  }
+  const refused = (await storeWith('WIN1252')).setUp()
+  await expect(refused).rejects.toThrow(ConfigError)
+  await expect(refused).rejects.toThrow('the encoding "WIN1252"')
+  await expect(checkStore(await storeWith('SQL_ASCII'))).resolves.toBe(undefined)
+})
+
+test('an empty poll does not keep visiting the rows of timers that have fired', async () => {
+  await postgresStore(poolOfGuide('pg', server.connectionString)).setUp()
+  await admin.query(`
+    ALTER TABLE grapevine.rows SET (autovacuum_enabled = false);
+    INSERT INTO grapevine.rows (type, id, state, meta, due_ms)
+    SELECT i % 3, i, '{}', repeat('m', 300), CASE WHEN i % 199 = 0 THEN i END FROM generate_series(1, 60000) i;
+    ANALYZE grapevine.rows`)
+  await admin.query('UPDATE grapevine.rows SET due_ms = id::int WHERE id::int % 23 = 0')
+  await admin.query('UPDATE grapevine.rows SET due_ms = NULL WHERE due_ms IS NOT NULL')
+  const poll = () => planOf((store) => store.due(['0', '1', '2'], Date.now(), 500))
+  await poll()
+  expect(pagesOf(await poll())).toBeLessThan(100)
+})
+
 describe('the server reads only a few pages for each row of a call', () => {
   const batchSize = 16
   const writes = (length: number, expectedVersion: number): StoreWrite[] =>
@@ -175,18 +259,8 @@ describe('the server reads only a few pages for each row of a call', () => {
       eventDueMs: i,
     }))
 
-  const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> => {
-    type Explained = { 'QUERY PLAN': [{ Plan: Record<`Shared ${'Hit' | 'Read'} Blocks`, number> }] }
-    let pages = NaN
-    const query = async (text: string, values?: unknown[]) => {
-      const { rows } = await admin.query<Explained>(`EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ${text}`, values)
-      const [{ Plan: plan }] = rows[0]!['QUERY PLAN']
-      pages = plan['Shared Hit Blocks'] + plan['Shared Read Blocks']
-      return { rows: [] }
-    }
-    await call(postgresStore({ query }))
-    return pages / batchSize
-  }
+  const pagesPerRow = async (call: (store: Store) => unknown): Promise<number> =>
+    pagesOf(await planOf(call)) / batchSize
 
   test.each(['analyzed', 'new'])('if the type is %s', async (type) => {
     const store = postgresStore(poolOfGuide('pg', server.connectionString))

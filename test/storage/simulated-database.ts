@@ -18,6 +18,8 @@ export interface StoreCall {
 export type Fate =
   /** It fails at once, and says that it has written nothing. */
   | 'refused'
+  /** It fails at once, and says that a retry would fail, too. */
+  | 'violates a constraint'
   /** It has no effect and no end. */
   | 'hangs'
   /** It has its effect, and then fails. */
@@ -109,6 +111,8 @@ export class SimulatedDatabase {
     const { requestMs, replyMs } = typeof fate === 'string' ? usual : fate
     const respond = (result: T): void => {
       if (fate === 'refused') return reply.error(new NotSavedError(new Error('the database refuses')))
+      if (fate === 'violates a constraint')
+        return reply.error(new NotSavedError(new Error('a row violates a constraint'), { isPermanent: true }))
       if (fate === 'reply lost' || (fate === 'not durable' && call.method === 'save'))
         return reply.error(new Error('the connection was reset'))
       reply.next(result)
@@ -116,7 +120,7 @@ export class SimulatedDatabase {
     }
     this.scheduler.schedule(() => {
       if (fate === 'resent') work(fate)
-      const result = (fate === 'refused' ? undefined : work(fate)) as T
+      const result = (fate === 'refused' || fate === 'violates a constraint' ? undefined : work(fate)) as T
       this.scheduler.schedule(() => respond(result), replyMs)
     }, requestMs)
     return reply

@@ -43,6 +43,32 @@ const checks = {
     assert.deepEqual(await store.save('manual', [write('a', 1)]), [])
   },
 
+  async 'a manual UPDATE cannot destroy a state, but may pass over a tombstone'(store, admin) {
+    await store.save('backfill', [write('a', 0, '{}'), write('b', 0, null)])
+    const setState = (value) => admin.exec(`UPDATE grapevine_rows SET state = ${value} WHERE type = 'backfill'`)
+    for (const value of ['NULL', `'{'`, 'CAST(state AS BLOB)']) assert.throws(() => setState(value), /invalid JSON/)
+    setState(`json_set(state, '$.phone', 1)`)
+    assert.deepEqual(await store.list('backfill', '', 10), ['a'])
+  },
+
+  async 'a plain INSERT gives a row that is due'(store, admin) {
+    admin.exec(`INSERT INTO grapevine_rows (type, id, state) VALUES ('imported', 'a', '1')`)
+    const [{ version, meta }] = await store.load('imported', ['a'])
+    assert.deepEqual([version > 0, meta], [true, '{"format":1}'])
+    assert.equal((await store.due(['imported'], Date.now(), 10)).length, 1)
+  },
+
+  async 'a unique index refuses a row for good, by its name'(store, admin) {
+    admin.exec(`CREATE UNIQUE INDEX one_account ON grapevine_rows (state->>'$') WHERE type = 'user'`)
+    await assert.rejects(store.save('user', [write('a'), write('b')]), { isPermanent: true, message: /one_account/ })
+  },
+
+  async 'emptied tables are a new store'(store, admin) {
+    for (const { name } of admin.prepare(`SELECT name FROM sqlite_master WHERE type = 'table'`).all())
+      admin.exec(`DELETE FROM ${name}`)
+    await store.setUp()
+  },
+
   async 'a save with a rejected row says that it has written nothing'(store, admin) {
     admin.exec(`CREATE TRIGGER reject BEFORE INSERT ON grapevine_rows WHEN new.state = '13'
       BEGIN SELECT RAISE(ABORT, 'unlucky'); END`)
@@ -64,7 +90,7 @@ const checks = {
   },
 
   async 'setUp refuses a later version by name'(store, admin) {
-    admin.exec('UPDATE grapevine_schema_version SET version = 2')
+    admin.exec('DROP VIEW grapevine_schema_version; CREATE VIEW grapevine_schema_version AS SELECT 2 AS version')
     await assert.rejects(store.setUp(), /has version 2 .* only version 1/)
   },
 }

@@ -1,5 +1,5 @@
 import { ConfigError } from 'grapevine-rx'
-import { postgresStore, type Store, type StoreRow } from 'grapevine-rx/storage'
+import { postgresStore, sqliteStore, type Store, type StoreRow } from 'grapevine-rx/storage'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, NEVER, type Observable } from 'rxjs'
 import { identityFormat, identityType } from '../../src/storage/identity.js'
@@ -70,9 +70,21 @@ describe('a new store', () => {
     ])
   })
 
-  test('is refused if its pool is the client of an ORM', async () => {
-    const store = postgresStore({ query: () => Promise.resolve([]) } as never)
-    expect(await verdictOf(clientOf('production', store))).toContain('its "query" returns [] instead of { rows }')
+  const sqliteWith = (statement: object) => sqliteStore({ exec: () => undefined, prepare: () => statement as never })
+
+  test.each([
+    ['belongs to an ORM', postgresStore({ query: async () => [] } as never), '"query" returns [] instead of { rows }'],
+    ['only builds SQL', postgresStore({ unsafe: (sql: string) => ({ sql }) } as never), '"unsafe" returns no rows'],
+    ['prepares asynchronously', sqliteWith(Promise.resolve({})), 'needs a synchronous client'],
+    ['reads asynchronously', sqliteWith({ all: async () => [] }), 'needs a synchronous client'],
+    ['returns bigints', sqliteWith({ all: () => [{ one: 1n }] }), '"readBigInts"'],
+  ])('is refused if its client %s', async (_, store, cause) => {
+    expect(await verdictOf(clientOf('production', store))).toContain(cause)
+  })
+
+  test('is refused if its identity row violates a constraint', async () => {
+    database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
+    expect(await verdictOf(clientOf('production'))).toContain('a row violates a constraint')
   })
 })
 

@@ -65,21 +65,20 @@ export class PostgresServer {
 
   /** Restarts the server with a synchronous standby, which replicates over the Unix socket. Each commit then waits for that standby. */
   async addStandby(): Promise<void> {
-    if (existsSync(join(this.folder, 'standby'))) throw new Error('a server gets only one standby')
-    const source = ['-h', this.folder, '-p', String(this.port), '-U', 'postgres']
-    await this.#run('pg_basebackup', [
-      ...source,
-      '-D',
-      'standby',
-      '--write-recovery-conf',
-      '--checkpoint=fast',
-      '--no-sync',
-    ])
+    await this.#copyToStandby()
     await this.stop()
     appendFileSync(join(this.folder, 'data/postgresql.conf'), "synchronous_standby_names = '*'\n")
     await this.start()
     this.#standby = this.#serve('standby', '', this.port + 1)
     await this.#standby.prints('started streaming')
+  }
+
+  /** Starts an asynchronous standby on the next port. It applies each later commit only after an hour. */
+  async addLaggingStandby(): Promise<void> {
+    await this.#copyToStandby()
+    appendFileSync(join(this.folder, 'standby/postgresql.conf'), "recovery_min_apply_delay = '1h'\n")
+    this.#standby = this.#serve('standby', this.#host, this.port + 1)
+    await this.#standby.prints(/ready to accept read.only connections/)
   }
 
   /** Crashes the standby, so that no further commit returns. */
@@ -106,6 +105,13 @@ export class PostgresServer {
     await this.#run('initdb', ['-D', 'data', '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--no-sync', '--no-locale'])
     if (this.#host !== '')
       appendFileSync(join(this.folder, 'data/pg_hba.conf'), `host all all ${this.#host}/16 trust\n`)
+  }
+
+  async #copyToStandby(): Promise<void> {
+    if (existsSync(join(this.folder, 'standby'))) throw new Error('a server gets only one standby')
+    const source = ['-h', this.folder, '-p', String(this.port), '-U', 'postgres']
+    const target = ['-D', 'standby', '--write-recovery-conf', '--no-sync']
+    await this.#run('pg_basebackup', [...source, ...target, '--checkpoint=fast'])
   }
 
   #serve(data: string, host: string, port: number): RunningProcess {
@@ -139,4 +145,35 @@ export const startPgBouncer = async (server: PostgresServer, port: number): Prom
   const pgBouncer = new RunningProcess('/usr/sbin/pgbouncer', ['pgbouncer.ini'], { cwd: server.folder, ...user })
   await pgBouncer.prints('process up')
   return pgBouncer
+}
+
+/** Starts Debian's pgpool-II on loopback. It sends each read that it may balance to the standby of the server. */
+export const startPgpool = async (server: PostgresServer, port: number): Promise<RunningProcess> => {
+  const { folder } = server
+  const settings = {
+    backend_clustering_mode: 'streaming_replication',
+    listen_addresses: '127.0.0.1',
+    port,
+    backend_hostname0: folder,
+    backend_port0: server.port,
+    backend_weight0: 0,
+    backend_hostname1: folder,
+    backend_port1: server.port + 1,
+    backend_weight1: 1,
+    load_balance_mode: 'on',
+    sr_check_user: 'postgres',
+    num_init_children: 12,
+    pcp_listen_addresses: '',
+    pool_passwd: '',
+    socket_dir: folder,
+    pcp_socket_dir: folder,
+    logdir: folder,
+    pid_file_name: join(folder, 'pgpool.pid'),
+  }
+  const file = join(folder, 'pgpool.conf')
+  const lines = Object.entries(settings).map(([name, value]) => `${name} = '${value}'\n`)
+  writeFileSync(file, lines.join(''))
+  const pgpool = new RunningProcess('/usr/sbin/pgpool', ['-n', '-f', file], { cwd: folder, ...user })
+  await pgpool.prints('successfully started')
+  return pgpool
 }
