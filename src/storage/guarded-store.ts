@@ -38,8 +38,8 @@ export class GuardedStore {
     return this.#items$(() => this.store.load(type, ids, knownVersions)).pipe(map(loadedRowsOf))
   }
 
-  save$(type: string, writes: readonly StoreWrite[]): Observable<ReadonlySet<string>> {
-    return this.#items$(() => this.store.save(type, writes)).pipe(map(idsOf))
+  save$(type: string, writes: readonly StoreWrite[], timeoutMs?: number): Observable<ReadonlySet<string>> {
+    return this.#items$(() => this.store.save(type, writes), timeoutMs).pipe(map(idsOf))
   }
 
   due$(types: readonly string[], nowMs: number, limit: number): Observable<readonly DueRow[]> {
@@ -51,18 +51,18 @@ export class GuardedStore {
   }
 
   /** Errors unless the source emits within the timeout. */
-  inTime$<T>(source$: Observable<T>): Observable<T> {
-    const { scheduler, timeoutMs } = this.limits
+  inTime$<T>(source$: Observable<T>, timeoutMs = this.limits.timeoutMs): Observable<T> {
+    const { scheduler } = this.limits
     const tooLate$ = () => throwError(() => new Error(`it has not answered within ${timeoutMs} ms`))
     return source$.pipe(timeout({ first: timeoutMs, with: tooLate$, scheduler }))
   }
 
-  #call$<T>(call$: () => Awaitable<T>): Observable<T | undefined> {
-    return this.inTime$(awaited$(call$, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)))
+  #call$<T>(call$: () => Awaitable<T>, timeoutMs?: number): Observable<T | undefined> {
+    return this.inTime$(awaited$(call$, this.limits.teardownFailed).pipe(take(1), defaultIfEmpty(undefined)), timeoutMs)
   }
 
-  #items$<T>(call$: () => Awaitable<readonly T[]>): Observable<readonly T[]> {
-    return this.#call$(call$).pipe(
+  #items$<T>(call$: () => Awaitable<readonly T[]>, timeoutMs?: number): Observable<readonly T[]> {
+    return this.#call$(call$, timeoutMs).pipe(
       map((items) => {
         check('its result', items, anArray)
         return items as readonly T[]

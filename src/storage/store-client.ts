@@ -123,8 +123,12 @@ export class StoreClient {
   }
 
   /** Emits the ids of the rows that are committed. */
-  save$(type: string, writes: readonly StoreWrite[]): Observable<StoreReply<ReadonlySet<string>>> {
-    return this.#reply$('save', this.#store.save$(type, writes))
+  save$(
+    type: string,
+    writes: readonly StoreWrite[],
+    timeoutMs = this.timeoutMs,
+  ): Observable<StoreReply<ReadonlySet<string>>> {
+    return this.#reply$('save', this.#store.save$(type, writes, timeoutMs))
   }
 
   /** Emits up to `limit` rows of each queue, the earliest first. */

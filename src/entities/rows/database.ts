@@ -12,6 +12,8 @@ export const pageSize = 500
 /** A call of the store may take this share of `timeoutMs`. The rest is for further attempts, also on another process. */
 const timeoutShare = 1 / 6
 const minTimeoutMs = 1000
+/** A reserve for the way of a batch to its owner and back. */
+const answerTransitMs = 1000
 
 const callTimeoutMsOf = (timeoutMs: number): number => Math.max(minTimeoutMs, Math.round(timeoutShare * timeoutMs))
 
@@ -48,8 +50,16 @@ export class Database {
     return this.client.load$(this.type, ids, knownVersions)
   }
 
-  save$(writes: readonly StoreWrite[]): Observable<StoreReply<ReadonlySet<string>>> {
-    return this.client.save$(this.type, writes)
+  /**
+   * A save that times out may still succeed, and its retry then doubles the load of a slow store. So it may take up to
+   * twice as long as other calls, if its callers still get their answers within `answerWithinMsOf`.
+   *
+   * @param waitedMs How long ago its oldest request has arrived.
+   */
+  save$(writes: readonly StoreWrite[], waitedMs: number): Observable<StoreReply<ReadonlySet<string>>> {
+    const { timeoutMs } = this
+    const unusedMs = Math.floor(2 * timeoutMs - waitedMs - answerTransitMs)
+    return this.client.save$(this.type, writes, timeoutMs + Math.max(0, Math.min(timeoutMs, unusedMs)))
   }
 
   /** Passes the due rows to the poller while it has a subscriber. */

@@ -33,6 +33,7 @@ const meta = struct(
     watermark: t.number,
     deduplicationRecords: t.readonlyArray(deduplicationRecord),
     timers: t.record(t.string, t.number),
+    timerSeeds: t.record(t.string, t.string),
     events: t.readonlyArray(WaitingEvent),
     lastSequence: t.number,
     delivery: DeliveryState,
@@ -81,6 +82,7 @@ export const encodeRow = (
     watermark,
     deduplicationRecords: deduplicationRecords.length > 0 ? deduplicationRecords : undefined,
     timers: Object.keys(record.timers).length > 0 ? record.timers : undefined,
+    timerSeeds: Object.keys(record.timerSeeds).length > 0 ? record.timerSeeds : undefined,
     events: record.events.length > 0 ? record.events : undefined,
     lastSequence: record.lastSequence > 0 ? record.lastSequence : undefined,
     delivery: record.events.length > 0 ? record.delivery : undefined,
@@ -122,6 +124,7 @@ export const decodeRow = (stored: StoreRow | undefined): DecodedRow => {
   const record = {
     state,
     timers: json.timers ?? absent.timers,
+    timerSeeds: json.timerSeeds ?? absent.timerSeeds,
     events: json.events ?? absent.events,
     lastSequence: json.lastSequence ?? absent.lastSequence,
     delivery: json.delivery ?? absent.delivery,

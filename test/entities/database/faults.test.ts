@@ -59,7 +59,7 @@ describe('no committed command is lost or doubled when', () => {
 
   test('a save arrives after its timeout, and after its retry', async () => {
     const games = new StoredGames()
-    games.failNextSave({ requestMs: 6000, replyMs: 1 })
+    games.failNextSave({ requestMs: 11_000, replyMs: 1 })
     expect(await games.settle(games.note('a', 'x', 'once'))).toBe(1)
     await games.cluster.advanceByAsync(2000)
     expect(games.storedLogOf('x')).toEqual(['once'])
@@ -155,7 +155,67 @@ test('a slow database fails no command, and the commands that wait share one sav
   expect(new Set(games.saves.map(({ host }) => host))).toEqual(new Set([games.hostOfOwner('x')]))
 })
 
+test('a save that takes 8 s is not sent again', async () => {
+  const games = new StoredGames({}, ['a'])
+  games.failNextSave({ requestMs: 8000, replyMs: 1 })
+  expect([await games.settle(games.note('a', 'x', 'once')), games.saves.length]).toEqual([1, 1])
+})
+
+describe('a burst of commands [slow]', () => {
+  const sendBurst = async (length: number, msPerRow: number) => {
+    const games = new StoredGames({}, ['a'])
+    let freeAtMs = 0
+    let longestSaveMs = 0
+    games.fateOf = ({ method, writes }) => {
+      if (method !== 'save') return undefined
+      freeAtMs = Math.max(freeAtMs, games.nowMs) + msPerRow * writes.length
+      longestSaveMs = Math.max(longestSaveMs, freeAtMs - games.nowMs)
+      return { requestMs: freeAtMs - games.nowMs, replyMs: 1 }
+    }
+    const replies = Array.from({ length }, (_, i) => games.note('a', `game-${i}`, 'line'))
+    const outcomes = await games.cluster.settle(Promise.all(replies), 60_000)
+    return { outcomes, longestSaveMs, saves: games.saves.map(({ writes }) => writes) }
+  }
+
+  test('that the database can write in 24 s succeeds in short saves, and writes each row once', async () => {
+    const { outcomes, saves, longestSaveMs } = await sendBurst(2000, 12)
+    expect([new Set(outcomes), saves.flat().length]).toEqual([new Set([1]), 2000])
+    expect(longestSaveMs).toBeLessThan(4000)
+  })
+
+  test('that the database cannot write in time leaves no outcome unknown', async () => {
+    const { outcomes, saves } = await sendBurst(3000, 14)
+    expect(new Set(outcomes)).toEqual(new Set([1, 'STORE_FAILED']))
+    expect(saves.flat()).toHaveLength(outcomes.filter((outcome) => outcome === 1).length)
+  })
+
+  test('on a fast database grows its saves to 500 rows', async () => {
+    const { saves } = await sendBurst(2500, 0.1)
+    expect(Math.max(...saves.map(({ length }) => length))).toBe(500)
+  })
+})
+
+test('a command that violates a constraint has an unknown outcome if an earlier attempt is in doubt', async () => {
+  const games = new StoredGames({}, ['a'])
+  games.fateOf = ({ method }) => {
+    if (method !== 'save') return undefined
+    return games.saves.length === 1 ? 'reply lost' : 'violates a constraint'
+  }
+  expect(await games.timed(games.note('a', 'x', 'line'))).toEqual({ result: 'OUTCOME_UNKNOWN', seconds: 0 })
+})
+
 describe('one row blocks no other entity', () => {
+  test('if it violates a constraint, and its command fails at once with that cause', async () => {
+    const games = new StoredGames({}, ['a'])
+    games.fateOf = ({ writes }) => (writes.some(({ id }) => id === 'x') ? 'violates a constraint' : undefined)
+    const others = noteAll(games, 'a')
+    expect(await games.timed(games.latest.dispatch('x', 'note', 'line'))).toMatchObject({
+      result: { code: 'STORE_FAILED', message: expect.stringContaining('violates a constraint') as string },
+      seconds: 0,
+    })
+    expect(await games.timed(others)).toEqual({ result: [1], seconds: 0 })
+  })
+
   test('if the database rejects it', async () => {
     const games = new StoredGames({ timeoutMs: 3000 })
     games.fateOf = ({ writes }) => (writes.some(({ state }) => state?.includes('forbidden')) ? 'refused' : undefined)

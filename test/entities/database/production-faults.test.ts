@@ -118,6 +118,46 @@ test('a row that goes back behind a committed version is reported', async () => 
   expect(games.messagesOf('entities-lost')).toEqual([expect.stringContaining('a committed version of the row "x"')])
 })
 
+test.each(['a command', 'an import'])(
+  'a repeating timer that %s has set gives its events the same keys after a restore',
+  async (origin) => {
+    const keys: string[] = []
+    const finish = (game: Game) => ({
+      state: { log: [...game.log, 'finished'], endsAtMs: game.log.length === 0 ? game.endsAtMs! + 100 : null },
+      ...commands.announce(game, ['charge', 'mail']),
+    })
+    const games = new StoredGames(
+      { commands: { ...commands, finish: finish as never }, onEvent: { news: (_, { key }) => void keys.push(key) } },
+      ['a'],
+    )
+    if (origin === 'a command') await games.settle(games.latest.dispatch('x', 'start', 100))
+    else games.database.edit('game', 'x', { state: '{"log":[],"endsAtMs":1}', dueMs: 1 })
+    const backup = games.database.rowOf('game', 'x')!
+    await games.cluster.advanceByAsync(2000)
+    const firstKeys = keys.splice(0)
+    games.replaceAll()
+    games.database.edit('game', 'x', backup)
+    await games.cluster.runUntilAsync(() => keys.length === 4, 20_000)
+    expect([keys, new Set(keys).size]).toEqual([firstKeys, 4])
+  },
+)
+
+test('an idle row loses its replies within half an hour, and a row without a reply gets no save for that', async () => {
+  const games = new StoredGames({}, ['a'])
+  await games.settle(games.latest.dispatch('silent', 'finish'))
+  for (const id of ['x', 'x', 'y']) await games.settle(games.note('a', id, 'line'))
+  const [silent, first, second, other] = games.saves.map(({ writes }) => writes[0]?.dueMs)
+  expect([silent, second]).toEqual([null, first])
+  expect(other).not.toBe(first)
+  expect(games.database.rowOf('game', 'x')?.meta).toContain('reply')
+  games.cluster.time('a').step(29 * 60_000)
+  await games.cluster.advanceByAsync(2000)
+  expect(games.database.rowOf('game', 'x')).toMatchObject({
+    meta: expect.not.stringContaining('reply') as string,
+    dueMs: null,
+  })
+})
+
 test('the rows that have met an outage soon share their calls again', async () => {
   const games = new StoredGames({}, ['a'])
   games.failNextSave('refused')
