@@ -48,6 +48,7 @@ const parseCommand = (command: string): void => {
 }
 
 const compiledElsewhere = (): void => undefined // by compile.slow.test.ts
+const runElsewhere = (): void => undefined // by guides/sql.slow.test.ts
 const notCode = (): void => undefined
 
 /** Each function throws if a block of its language is wrong. */
@@ -64,6 +65,7 @@ const checks: Readonly<Record<string, (block: Block) => void>> = {
     expect(code).toContain(`COPY ${file} `)
     expect(read(page)).toContain(`// ${file}\n`)
   },
+  sql: runElsewhere,
   text: notCode,
   mermaid: notCode,
 }
