@@ -12,7 +12,7 @@ const callTimeoutMs = 30_000
  * Sets a store up and tests it against the rules of `Store`, in any test framework. Rejects with an `AggregateError` that names
  * each broken rule. It writes about 600 rows, under types that begin with `check-`, and leaves them there.
  *
- * @see docs/guides/database.md
+ * @see docs/guides/sql.md
  * @example test('my store keeps the rules', () => checkStore(myStore(client)))
  */
 export const checkStore = async (store: Store): Promise<void> => {

@@ -137,7 +137,7 @@ test('the statement of the guide purges only old tombstones that need no process
   await query(
     `INSERT INTO grapevine.rows (type, meta, version, id, saved_at, state, due_ms) SELECT 'purged', '', 1, * FROM (VALUES ${rows}) AS given`,
   )
-  await query(/DELETE FROM[^`]+/.exec(read('docs/guides/database.md'))![0])
+  await query(/DELETE FROM[^`]+/.exec(read('docs/guides/sql.md'))![0])
   const left = await query<{ id: string }>(`SELECT id FROM grapevine.rows WHERE type = 'purged' ORDER BY id`)
   expect(left.map(({ id }) => id)).toEqual(['due', 'live', 'young'])
 })
