@@ -82,6 +82,15 @@ describe('an exchange', () => {
       time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
     }))
 
+  it('over an inbound connection waits for the reply although a dial of that address fails', () =>
+    inVirtualTime((time) => {
+      const failing = ' -b    '
+      const arriving = '--1   '
+      const outcomes = '--(r|)'
+      const outcomes$ = node(time, arriving, failing).exchange({ ...requestTo('b'), over: digest('b').origin })
+      time.expectObservable(outcomes$.pipe(kindsOnly)).toBe(outcomes, kinds)
+    }))
+
   it('sends one digest for each subscriber, and none before', () =>
     inVirtualTime((time) => {
       const { state, exchange } = node(time)
