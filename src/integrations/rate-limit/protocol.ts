@@ -92,5 +92,6 @@ const listOf = <T>({ is }: t.Type<T>) =>
 export const schema = {
   update: { request: listOf(update), response: listOf(answer) },
   replicate: { request: listOf(copy), response: t.type({ isLeaving: t.boolean }) },
+  catchUp: { request: t.null, response: t.unknown },
   release: { request: t.array(t.number), response: t.type({ copies: listOf(copy), claimants: t.array(t.string) }) },
 }

@@ -46,8 +46,8 @@ interface StoreKind<R> {
 }
 
 /** In a larger cluster, a connection between each pair of processes would make a start too expensive. */
-const maxPreconnectedMembers = 16
-const preconnectTimeoutMs = 5000
+const maxCatchUpMembers = 16
+const catchUpTimeoutMs = 5000
 const handoverPollMs = 20
 /** A handover waits for silent peers this long, or `timeoutMs` if that is longer. */
 const minHandoverMs = 5000
@@ -70,7 +70,7 @@ export const openRateLimit = <R>(
   const owner = new Owner(cluster, table, replication, algorithm)
   const limiter = new Limiter(cluster, new Router(cluster, table, owner), algorithm, present, tolerance)
 
-  const started = concat(node.membersKnown$, preconnect$(cluster)).forEach(() => undefined)
+  const started = concat(node.membersKnown$, catchUp$(cluster)).forEach(() => undefined)
   const handover$ = defer(() => handOver$(cluster, limiter, replication))
   delayReadyIfStarting(gossip, `the rate limit ${name}`, started)
   subscriptions.add(gossip.delayLeave(`the counters of the rate limit ${show(name)}`, handover$, { isHandover: true }))
@@ -87,11 +87,11 @@ export const openRateLimit = <R>(
   }
 }
 
-/** Opens the connections of a new process before it owns counters, so that no request waits for their handshakes. */
-const preconnect$ = (cluster: Cluster): Observable<unknown> =>
-  defer(() => (cluster.members.length > maxPreconnectedMembers ? EMPTY : cluster.members)).pipe(
+/** Fetches the counters of a new process before it owns them, so that no request waits for their transfer or for a handshake. */
+const catchUp$ = (cluster: Cluster): Observable<unknown> =>
+  defer(() => (cluster.members.length > maxCatchUpMembers ? EMPTY : cluster.members)).pipe(
     mergeMap(({ name }) =>
-      onErrorResumeNext(cluster.messages.request(name, 'update', [], { timeoutMs: preconnectTimeoutMs })),
+      onErrorResumeNext(cluster.messages.request(name, 'catchUp', null, { timeoutMs: catchUpTimeoutMs })),
     ),
   )
 

@@ -1,4 +1,4 @@
-import { firstValueFrom, from, mergeMap, mergeWith, Subject } from 'rxjs'
+import { filter, firstValueFrom, from, mergeMap, mergeWith, Subject, take } from 'rxjs'
 import { exhaustMapBy, paced } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
 import { RequestError } from '../../messages/index.js'
@@ -10,7 +10,7 @@ import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table
 /** A request does not wait for the backup, so a crash loses the hits of this time. */
 const intervalMs = 100
 /** A page takes a few milliseconds to merge, and the next one waits for its acknowledgement. */
-const pageBytes = 32 * 1024
+const pageBytes = 16 * 1024
 /** A replica gets at least this long to answer, because its connection may have to open first. */
 const minTimeoutMs = 2500
 
@@ -22,7 +22,7 @@ interface PageEntry {
 }
 
 /**
- * Sends each change that this process makes or learns of to the owner and the backup of its slot, until they acknowledge it. This one
+ * Sends each change that this process makes or learns of to the replicas of its slot, until they acknowledge it. This one
  * rule keeps the backups current, moves the counters in a deploy, and merges the sides of a partition.
  */
 export class Replication {
@@ -36,6 +36,13 @@ export class Replication {
       this.receive(peer, copies)
       return { isLeaving: cluster.member(cluster.gossip.name)?.isLeaving === true }
     })
+    cluster.messages.answer('catchUp', (_, { peer }) =>
+      cluster.members$.pipe(
+        filter(() => table.size === 0 || cluster.member(peer) !== undefined),
+        take(1),
+        mergeMap(() => this.#sendAll(peer)),
+      ),
+    )
     const pace = { delayMs: intervalMs, pauseMs: () => intervalMs, hasWork: () => this.laggingPeers().length > 0 }
     const transfers$ = this.#triggers.pipe(
       mergeWith(cluster.members$),
@@ -84,7 +91,8 @@ export class Replication {
   async #sendAll(peer: PeerName): Promise<void> {
     const slots = this.table.slots.filter(({ replicas }) => replicas.some(({ name }) => name === peer))
     try {
-      await this.#send(peer, await this.#sendFullPages(peer, slots))
+      const lastPage = await this.#sendFullPages(peer, slots)
+      if (lastPage.length > 0) await this.#send(peer, lastPage)
     } catch (error) {
       if (error instanceof RequestError && error.code === 'TIMEOUT')
         this.cluster.warn('the backup of a counter does not answer, so this process may be cut off')

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { distinctUntilChanged, map, repeat } from 'rxjs'
+import { distinctUntilChanged, repeat } from 'rxjs'
 import { highestScoring } from '../../core/lib/hash.js'
 import type { PeerName } from '../../index.js'
 import { slices$ } from '../../lib/slices.js'
@@ -45,11 +45,8 @@ export class Table {
   constructor(private readonly cluster: Cluster) {
     const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
     cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
-    const candidates$ = cluster.members$.pipe(
-      map(candidatesOf),
-      distinctUntilChanged<readonly Member[]>(isDeepStrictEqual),
-    )
-    cluster.subscriptions.add(candidates$.subscribe((candidates) => this.#place(candidates)))
+    const members$ = cluster.members$.pipe(distinctUntilChanged<readonly Member[]>(isDeepStrictEqual))
+    cluster.subscriptions.add(members$.subscribe((members) => this.#place(members)))
   }
 
   *[Symbol.iterator](): Iterator<string> {
@@ -85,28 +82,26 @@ export class Table {
   }
 
   /** Chooses the owner and the backup of each slot by rendezvous hashing. The backup is in another zone if there is one. */
-  #place(candidates: readonly Member[]): void {
+  #place(members: readonly Member[]): void {
+    const staying = members.filter(({ isLeaving }) => !isLeaving)
+    const ready = staying.filter(({ isReady }) => isReady)
+    // A process that starts or leaves owns slots only if there is no better one.
+    const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
     for (const slot of this.slots) {
-      const best = (isEligible: (member: Member) => boolean): Member | undefined => {
-        const names = candidates.filter(isEligible).map(({ name }) => name)
+      const best = (eligible: readonly Member[]): Member | undefined => {
+        const names = eligible.map(({ name }) => name)
         return this.cluster.member(highestScoring(String(slot.index), names))
       }
-      const owner = best(() => true)
-      const backup = best(({ zone }) => zone !== owner?.zone) ?? best((member) => member !== owner)
-      const peers = candidates.filter(
-        (member) => (member === owner || member === backup) && !this.cluster.isSelf(member.name),
-      )
+      const owner = best(candidates)
+      const others = candidates.filter((member) => member !== owner)
+      const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
+      // A starting process already gets the slots that it will own.
+      const replicas = [owner, backup, best(staying)]
+      const peers = members.filter((member) => replicas.includes(member) && !this.cluster.isSelf(member.name))
       slot.owner = owner?.name
       slot.replicas = peers.map(({ name, id }) => slot.replicas.find((replica) => replica.id === id) ?? { name, id })
     }
   }
-}
-
-/** A process that starts or leaves gets slots only if there is no better one. */
-const candidatesOf = (members: readonly Member[]): readonly Member[] => {
-  const staying = members.filter(({ isLeaving }) => !isLeaving)
-  const ready = staying.filter(({ isReady }) => isReady)
-  return [ready, staying].find(({ length }) => length > 0) ?? members
 }
 
 export const liveSharesOf = ({ text, originMs }: StoredCounter, nowMs: number): Counter =>

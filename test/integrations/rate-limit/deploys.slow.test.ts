@@ -121,10 +121,27 @@ describe('the placement of counters', () => {
     cluster.run('b')
     await cluster.advanceByAsync(5000)
     await hitAll('a')
+    await cluster.settle(cluster.gossip('a').drain())
+    await hitAll('b')
+    // Only a process that owns no counter can be paused without a warning.
+    cluster.pause('a')
+    expect(await hitAll('b')).toEqual([3])
+    cluster.resume('a')
     await deployment.leave('a')
-    expect(await hitAll('b')).toEqual([2])
     await cluster.settle(cluster.gossip('b').drain())
-    expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[3], []])
+    expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[4], []])
+  })
+
+  test('gives a new process its counters before it is ready, if their transfer takes longer than timeoutMs', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    deployment.startAll('a', 5000)
+    await deployment.ready('a')
+    await hitAll('a')
+    for (let i = 0; i < 10_000; i++) void deployment.on('a')(`flood ${i}`)
+    cluster.network.setLink('a', 'b', { latencyMs: 150 })
+    deployment.start('b')
+    await deployment.ready('b')
+    expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[2], []])
   })
 
   test('stops warning about crashed processes once another one has joined', async () => {

@@ -58,7 +58,6 @@ export const startWithPeers = async (options: RateLimitOptions = {}) => {
   store.init({ windowMs: 60_000, limit: 4 })
   await cluster.settle(store.ready())
   cluster.advanceBy(1000)
-  p.update.mockClear()
 
   const names = cluster.names.map((host) => cluster.gossip(host).name)
   /** Finds a client whose slot has these hosts as its first candidates. */
