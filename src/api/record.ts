@@ -8,7 +8,9 @@ import { aFunction, anything, checkNode, checkOptions, checkValue, numberIn } fr
 import { ConfigError } from '../lib/errors.js'
 import { Format } from '../lib/format.js'
 import { matchesKey } from '../lib/key-family.js'
+import { show } from '../lib/show.js'
 import { internalsOf, type NodeInternals } from './internals.js'
+import { schemaByKey } from './schema.js'
 import { isReserved } from './typed-values.js'
 import type { Gossip, Peer } from './types.js'
 import { initialUpdates, snapshotsOf } from './updates.js'
@@ -52,7 +54,7 @@ export interface RecordedStep {
  * Cold: each subscription begins with the current state, as soon as the node runs. The stream completes at `maxBytes`, or when the
  * node stops. It errors if `redact` throws, or if that state alone exceeds `maxBytes`.
  *
- * @throws `ConfigError` for a missing or invalid option; `LifecycleError` if the node has stopped.
+ * @throws `ConfigError` for a missing or invalid option, such as a key outside the schema; `LifecycleError` if the node has stopped.
  * @see docs/guides/incidents.md
  * @example await record(gossip, { keys: ['lease:*'] }).forEach((line) => file.write(line))
  */
@@ -62,11 +64,22 @@ export function record(gossip: Gossip, options: RecordOptions): Observable<strin
   checkValue('option "keys"', options.keys, t.union([t.literal('all'), t.array(t.string)], `'all' or a list of keys`))
   const { maxBytes = 16 * 2 ** 20 } = options
   const internals = internalsOf(gossip)
+  checkKeys(options.keys, internals.config)
   return gossip.members$.pipe(
     filter(() => internals.node !== undefined),
     take(1),
     concatMap(() => linesWithin$(maxBytes, new Recorder(internals, options).steps$())),
   )
+}
+
+/** A misspelled key would otherwise show only after an incident, as a recording without values. */
+const checkKeys = (keys: RecordOptions['keys'], { schema }: NodeInternals['config']): void => {
+  if (keys === 'all' || schema === undefined) return
+  const names = Object.keys(schemaByKey(schema))
+  const unknown = keys.find((key) => !names.some((name) => matchesKey(name, key) || matchesKey(key, name)))
+  if (unknown === undefined) return
+  const known = names.map(show).join(', ')
+  throw new ConfigError(`option "keys": ${show(unknown)} matches no key of the schema (it has ${known}); fix the name`)
 }
 
 const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Observable<string> => {

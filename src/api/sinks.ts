@@ -26,13 +26,19 @@ export const commandSink = (writer: Writer): Sink<Command<UnknownValues>> =>
     streamFailure: 'a stream of commands ended with an error, and its keys keep their last values',
   })
 
-/** A command must have the property `value`, so that a misspelled one deletes nothing. */
+/**
+ * A misspelled `value` must not delete the key, and a misspelled expiry must not make a lease permanent. TypeScript misses the second
+ * mistake in the result of `map`. Other properties are allowed, because an `Update` has them.
+ */
 const checkedCommand = (input: unknown): Command<UnknownValues> => {
   const command = Object(input) as Command<UnknownValues>
   const hasTwoExpiries = command.expiresAt !== undefined && command.ttlMs !== undefined
-  if ('value' in command && !hasTwoExpiries) return command
+  if ('value' in command && !hasTwoExpiries && !Object.keys(command).some(isMisspelledExpiry)) return command
   throw new ValueError(`a command must be { key, value }, with at most one of expiresAt and ttlMs, not ${show(input)}`)
 }
+
+const isMisspelledExpiry = (name: string): boolean =>
+  /^(ttl|expir)/i.test(name) && name !== 'ttlMs' && name !== 'expiresAt'
 
 interface SinkParts {
   readonly write: (item: unknown) => void

@@ -132,6 +132,8 @@ describe('the command sink', () => {
   test.each<[string, unknown]>([
     ['null', null],
     ['a misspelled value', { key: 'x', val: 1 }],
+    ['a misspelled ttlMs', { key: 'x', value: 1, ttl: 1000 }],
+    ['the expiry of set', { key: 'x', value: 1, expiry: { ttlMs: 1000 } }],
     ['a command without a key', { value: 1 }],
     ['a reserved key', { key: '\0draining', value: true }],
     ['two expiries', { key: 'x', value: 1, ttlMs: 1, expiresAt: 2e12 }],

@@ -162,6 +162,11 @@ describe('a recording', () => {
       'line 3 of the recording has an invalid field "events"',
     ],
     ['has a line twice', lines.with(2, lines[1]!).join(''), 'line 3 of the recording repeats a version of "worker"'],
+    [
+      'has no real date',
+      incident.replace(/"at":\d+/, '"at":1e300'),
+      'line 1 of the recording has an invalid field "at"',
+    ],
     ['goes back in time', lines.with(4, lines[2]!).join(''), 'line 5 of the recording is older'],
     [
       'lacks a peer',

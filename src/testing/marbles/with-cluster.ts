@@ -173,7 +173,7 @@ export class ClusterStage<S extends object = Schema> {
     this.checks.push(() =>
       drawn === undefined
         ? `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
-        : compare({ label, expected: drawn.moments, received, withinMs }),
+        : compare({ label, expected: drawn.moments, received: this.#untilEnd(received, drawn), withinMs }),
     )
     return {
       toBe: (marbles, values) => {
@@ -184,10 +184,15 @@ export class ClusterStage<S extends object = Schema> {
     }
   }
 
+  /** The last instant of a test begins a column that no diagram has. Only an expected event that is late counts there. */
+  #untilEnd(received: readonly Moment[], { moments }: Diagram): Moment[] {
+    return received.filter(({ atMs }, index) => atMs < this.lengthMs || index < moments.length)
+  }
+
   /** Returns a list that grows with each event of the stream. */
   #collect(stream$: Observable<unknown>, subscriptionMarbles = '^'): readonly Moment[] {
     const { fromMs, untilMs } = readSubscription(subscriptionMarbles, this.columnMs)
-    this.lengthMs = Math.max(this.lengthMs, untilMs === Infinity ? fromMs : untilMs)
+    this.lengthMs = Math.max(this.lengthMs, untilMs === Infinity ? fromMs + this.columnMs : untilMs)
     const received: Moment[] = []
     const take = (kind: Moment['kind']) => (value?: unknown) =>
       received.push({ atMs: this.scheduler.now() - this.#startMs, kind, value })
@@ -204,7 +209,7 @@ export class ClusterStage<S extends object = Schema> {
   /** Reads the diagram of an input, and lets the test last until its end. */
   #read(marbles: string, values?: Readonly<Record<string, unknown>>): readonly Moment[] {
     const { moments, lengthMs } = readDiagram(marbles, this.columnMs, values)
-    this.lengthMs = Math.max(this.lengthMs, lengthMs)
+    this.lengthMs = Math.max(this.lengthMs, lengthMs, (moments.at(-1)?.atMs ?? 0) + this.columnMs)
     return moments
   }
 

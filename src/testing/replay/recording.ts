@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { type RecordedStep, recordingFormat } from '../../api/record.js'
-import { checkValue, where } from '../../lib/arguments.js'
+import { checkValue, where, wholeNumberIn } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
 import { versionOf } from '../../lib/format.js'
 import { show } from '../../lib/show.js'
@@ -39,10 +39,13 @@ const Peer = t.type({
   lastFailure: t.union([Failure, t.undefined]),
 })
 
+/** At a much larger time, a float cannot add the delay of a timer, and virtual time would stand still. */
+const Time = wholeNumberIn(0, Date.UTC(2200, 0))
+
 const Step = t.type({
   self: t.union([Peer, t.undefined]),
-  ms: t.Int,
-  at: t.Int,
+  ms: Time,
+  at: Time,
   peers: t.array(Peer),
   events: t.array(Event),
 })

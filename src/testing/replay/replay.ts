@@ -43,9 +43,10 @@ export function replay<S extends object>(
   })
 }
 
-const updateLetters = { set: 's', deleted: 'd', expired: 'e' }
 const letters = {
-  ...updateLetters,
+  set: 's',
+  deleted: 'd',
+  expired: 'e',
   joined: 'j',
   failed: 'f',
   recovered: 'c',

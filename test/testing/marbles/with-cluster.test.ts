@@ -131,6 +131,17 @@ describe('inputs and subscriptions', () => {
     })
   })
 
+  test('an event just after the last column does not count', () => {
+    withCluster(alone, ({ expectStream }) => expectStream(interval(1000)).toBe('-ab', { a: 0, b: 1 }))
+  })
+
+  test.each<[string, (stage: ClusterStage) => void]>([
+    ['#', ({ hot, expectStream }) => expectStream(hot('--#')).toBe('-')],
+    ['^', ({ cluster, expectStream }) => expectStream(cluster.gossip('a').status$, '--^').toBe('-')],
+  ])('an event in the column of a final %s counts', (_, draw) => {
+    expect(failureOf(alone, draw)).toMatch('came at 2s and nothing more was expected')
+  })
+
   test('the test lasts until the end of a subscription', () => {
     const failure = failureOf(alone, ({ expectStream }) => expectStream(timer(4000), '^----!').toBe('-'))
     expect(failure).toMatch(/came at 4s and nothing more was expected/)
