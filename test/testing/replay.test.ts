@@ -173,6 +173,7 @@ describe('a recording', () => {
       incident.replace('"name":"worker"', '"name":"w"'),
       'line 1 of the recording names the peer "worker"',
     ],
+    ['goes back in time after empty lines', lines.with(4, lines[2]!).join('\n'), 'line 9 of the recording is older'],
     ['is followed by another', incident + incident, 'line 7 of the recording begins another recording'],
   ])('is refused if it %s', (_, text, message) => {
     expect(() => replay(new SimulatedCluster(), text)).toThrow(message)
@@ -181,6 +182,10 @@ describe('a recording', () => {
 
   it('replays up to a last line that a crash has cut off', () => {
     expect(marblesOf(incident.slice(0, -10))).toBe(marblesOf(lines.slice(0, -1).join('')))
+  })
+
+  it('replays fully if console.log has added a line break to each line', () => {
+    expect(marblesOf(incident.replaceAll('\n', '\n\n'))).toBe(marblesOf(incident))
   })
 
   it('replays fully after an editor has changed its line breaks, and removed the last one', () => {

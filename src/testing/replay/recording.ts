@@ -49,11 +49,13 @@ const Step = t.type({
   peers: t.array(Peer),
   events: t.array(Event),
 })
+type Step = t.TypeOf<typeof Step>
 
-/** Throws a `ConfigError` that names the first damaged line. Leaves out a last line that a crash has cut off. */
+/** Throws a `ConfigError` that names the first damaged line. Leaves out empty lines, and a last line that a crash has cut off. */
 export const readRecording = (text: string): Recording => {
   checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
-  const lines = text.split('\n').map(parseLine)
+  const texts = text.split('\n')
+  const lines = texts.map(parseLine)
   if (lines.at(-1) === undefined) lines.pop()
   const version = versionOf(lines[0])
   if (version === undefined) throw new ConfigError('line 1 does not begin a recording; pass all lines of record()')
@@ -61,9 +63,12 @@ export const readRecording = (text: string): Recording => {
     const unreadable = { subject: 'line 1 of the recording', version, consequence: 'it cannot be replayed' }
     throw new ConfigError(recordingFormat.explain(unreadable))
   }
-  const recording = lines.map(decodeStep) as unknown as Recording // the codec has checked what a replay reads
-  checkOrder(recording)
-  return recording
+  const stepsByLine = new Map<number, Step>()
+  for (const [index, json] of lines.entries()) {
+    if (texts[index]?.trim() !== '') stepsByLine.set(index, decodeStep(json, index))
+  }
+  checkOrder(stepsByLine)
+  return [...stepsByLine.values()] as unknown as Recording // the codec has checked what a replay reads
 }
 
 const parseLine = (line: string): unknown => {
@@ -77,7 +82,7 @@ const parseLine = (line: string): unknown => {
 const damaged = (index: number, problem: string): ConfigError =>
   new ConfigError(`line ${index + 1} of the recording ${problem}; repair it, or keep only the lines before it`)
 
-const decodeStep = (json: unknown, index: number): t.TypeOf<typeof Step> => {
+const decodeStep = (json: unknown, index: number): Step => {
   if (!t.UnknownRecord.is(json)) throw damaged(index, 'is not a JSON object')
   if (index > 0 && 'format' in json) throw damaged(index, 'begins another recording')
   const step = Step.decode(json)
@@ -86,13 +91,15 @@ const decodeStep = (json: unknown, index: number): t.TypeOf<typeof Step> => {
 }
 
 /** Finds lines that were moved, repeated or removed, where they would corrupt the copy of a peer. */
-const checkOrder = (recording: Recording): void => {
-  const lastVersions = new Map(recording[0].peers.map(({ name }) => [name, 0]))
-  for (const [index, { ms, peers, events }] of recording.entries()) {
+const checkOrder = (stepsByLine: ReadonlyMap<number, Step>): void => {
+  const lastVersions = new Map(stepsByLine.get(0)?.peers.map(({ name }) => [name, 0]))
+  let lastMs = 0
+  for (const [index, { ms, peers, events }] of stepsByLine) {
     const checkKnown = (peer: string): void => {
       if (!lastVersions.has(peer)) throw damaged(index, `names the peer ${show(peer)}, which has not joined`)
     }
-    if (ms < (recording[index - 1]?.ms ?? 0)) throw damaged(index, 'is older than the line before it')
+    if (ms < lastMs) throw damaged(index, 'is older than the line before it')
+    lastMs = ms
     for (const event of events) {
       const { kind, peer } = event
       if (kind === 'joined' || kind === 'restarted') lastVersions.set(peer, 0)
