@@ -1,7 +1,11 @@
 import { filter, type OperatorFunction } from 'rxjs'
 import { matchesKey } from './key-family.js'
 
-/** The members of the union `U` that may have one of the keys `K`. */
+/**
+ * What `ofKey` emits: the members of the union `U` that may have one of the keys `K`.
+ *
+ * @example type LeaseUpdate = WithKey<Update<Values>, 'lease:*'>
+ */
 export type WithKey<U extends { readonly key: string }, K> = U extends unknown
   ? [K & U['key']] extends [never]
     ? never

@@ -23,10 +23,11 @@ export interface SetUpdate<K, V> extends UpdateBase<K> {
 }
 
 /** A peer's value is gone. `deleted`: its owner removed it. `expired`: its time has run out, or its owner's process is gone. */
-export interface GoneUpdate<K, V> extends UpdateBase<K> {
-  readonly kind: 'deleted' | 'expired'
+export interface GoneUpdate<K, V, Kind = 'deleted' | 'expired'> extends UpdateBase<K> {
+  readonly kind: Kind
   readonly value: undefined
-  readonly previous: V | undefined
+  /** The value that has ended. */
+  readonly previous: V
   readonly expiresAt: undefined
   readonly isInitial?: undefined
   /**
@@ -38,5 +39,6 @@ export interface GoneUpdate<K, V> extends UpdateBase<K> {
 
 /** A change of one key of one peer; testing `key` (and `kind`) narrows the value. */
 export type Update<V extends object> = {
-  [K in keyof V & string]: SetUpdate<K, V[K]> | GoneUpdate<K, V[K]>
+  // With one member for each kind, TypeScript infers a type guard from `(update) => update.kind === 'expired'`.
+  [K in keyof V & string]: SetUpdate<K, V[K]> | GoneUpdate<K, V[K], 'deleted'> | GoneUpdate<K, V[K], 'expired'>
 }[keyof V & string]

@@ -1,7 +1,7 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { filter, map, type ObservedValueOf, of } from 'rxjs'
-import { createGossip, type Gossip, ofKey } from '../../src/index.js'
+import { createGossip, type Gossip, ofKey, type Update, type ValuesOf, type WithKey } from '../../src/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
 import type { Equal, Expect } from './expect.js'
 
@@ -20,10 +20,10 @@ export type Lease = Expect<Equal<typeof lease, string | undefined>>
 const leases$ = gossip.updates$.pipe(ofKey('lease:*'))
 export type Key = Expect<Equal<ObservedValueOf<typeof leases$>['key'], `lease:${string}`>>
 export const lost$ = leases$.pipe(
-  filter(({ kind }) => kind === 'expired'),
+  filter((update) => update.kind === 'expired'),
   map(({ previous }) => previous),
 )
-export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string | undefined>>
+export type Lost = Expect<Equal<ObservedValueOf<typeof lost$>, string>>
 export const load$ = gossip.updates$.pipe(filter((update) => update.key === 'load' && update.kind === 'set'))
 export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
 // @ts-expect-error -- no such family
@@ -43,5 +43,7 @@ jobs$.pipe(map((key) => ({ key, value: 1, expiresAt: new Date() }))).subscribe(c
 const schema = t.type({ load: t.number, 'lease:*': t.string, 'slot:*': t.boolean })
 export const ofType = createGossip({ cluster: 'fleet', schema })
 export const simulated = new SimulatedCluster({ options: { schema } }).start('a')
+type LeaseUpdate = WithKey<Update<ValuesOf<typeof schema>>, 'lease:*'>
+export type Named = Expect<Equal<ObservedValueOf<typeof leases$>, LeaseUpdate>>
 export type OfType = Expect<Equal<typeof ofType, typeof gossip>>
 export type Simulated = Expect<Equal<typeof simulated, typeof gossip>>
