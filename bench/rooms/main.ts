@@ -124,8 +124,9 @@ const startEntities = async (): Promise<System> => {
   const postgres = new PostgresServer()
   await postgres.start()
   const pool = new pg.Pool({ connectionString: postgres.connectionString, idleTimeoutMillis: 0 })
-  const clients: PostgresClient[] = []
-  pool.on('connect', (client) => clients.push(client as unknown as PostgresClient))
+  const clients = new Set<PostgresClient>()
+  pool.on('connect', (client) => clients.add(client as unknown as PostgresClient))
+  pool.on('remove', (client) => clients.delete(client as unknown as PostgresClient))
   const store = postgresStore(pool)
   const encryptionKeys = [randomBytes(32).toString('base64')]
   const nodes: Gossip[] = []
@@ -146,8 +147,8 @@ const startEntities = async (): Promise<System> => {
       for (const i of range(subscribers)) rooms[i % 3]!.state$(id).subscribe((room) => room && see(room))
       return (n) => rooms[n % 3]!.dispatch(id, 'say', n)
     },
-    cpuMs: () => cpuMs() + sum(clients.map(cpuMsOf)),
-    sentBytes: () => sum(nodes.map(({ traffic }) => traffic.sent.bytes)) + sum(clients.map(bytesOf)),
+    cpuMs: () => cpuMs() + sum([...clients].map(cpuMsOf)),
+    sentBytes: () => sum(nodes.map(({ traffic }) => traffic.sent.bytes)) + sum([...clients].map(bytesOf)),
     close: async () => {
       await Promise.all(nodes.map((node) => node.stop()))
       await pool.end()
