@@ -29,6 +29,7 @@ import { hasExpired, LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
 import type { StoreClient } from '../storage/store-client.js'
 import { CallQueue } from './call-queue.js'
 import type { Job, JobContext, JobBackend, Lease } from './job.js'
+import { JobError } from './once.js'
 import { compareRecords, hasEnded, interrupted, isRunning, nameOf, recordOf, type RunRecord } from './record.js'
 import { replicatedBackend } from './replicated-backend.js'
 import { type JobRow, JobRows, RetryableError, type StoredRecord } from './rows.js'
@@ -89,6 +90,8 @@ export class DatabaseJobBackend implements JobBackend {
     const renewal$ = this.#commit$(job.key, started.record, started).pipe(this.#retrying())
     return this.#queue.enqueue$('high', claim$).pipe(
       this.#retrying(),
+      // Only a claim gives up. An outcome is retried, because its work would otherwise run again.
+      takeUntil(this.failOnRefusal$(job)),
       map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
     )
   }
@@ -112,6 +115,15 @@ export class DatabaseJobBackend implements JobBackend {
     return timer(isRunnerPeer ? overdueMs : 0, pollIntervalMs, namespace.scheduler).pipe(
       exhaustMap(() => this.#queue.enqueue$('low', poll$)),
       ignoreElements(),
+    )
+  }
+
+  failOnRefusal$(job: Job): Observable<never> {
+    return this.#rows.refusals$.pipe(
+      filter(({ key }) => key === job.key),
+      switchMap(({ reason }) =>
+        throwError(() => new JobError(`the database refuses the row of the job "${job.name}": ${reason}`)),
+      ),
     )
   }
 

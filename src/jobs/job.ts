@@ -36,6 +36,8 @@ export interface JobBackend {
   write$(job: Job, previous: RunRecord | undefined, record: RunRecord): Observable<never>
   /** Watches the attempt of another process, and ends that attempt if the process is lost. */
   failover$(job: Job, running: RunRecord): Observable<never>
+  /** Errors with a `JobError` when the backend refuses a record of the job, for example because of a constraint. */
+  failOnRefusal$(job: Job): Observable<never>
 }
 
 /** What all jobs of a node share. */

@@ -7,7 +7,7 @@ import type { Job } from './job.js'
 import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
 import type { JobRegistry } from './registry.js'
 
-/** The work of `once` has failed, or its record is of a release that this one cannot read. On the node that ran it, `cause` is what it threw. */
+/** The work of `once` has failed, or this node cannot read or save its record. On the node that ran it, `cause` is what it threw. */
 export class JobError extends GossipError {
   readonly code = 'JOB'
 }
@@ -37,7 +37,7 @@ export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown
     if (!hasEnded(record) || !backend.isCommitted(record)) return EMPTY
     return record.state === 'completed' ? of(record) : afterFailure$(record)
   }
-  return merge(replica.isCurrent$, records.changesOf$(job.key)).pipe(
+  return merge(replica.isCurrent$, records.changesOf$(job.key), backend.failOnRefusal$(job)).pipe(
     filter(() => replica.isCurrent()),
     switchMap(check$),
     take(1),

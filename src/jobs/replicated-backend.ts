@@ -33,6 +33,7 @@ export const replicatedBackend: JobBackend = {
   isCommitted: () => true,
   refresh$: () => of('current'),
   write$: (job, _previous, record) => write$(job, record),
+  failOnRefusal$: () => EMPTY,
 
   claim$: (job, claim) => {
     const { namespace, replica, records } = job.context

@@ -1,6 +1,6 @@
 // The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the age of the lease.
 import * as t from 'io-ts'
-import { defer, map, type Observable } from 'rxjs'
+import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../index.js'
 import { versionOf } from '../lib/format.js'
 import { type StoredLease, storedLease } from '../storage/lease-watch.js'
@@ -31,6 +31,10 @@ const metaCodec = t.partial({ expiresAt: t.number, lease: storedLease })
 
 /** Loads and saves the rows of jobs. Each stream emits once, or fails with a `RetryableError`. */
 export class JobRows {
+  readonly #refusals = new Subject<{ readonly key: string; readonly reason: string }>()
+  /** Emits when the database refuses the contents of a row, just before that save fails. */
+  readonly refusals$ = this.#refusals.asObservable()
+
   constructor(
     private readonly client: StoreClient,
     private readonly namespace: Namespace,
@@ -53,6 +57,9 @@ export class JobRows {
       const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), lease })
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
       return this.client.save$(recordsName, [write]).pipe(
+        tap((reply) => {
+          if (reply.kind === 'store-failed' && reply.isPermanent) this.#refusals.next({ key, reason: reply.reason })
+        }),
         map((reply) => {
           if (!valueOf(reply).has(key)) throw new RetryableError('the row has changed')
           return sentMs

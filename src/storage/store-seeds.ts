@@ -20,6 +20,7 @@ import { formatAddress } from '../core/lib/address.js'
 import { filterMap } from '../core/lib/operators.js'
 import type { Gossip, Namespace, SeedRegistry } from '../index.js'
 import { checkValue } from '../lib/arguments.js'
+import { ConfigError } from '../lib/errors.js'
 import { versionOf } from '../lib/format.js'
 import { hasExpired, LeaseWatch } from './lease-watch.js'
 import {
@@ -42,7 +43,7 @@ import { aStore, neverDue, type Store } from './store.js'
  * renew their addresses in one row. A new node joins through those, and bootstraps a cluster only if the row is empty, or if no
  * member has renewed it for 15 s. While the database is down, new nodes wait and members are unaffected.
  *
- * If the store belongs to another cluster, the node stops with a `ConfigError`.
+ * If the store belongs to another cluster, or a constraint refuses the row, a new node stops with a `ConfigError`.
  *
  * @throws `ConfigError` if the argument is not a store.
  * @example createGossip({ cluster: 'shop', host: '0.0.0.0', port: 7820, seeds: storeSeeds(postgresStore(pool)) })
@@ -188,8 +189,12 @@ class SeedRegistration {
     const write = { id: this.#node.cluster, expectedVersion: row.version, version, state, meta: '{}', ...neverDue }
     return this.#client.save$(seedsType, [write]).pipe(
       switchMap((reply): Observable<PollResult> => {
-        if (reply.kind === 'store-failed') return of({ kind: 'failed' })
-        return reply.value.size === 0 ? of({ kind: 'conflict' }) : succeed$(entries)
+        if (reply.kind === 'value') return reply.value.size === 0 ? of({ kind: 'conflict' }) : succeed$(entries)
+        // A node that has joined works without its entry, so it goes on.
+        if (!reply.isPermanent || rule !== whileJoining || this.#rule === asMember) return of({ kind: 'failed' })
+        throw new ConfigError(
+          `the database refuses the row of the seeds: ${reply.reason}; limit your constraints to your own types`,
+        )
       }),
     )
   }

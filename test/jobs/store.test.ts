@@ -45,6 +45,23 @@ const beforeRun = (hosts: string, durationMs: number, options?: ScheduleOptions)
   return parts
 }
 
+describe('a constraint that refuses the row of a job', () => {
+  test.each(['started', 'completed'] as const)('as %s rejects once with that cause', async (state) => {
+    const { cluster, storeFor, onSave } = withDatabase()
+    const jobs = createJobs(cluster.start('a'), { store: storeFor('a') })
+    onSave(state, 'violates a constraint')
+    await expect(cluster.settle(jobs.once('migrate', nothing), 3000)).rejects.toThrow('violates a constraint')
+  })
+
+  test('is reported as a failure of a scheduled job, which runs after the repair', () => {
+    const { fleet, cluster, onSave } = beforeRun('a', 0)
+    onSave('started', 'violates a constraint')
+    cluster.advanceBy(8000)
+    expect(fleet.messagesOf('job-failed')).toEqual([expect.stringContaining('violates a constraint')])
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+})
+
 describe('a claim', () => {
   test('wins on one side of a partition, lasts while it is renewed, and causes no calls after its end', () => {
     const { fleet, cluster, database } = beforeRun('ab', 45_000)

@@ -197,6 +197,20 @@ test('a node of another cluster stops before it uses the store', async () => {
   expect(shop.database.rowOf(seedsType, 'staging')).toBeUndefined()
 })
 
+test('a constraint on the row stops a joining node with that cause, but no member', async () => {
+  const shop = await new SeededCluster().form(['a'])
+  shop.database.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
+  await shop.cluster.advanceByAsync(6000)
+  expect(shop.on('a').status).toBe('ready')
+  shop.cluster.crash('a')
+  const restarted = shop.start('a')
+  await shop.cluster.advanceByAsync(100)
+  expect(restarted.statusDetails).toMatchObject({
+    status: 'stopped',
+    reason: { message: expect.stringContaining('violates a constraint') as string },
+  })
+})
+
 test('a node reads the golden row, and writes entries of the same form', async () => {
   const shop = new SeededCluster()
   const golden = goldenExamples(seedsFormat)['a member and a waiting process'] as { entries: object[] }

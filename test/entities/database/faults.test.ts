@@ -204,6 +204,37 @@ test('a command that violates a constraint has an unknown outcome if an earlier 
   expect(await games.timed(games.note('a', 'x', 'line'))).toEqual({ result: 'OUTCOME_UNKNOWN', seconds: 0 })
 })
 
+describe('a read of an entity whose timer is due', () => {
+  const gamesThatRefuse = (text: string): StoredGames => {
+    const games = new StoredGames({}, ['a'])
+    games.fateOf = ({ writes }) =>
+      writes.some(({ state }) => state?.includes(text)) ? 'violates a constraint' : undefined
+    return games
+  }
+
+  test('fails at once if the timer violates a constraint', async () => {
+    const games = gamesThatRefuse('finished')
+    await games.settle(games.latest.dispatch('x', 'start', 100))
+    await games.cluster.advanceByAsync(200)
+    expect(await games.timed(games.latest.read('x'))).toMatchObject({
+      result: { code: 'STORE_FAILED', message: expect.stringContaining('violates a constraint') as string },
+      seconds: 0,
+    })
+  })
+
+  test('succeeds if only a command in its turn violates a constraint', async () => {
+    const games = gamesThatRefuse('forbidden')
+    const { fateOf } = games
+    await games.settle(games.latest.dispatch('x', 'start', 100))
+    // The read and the command both wait behind the slow save of the timer.
+    games.failNextSave({ requestMs: 400, replyMs: 1 })
+    await games.cluster.advanceByAsync(200)
+    games.fateOf = fateOf
+    const calls = Promise.all([games.latest.read('x'), games.note('a', 'x', 'forbidden')])
+    expect(await games.settle(calls)).toMatchObject([{ log: ['finished'] }, 'STORE_FAILED'])
+  })
+})
+
 describe('one row blocks no other entity', () => {
   test('if it violates a constraint, and its command fails at once with that cause', async () => {
     const games = new StoredGames({}, ['a'])
