@@ -318,12 +318,14 @@ describe('the identity of the store of a map', () => {
 })
 
 describe('the format of the rows of a map', () => {
-  const golden = goldenExamples(rowFormat) as { type: string; id: string; meta: object }
-  const meta = JSON.stringify(golden.meta)
+  const golden = goldenExamples(rowFormat) as { type: string; id: string; meta: object; erased: object }
 
-  it('is read and written as in the golden example', () => {
+  it.each([
+    [JSON.stringify(golden.meta), { beta: true }],
+    [JSON.stringify(golden.erased), {}],
+  ])('is read and written as in the golden example %s', (meta, content) => {
     database.edit(golden.type, golden.id, { state: '{}', meta })
-    expect(contentOf(join('a'))).toEqual({ beta: true })
+    expect(contentOf(join('a'))).toEqual(content)
     database.edit(golden.type, golden.id, { meta: '{"format":1,"entries":[]}' })
     cluster.advanceBy(5100)
     expect(rowOf('beta')).toMatchObject({ state: '{}', meta })
