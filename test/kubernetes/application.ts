@@ -20,7 +20,7 @@ const pool = new pg.Pool({
   user: 'postgres',
   max: 4,
   connectionTimeoutMillis: 5000,
-  query_timeout: 5000,
+  query_timeout: 10_000,
 })
 
 /** Serves `/ROUTE/KEY/ID`. The response is JSON, or status 500 with the error. */
