@@ -4,6 +4,7 @@ import { CallError, type CallErrorCode, type RemoteError } from '../lib/call-err
 
 /**
  * A command throws this to refuse. Nothing changes, nothing is reported, and `dispatch` rejects with an equal `Refusal`.
+ * A retry with the same `idempotencyKey` gets the same refusal.
  * An event handler throws it to give its event up without a retry. The event becomes a dead letter.
  *
  * @example throw new Refusal('FULL', 'the room is full')

@@ -19,7 +19,7 @@ import {
 import { formatDuration } from '../core/lib/clock.js'
 import { perform } from '../core/lib/operators.js'
 import { messageOf, stackOf } from '../lib/show.js'
-import { clockToleranceMs } from './cluster-clock.js'
+import { clockToleranceMs } from '../lib/cluster-clock.js'
 import type { Job, Lease } from './job.js'
 import { interrupted, type RunRecord } from './record.js'
 import { type AttemptOutcome, outcome$ } from './work.js'

@@ -18,7 +18,7 @@ import { nextTurn$ } from '../lib/slices.js'
 import { MapReplica } from '../shared-map/replica.js'
 import { StoreClient } from '../storage/store-client.js'
 import { aStore } from '../storage/store.js'
-import { ClusterClock } from './cluster-clock.js'
+import { ClusterClock } from '../lib/cluster-clock.js'
 import { DatabaseJobBackend } from './database-backend.js'
 import { Job, storable } from './job.js'
 import { completion$ } from './once.js'
@@ -50,7 +50,10 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const storeClient = store && new StoreClient(gossip, store, { subject: 'the jobs' })
   const replica = new MapReplica(gossip, recordsName, { file, storeClient, order: byProgress })
   const { namespace } = replica
-  const clock = new ClusterClock(replica)
+  const clock = new ClusterClock(replica.namespace, {
+    isCurrent: () => replica.isCurrent(),
+    offsetsMs: () => [...replica.replicaSet.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []),
+  })
   const records = new Records(replica, clock)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))

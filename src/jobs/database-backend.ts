@@ -8,6 +8,7 @@ import {
   exhaustMap,
   filter,
   ignoreElements,
+  interval,
   map,
   mergeMap,
   type MonoTypeOperatorFunction,
@@ -15,6 +16,7 @@ import {
   of,
   repeat,
   retry,
+  share,
   startWith,
   switchMap,
   takeUntil,
@@ -23,6 +25,7 @@ import {
   throwIfEmpty,
   timer,
 } from 'rxjs'
+import { clockRefreshMs } from '../lib/cluster-clock.js'
 import { backoffMs } from '../core/lib/backoff.js'
 import { messageOf } from '../lib/show.js'
 import { hasExpired, LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
@@ -72,7 +75,11 @@ export class DatabaseJobBackend implements JobBackend {
     this.#queue = new CallQueue(context.namespace.scheduler)
     this.#importAll$().subscribe()
     // A claim in the store asks no peer, so the clock of the cluster must ask for their times itself.
-    context.clock.askPeers$().subscribe()
+    const refresh$ = interval(clockRefreshMs, context.namespace.scheduler).pipe(
+      filter(() => context.clock.isOwnWrong),
+      share(),
+    )
+    context.replica.askClocks$(refresh$).subscribe()
   }
 
   isCommitted({ isStored }: RunRecord): boolean {

@@ -2,7 +2,7 @@
 import { EMPTY, filter, merge, type Observable, of, retry, switchMap, take, throwError } from 'rxjs'
 import { GossipError } from '../index.js'
 import { show } from '../lib/show.js'
-import { clockToleranceMs } from './cluster-clock.js'
+import { clockToleranceMs } from '../lib/cluster-clock.js'
 import type { Job } from './job.js'
 import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
 import type { JobRegistry } from './registry.js'

@@ -6,7 +6,7 @@ import { type Unreadable, versionOf } from '../lib/format.js'
 import { slices$ } from '../lib/slices.js'
 import type { MapReplica } from '../shared-map/replica.js'
 import { type MapEntry, maxDepth } from '../shared-map/entries.js'
-import type { ClusterClock } from './cluster-clock.js'
+import type { ClusterClock } from '../lib/cluster-clock.js'
 import { envelopeOf, followsFrom, hasEnded, nameOf, recordOf, type RunRecord, statusOf } from './record.js'
 import type { JobStatus } from './types.js'
 

@@ -2,7 +2,7 @@
 import { createJobs, type JobRun, type JobStatus, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
 import { NEVER, throwError } from 'rxjs'
-import { ClusterClock } from '../../src/jobs/cluster-clock.js'
+import { ClusterClock } from '../../src/lib/cluster-clock.js'
 import { compareRecords, followsFrom, predecessorsAfter, type RunRecord } from '../../src/jobs/record.js'
 import { Records } from '../../src/jobs/records.js'
 import type { MapReplica } from '../../src/shared-map/replica.js'
@@ -68,9 +68,8 @@ describe('the clock of the cluster', () => {
   const clockAmong = (...offsetsMs: number[]) => {
     const own = { monotonicMs: 0, wallMs: 0, isCurrent: true }
     const report = jest.fn()
-    const replicaSet = { live: new Map(offsetsMs.map((clockOffsetMs, i) => [i, { clockOffsetMs }])) }
-    const replica = { namespace: { clock: () => own, report }, replicaSet, isCurrent: () => own.isCurrent }
-    return { clock: new ClusterClock(replica as unknown as MapReplica), own, report }
+    const peers = { isCurrent: () => own.isCurrent, offsetsMs: () => offsetsMs }
+    return { clock: new ClusterClock({ clock: () => own, report }, peers), own, report }
   }
 
   test.each([

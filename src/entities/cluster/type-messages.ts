@@ -4,6 +4,7 @@ import { show } from '../../lib/show.js'
 import { createFeatureMessages } from '../../messages/create-messages.js'
 import { maxEnvelopeBytes } from '../../messages/delivery/envelope.js'
 import type { Caller, Messages, RequestHandler, StreamHandler } from '../../messages/index.js'
+import { PeerClocks } from './peer-clocks.js'
 import type { Topic } from './rpcs.js'
 
 export const messagesNamespace = 'entities'
@@ -11,19 +12,23 @@ export const messagesNamespace = 'entities'
 /** The `Messages` instance that all entity types of one node share. It closes with the node. */
 interface SharedMessages {
   readonly messages: Messages
+  readonly peerClocks: PeerClocks
   readonly types: Set<string>
 }
 
 const sharedByNode = new WeakMap<Gossip, SharedMessages>()
 
 const sharedOf = (gossip: Gossip): SharedMessages => {
-  const shared = sharedByNode.get(gossip) ?? {
-    messages: createFeatureMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes }),
-    types: new Set(),
-  }
+  const known = sharedByNode.get(gossip)
+  if (known !== undefined) return known
+  const messages = createFeatureMessages(gossip, { namespace: messagesNamespace, maxPayloadBytes: maxEnvelopeBytes })
+  const peerClocks = new PeerClocks(messages, gossip.namespace('entities'))
+  const shared = { messages, peerClocks, types: new Set<string>() }
   sharedByNode.set(gossip, shared)
   return shared
 }
+
+export const peerClocksOf = (gossip: Gossip): PeerClocks => sharedOf(gossip).peerClocks
 
 /** The topics of one entity type. All types share the connections of their node, so another type costs no socket. */
 export class TypeMessages {

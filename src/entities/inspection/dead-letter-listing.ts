@@ -7,13 +7,13 @@ import type { EntityError } from '../errors.js'
 import { deadLetterService, type DeadLetterSummary, type SummaryPage } from './dead-letter-summary.js'
 import { serveObservers$ } from './observers.js'
 
-const pageSize = 100
+export const pageSize = 100
 
-/** Reads the dead letters only as far as the pages are consumed. It yields at least one page, and never throws. */
-export async function* summaryPages(deadLetters: DeadLetters): AsyncGenerator<SummaryPage, undefined> {
+/** Yields at least one page, and never throws. */
+export async function* summaryPages(listed: AsyncIterable<DeadLetter>): AsyncGenerator<SummaryPage, undefined> {
   let letters: DeadLetterSummary[] = []
   try {
-    for await (const letter of deadLetters.list()) {
+    for await (const letter of listed) {
       if (letters.length === pageSize) {
         yield { letters, hasMore: true }
         letters = []
@@ -37,7 +37,7 @@ export const serveDeadLetters$ = (gossip: Gossip, type: string, deadLetters: Dea
   serveObservers$(gossip, deadLetterService(type), (channel) => acceptObserver(channel, deadLetters))
 
 const acceptObserver = (channel: Channel, deadLetters: DeadLetters): ChannelEvents => {
-  const pages = summaryPages(deadLetters)
+  const pages = summaryPages(deadLetters.list())
   const requests = new Subject<void>()
   const answering = requests.pipe(exhaustMap(() => pages.next())).subscribe(({ value: page }) => {
     if (page === undefined) channel.end()

@@ -2,7 +2,7 @@ import type { Observable } from 'rxjs'
 import type { Gossip } from '../../index.js'
 import type { CommandCounter } from '../client/command-counter.js'
 import type { EntityReport } from './entity-status.js'
-import type { DeadLetter, DeadLetters } from '../dead-letter-types.js'
+import type { DeadLetterQueue } from '../client/dead-letter-queue.js'
 import type { EffectCounter } from '../runtime/outbox/effect-counter.js'
 
 /** Lets the metrics and the inspector find a node's entity types without importing the implementation of entities. */
@@ -17,7 +17,7 @@ export interface EntityTypeRegistry {
 export interface OpenType {
   readonly lookUp: { report$(id: string): Observable<EntityReport> }
   readonly handlerConcurrency: number
-  readonly deadLetters: DeadLetters & { find(key: string): Promise<DeadLetter | undefined> }
+  readonly deadLetters: Pick<DeadLetterQueue, 'list' | 'find' | 'retry' | 'discard'>
   /**
    * For how long the oldest waiting event and timer have been due, or 0. An event that waits for a retry is due at the
    * time of that retry. Each node sees only a part of the entities, so take the maximum over all nodes.

@@ -2,7 +2,7 @@
 import * as t from 'io-ts'
 import { Format, versionOf } from '../../lib/format.js'
 import { struct } from '../cluster/rpcs.js'
-import { usedKey } from '../runtime/idempotency.js'
+import { UsedKeys } from '../runtime/idempotency.js'
 import { absent, DeliveryState, type EntityRecord, PoisonTimer, WaitingEvent } from '../runtime/record.js'
 import type { StoreRow } from '../../storage/store.js'
 import { firstEventMs } from '../runtime/outbox/events.js'
@@ -38,7 +38,7 @@ const meta = struct(
     lastSequence: t.number,
     delivery: DeliveryState,
     poisonTimers: t.readonlyArray(PoisonTimer),
-    usedKeys: t.readonlyArray(usedKey),
+    usedKeys: UsedKeys,
   },
 )
 
@@ -87,7 +87,7 @@ export const encodeRow = (
     lastSequence: record.lastSequence > 0 ? record.lastSequence : undefined,
     delivery: record.events.length > 0 ? record.delivery : undefined,
     poisonTimers: record.poisonTimers.length > 0 ? record.poisonTimers : undefined,
-    usedKeys: record.usedKeys.length > 0 ? record.usedKeys : undefined,
+    usedKeys: record.usedKeys === absent.usedKeys ? undefined : record.usedKeys,
   }
   const { eventKind, eventDueMs } = eventQueueOf(record)
   return { id, version, state: record.state, dueMs, eventKind, eventDueMs, meta: JSON.stringify(fields) }

@@ -17,6 +17,7 @@ import {
 import type { Gossip, Namespace } from '../../index.js'
 import type { StoreClient } from '../../storage/store-client.js'
 import type { DueRow, Store } from '../../storage/store.js'
+import { peerClocksOf } from '../cluster/type-messages.js'
 
 const pollMs = 1000
 /** While a queue of events is longer than one poll returns, its owners need new rows before they run out of work. */
@@ -79,7 +80,8 @@ const polls = new WeakMap<Gossip, WeakMap<Store, SharedPoll>>()
 
 export const sharedPollOf = (gossip: Gossip, store: Store): SharedPoll => {
   const byStore = polls.get(gossip) ?? new WeakMap<Store, SharedPoll>()
-  const poll = byStore.get(store) ?? new SharedPoll(gossip.namespace('entities'))
+  const { scheduler } = gossip.namespace('entities')
+  const poll = byStore.get(store) ?? new SharedPoll({ scheduler, clock: peerClocksOf(gossip).clock })
   polls.set(gossip, byStore.set(store, poll))
   return poll
 }

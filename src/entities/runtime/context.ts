@@ -31,6 +31,7 @@ export interface RuntimeContext extends EntitySettings, Pick<Namespace, 'clock' 
   readonly dispatch: (id: string, name: string, input: unknown, options?: DispatchOptions) => Promise<unknown>
   readonly send$: SendSystemCommand
   readonly addDeadLetter$: (id: string, event: WaitingEvent, abandonment: Abandonment) => Observable<unknown>
+  readonly markDelivered$: (key: string) => Observable<unknown>
   /** See `isolationOf`. */
   readonly isolation: Semaphore
   readonly effectCounter: EffectCounter

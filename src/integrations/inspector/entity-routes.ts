@@ -1,6 +1,6 @@
 /** The routes for entities and their dead letters. Types and ids are query parameters, because a path cannot contain `..`. */
 import type { ServerResponse } from 'node:http'
-import { summaryPages } from '../../entities/inspection/dead-letter-listing.js'
+import { pageSize, summaryPages } from '../../entities/inspection/dead-letter-listing.js'
 import { registryOf } from '../../entities/inspection/registry.js'
 import { type Gossip, GossipError } from '../../index.js'
 import { show } from '../../lib/show.js'
@@ -21,7 +21,7 @@ export const entity: EntityHandler = async ({ gossip }, response) => {
 /** Sends only the first page, because a database may hold any number of dead letters. */
 export const deadLetterList: EntityHandler = async ({ gossip }, response) => {
   const { deadLetters } = ofRequestedType(registryOf(gossip).openTypes, response)
-  for await (const page of summaryPages(deadLetters)) {
+  for await (const page of summaryPages(deadLetters.list(pageSize + 1))) {
     sendJson(response, 'error' in page ? 503 : 200, page)
     return
   }

@@ -104,8 +104,9 @@ test('a caller whose clock is behind the watermark takes a higher number', async
   await games.settle(games.note('a', 'x', 'a'))
   await games.cluster.advanceByAsync(3000)
   await games.settle(games.note('b', 'x', 'b'))
-  games.cluster.time('c').step(-86_400_000)
-  expect(await games.settle(games.note('c', 'x', 'c'))).toBe(3)
+  games.start('alone', {}, { seeds: [], clockOffsetMs: -86_400_000 })
+  await games.ready('alone')
+  expect(await games.settle(games.note('alone', 'x', 'c'))).toBe(3)
 })
 
 test('a timer ends in the write that holds its effect', async () => {

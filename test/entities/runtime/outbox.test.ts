@@ -103,6 +103,17 @@ describe('a claim', () => {
     ])
   })
 
+  test('that was revoked counts as no crash if its runner releases it, however often', () => {
+    const { runtime } = setUp()
+    runtime.emit('x', 'pay')
+    runtime.edit({ delivery: { claim, crashes: 1 } })
+    const crashesAfter = (kind: 'crashed' | 'released') => {
+      runtime.edit(applyProgress(runtime.recordOf(), { claimId: claim.id, end: { kind } }, 0))
+      return runtime.recordOf().delivery.crashes
+    }
+    expect([crashesAfter('crashed'), crashesAfter('released'), crashesAfter('released')]).toEqual([2, 1, 1])
+  })
+
   test('that is revoked during each attempt counts the failures, so its event is not quarantined', () => {
     const { runtime, inherit } = setUp({ handlerTimeoutMs: 100, retry: { maxRetries: 4 } }, () => NEVER)
     inherit('x', {})

@@ -5,7 +5,6 @@
 import { type Commands, type DeadLetter, type Entities, type EventContext, Refusal } from 'grapevine-rx/entities'
 import { EMPTY, from, NEVER, type Observable, switchMap, tap, throwError, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
-import { isClockFault } from '../plan.js'
 import { type Auction, isLate } from './auctions.js'
 import { type FaultEvidence, type EffectChecker, handlerOptions, isFinal } from './effect-checker.js'
 
@@ -92,8 +91,6 @@ export class Accounts {
   }
 
   #checkOrder(id: string, tokens: readonly number[], settledMs: number): void {
-    // A clock that is ahead may set the time of an attempt after the end of the history.
-    const mustEnd = !isClockFault(this.history.plan.fault.kind)
     let previous = { endMs: 0, sequence: 0 }
     for (const token of tokens) {
       const detail = `${id}, event ${token}`
@@ -102,7 +99,7 @@ export class Accounts {
       const endMs = Math.min(...calls.filter(isFinal).map((call) => call.endMs))
       if (calls.some(({ startMs }) => startMs < previous.endMs || sequence <= previous.sequence))
         this.history.violate('the events of an entity keep their order', detail)
-      if (mustEnd && endMs > settledMs) this.history.violate('each event is delivered or becomes a dead letter', detail)
+      if (endMs > settledMs) this.history.violate('each event is delivered or becomes a dead letter', detail)
       previous = { endMs, sequence }
     }
   }
@@ -112,6 +109,8 @@ export class Accounts {
     for (const { key, id, reason, attempts } of letters) {
       if (!finalCallsOf(key).some(({ outcome, attempt }) => outcome === reason && attempt === attempts))
         this.history.violate('only a refusal or a last failure makes a dead letter', `${id}: ${reason}`)
+      if (finalCallsOf(key).some(({ outcome, process }) => outcome === 'succeeded' && !process.wasKilled))
+        this.history.violate('a handler that succeeds leaves no dead letter', `${id}: ${reason}`)
     }
     for (const [token, { key }] of this.#seen) {
       const calls = finalCallsOf(key)

@@ -25,8 +25,6 @@ export class KeyedRetries {
   /** Sends a new request, or retries any earlier one, which may still be in flight. */
   act(append: Append): void {
     const { history } = this
-    // Keys expire after a day of the wall clock, so a step of a day ends their guarantee.
-    if (history.plan.fault.kind === 'clock step') return
     const request = this.#chooseRequest(history.dice.one(this.ids))
     const timeoutMs = history.dice.chance(0.3) ? history.dice.between(1, 10) : undefined
     append(request.id, request.token, { idempotencyKey: `${request.token}`, timeoutMs }).then(

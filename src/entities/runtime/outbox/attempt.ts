@@ -37,11 +37,10 @@ export interface Attempt {
   readonly isOutboxHalfFull: boolean
 }
 
-/** An event is done if its handler has succeeded, or its dead letter is committed. */
+/** An event is `abandoned` when its dead letter is committed. */
 export type AttemptResult =
-  { readonly kind: 'done' } | { readonly kind: 'failed'; readonly attempt: number; readonly retryInMs: number }
-
-const done: AttemptResult = { kind: 'done' }
+  | { readonly kind: 'succeeded' | 'abandoned' }
+  | { readonly kind: 'failed'; readonly attempt: number; readonly retryInMs: number }
 
 /**
  * A handler may wait for a command that emits an event. If a full outbox refused that command, it could never drain, so
@@ -65,7 +64,7 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
     const totals = effectCounter.of(event.kind)
     const abandon$ = (abandonment: Abandonment): Observable<AttemptResult> => {
       totals.deadLetters += 1
-      return addDeadLetter$(id, event, abandonment).pipe(map(() => done))
+      return addDeadLetter$(id, event, abandonment).pipe(map(() => ({ kind: 'abandoned' })))
     }
     if (isQuarantined(event, crashes)) {
       const thrown = new Error(`${quarantineAfterCrashes} processes were lost while they ran it`)
@@ -88,6 +87,7 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
         id,
         key: event.key,
         sequence: event.originalSequence ?? event.sequence,
+        isReplay: event.originalSequence !== undefined,
         attempt: attempts,
         isLastAttempt,
         dispatch: context.dispatch as EventContext['dispatch'],
@@ -106,7 +106,7 @@ export const attempt$ = (attempt: Attempt, context: RuntimeContext): Observable<
       finalize(() => {
         totals.running -= 1
       }),
-      map(() => done),
+      map((): AttemptResult => ({ kind: 'succeeded' })),
       catchError(handleFailure$),
     )
   })

@@ -29,9 +29,18 @@ export const applyProgress = (before: EntityRecord, progress: Progress, nowMs: n
   if (end === undefined) return record
   const { claim, failures = 0 } = record.delivery
   if (claim?.id === claimId) return { ...record, delivery: { ...deliveryAfter(end, record, nowMs), claim: undefined } }
+  if (end.kind === 'released') return withoutCrashOf(claimId, record)
   // A failure counts without the claim, too. Otherwise each attempt of a runner that is cut off would count as a crash.
   const isNewFailure = end.kind === 'failed' && end.attempt > failures
   return isNewFailure ? { ...record, delivery: deliveryAfter(end, record, nowMs) } : record
+}
+
+/** A runner that releases a revoked claim has not crashed. */
+const withoutCrashOf = (claimId: string, record: EntityRecord): EntityRecord => {
+  const { crashes = 0, revokedClaims = [] } = record.delivery
+  if (!revokedClaims.includes(claimId)) return record
+  const others = revokedClaims.filter((id) => id !== claimId)
+  return { ...record, delivery: { ...record.delivery, crashes: crashes - 1, revokedClaims: others } }
 }
 
 const withoutEventsUpTo = (sequence: number | undefined, record: EntityRecord): EntityRecord => {
@@ -47,7 +56,7 @@ const deliveryAfter = (
   { delivery, events, lastSequence }: EntityRecord,
   nowMs: number,
 ): DeliveryState => {
-  const { claim, failures = 0, crashes = 0, poisonUpTo } = delivery
+  const { claim, failures = 0, crashes = 0, revokedClaims = [], poisonUpTo } = delivery
   switch (end.kind) {
     case 'released':
       return delivery
@@ -61,6 +70,11 @@ const deliveryAfter = (
         poisonUpTo,
       }
     case 'crashed':
-      return { ...delivery, crashes: crashes + 1, poisonUpTo: lastSequence }
+      return {
+        ...delivery,
+        crashes: crashes + 1,
+        revokedClaims: revokedClaims.concat(claim?.id ?? []),
+        poisonUpTo: lastSequence,
+      }
   }
 }

@@ -1,13 +1,21 @@
-import { filter, interval, type Observable, share } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
-import type { MapReplica } from '../shared-map/replica.js'
+import type { Namespace } from '../index.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
 export const clockToleranceMs = 5000
-const refreshIntervalMs = 10_000
+/** While the peers overrule a node, it asks them again at this interval, because NTP may correct their clocks. */
+export const clockRefreshMs = 10_000
+
+/** What a node knows about the clocks of its live peers. */
+interface PeerTimes {
+  /** Whether the offsets can be trusted. */
+  isCurrent(): boolean
+  /** The wall clock of each peer minus the monotonic clock of this node. */
+  offsetsMs(): readonly number[]
+}
 
 /**
- * The time by which jobs are due: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
+ * The time of jobs and entities: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
  * clock unless that is wrong, because work that reads `Date.now()` must not find itself a few milliseconds early.
  */
 export class ClusterClock {
@@ -16,14 +24,16 @@ export class ClusterClock {
   /** The latest reading minus the monotonic clock. */
   #offsetMs: number | undefined
 
-  constructor(private readonly replica: MapReplica) {}
+  constructor(
+    private readonly node: Pick<Namespace, 'clock' | 'report'>,
+    private readonly peers: PeerTimes,
+  ) {}
 
   /** In Unix ms. Each reading also updates `isOwnWrong`, and reports when the clock of this node has become wrong. */
-  nowMs(): number {
-    const { monotonicMs, wallMs } = this.replica.namespace.clock()
+  nowMs({ monotonicMs, wallMs } = this.node.clock()): number {
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
     // After a pause, the times of the peers are as old as the answers that have waited.
-    if (!this.replica.isCurrent()) return expectedMs ?? Math.floor(wallMs)
+    if (!this.peers.isCurrent()) return expectedMs ?? Math.floor(wallMs)
     const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
     // An even number of clocks has two medians. The time that was valid before then decides, and a new node follows its peers.
     const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
@@ -33,15 +43,15 @@ export class ClusterClock {
     const nowMs = this.isOwnWrong ? Math.round(agreedMs) : Math.floor(wallMs)
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
-      const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
-      this.replica.namespace.report({ kind: 'clock-skew', message })
+      const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it follows the time of its peers: check its NTP`
+      this.node.report({ kind: 'clock-skew', message })
     }
     return nowMs
   }
 
   /** Converts a reading of this node's monotonic clock. */
   unixMsAt(monotonicMs: number): number {
-    return this.nowMs() - Math.round(this.replica.namespace.clock().monotonicMs - monotonicMs)
+    return this.nowMs() - Math.round(this.node.clock().monotonicMs - monotonicMs)
   }
 
   /** Whether this time is more than a minute ahead of most clocks. */
@@ -50,17 +60,8 @@ export class ClusterClock {
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
   }
 
-  /** Asks each new peer for its time. While the peers overrule this node, it keeps asking, because NTP may correct their clocks. */
-  askPeers$(): Observable<unknown> {
-    const refresh$ = interval(refreshIntervalMs, this.replica.namespace.scheduler).pipe(
-      filter(() => this.isOwnWrong),
-      share(),
-    )
-    return this.replica.askClocks$(refresh$)
-  }
-
   #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {
-    const offsetsMs = [...this.replica.replicaSet.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? [])
+    const offsetsMs = this.peers.offsetsMs()
     const times = [wallMs, ...offsetsMs.map((offsetMs) => monotonicMs + offsetMs)].sort((a, b) => a - b)
     return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }
   }

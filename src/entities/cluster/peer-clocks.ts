@@ -1,0 +1,91 @@
+import {
+  AsyncSubject,
+  catchError,
+  EMPTY,
+  filter,
+  from,
+  interval,
+  mergeMap,
+  type Observable,
+  share,
+  startWith,
+  switchMap,
+  tap,
+  timeInterval,
+} from 'rxjs'
+import { perform } from '../../core/lib/operators.js'
+import type { Namespace, PeerName } from '../../index.js'
+import { clockRefreshMs, clockToleranceMs, ClusterClock } from '../../lib/cluster-clock.js'
+import type { Messages } from '../../messages/index.js'
+
+const timeTopic = 'time'
+/** A slower answer says too little about the time. */
+const timeoutMs = 2000
+
+/**
+ * Collects the clocks of the peers for the `ClusterClock` that all entity types of a node follow. A wrong clock would
+ * otherwise erase idempotency keys, fire timers early, and postpone events.
+ */
+export class PeerClocks {
+  /** The wall clock of each peer minus the monotonic clock of this node. */
+  readonly #offsetsMs = new Map<PeerName, number>()
+  readonly #clusterClock: ClusterClock
+  readonly #compared = new AsyncSubject<void>()
+  #isCompared = false
+
+  /** Emits when a peer has confirmed the clock of this node, or all peers have had their time to answer. */
+  readonly compared$ = this.#compared.asObservable()
+  /** Asks the peers while it has a subscriber. Subscribe once the node knows the members. */
+  readonly work$: Observable<never>
+
+  constructor(
+    private readonly messages: Messages,
+    private readonly namespace: Namespace,
+  ) {
+    this.#clusterClock = new ClusterClock(namespace, {
+      isCurrent: () => this.#isCompared,
+      offsetsMs: () => [...this.#offsetsMs.values()],
+    })
+    messages.answer(timeTopic, () => namespace.clock().wallMs)
+    const rounds$ = interval(clockRefreshMs, namespace.scheduler).pipe(startWith(0))
+    this.work$ = messages.peers$.pipe(
+      switchMap((peers) => rounds$.pipe(switchMap(() => this.#round$([...peers])))),
+      share(),
+    )
+  }
+
+  /** Like the clock of the node, but `wallMs` is the time of the cluster. */
+  readonly clock: Namespace['clock'] = () => {
+    const own = this.namespace.clock()
+    return { monotonicMs: own.monotonicMs, wallMs: this.#clusterClock.nowMs(own) }
+  }
+
+  #round$(peers: readonly PeerName[]): Observable<never> {
+    for (const peer of this.#offsetsMs.keys()) if (!peers.includes(peer)) this.#offsetsMs.delete(peer)
+    return from(peers).pipe(
+      filter((peer) => this.#clusterClock.isOwnWrong || !this.#offsetsMs.has(peer)),
+      mergeMap((peer) => this.#ask$(peer)),
+      tap({ complete: () => this.#endComparison() }),
+    )
+  }
+
+  #ask$(peer: PeerName): Observable<never> {
+    return this.messages.request(peer, timeTopic, null, { timeoutMs }).pipe(
+      catchError(() => EMPTY), // The next round asks again.
+      timeInterval(this.namespace.scheduler),
+      perform(({ value: peerMs, interval: roundTripMs }) => {
+        // After a pause of this process, an old answer can overtake its timeout.
+        if (typeof peerMs !== 'number' || roundTripMs > timeoutMs) return
+        const { monotonicMs, wallMs } = this.namespace.clock()
+        this.#offsetsMs.set(peer, peerMs - monotonicMs)
+        if (Math.abs(peerMs - wallMs) <= clockToleranceMs) this.#endComparison()
+      }),
+    )
+  }
+
+  #endComparison(): void {
+    this.#isCompared = true
+    this.#compared.next()
+    this.#compared.complete()
+  }
+}
