@@ -5,6 +5,7 @@ import { PostgresServer } from '../../test/support/postgres-server.js'
 import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
 import { callerOf } from '../lib/commands.js'
 import { markdown, median, milliseconds, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
+import { measureKeys } from './keys.js'
 import type { Commands, System } from './node.js'
 
 interface Sample {
@@ -50,6 +51,7 @@ export const run: Run = async ({ runs, quick }) => {
       'Three processes and PostgreSQL on one machine, with `encryptionKeys` and `fsync`. Each process has a pool of 10 connections, ' +
         `and a state has 220 bytes. The systems take turns, and each figure is the median of ${rounds} rounds.`,
       markdown(['', 'entities', '`SELECT ... FOR UPDATE`', 'ratio'], rows),
+      await measureKeys(server.connectionString),
     )
   } finally {
     await killProcesses()

@@ -1,10 +1,14 @@
-import { formatDuration } from '../core/lib/clock.js'
-import type { Namespace } from '../index.js'
+import { type Clock, formatDuration } from '../core/lib/clock.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
 export const clockToleranceMs = 5000
 /** While the peers overrule a node, it asks them again at this interval, because NTP may correct their clocks. */
 export const clockRefreshMs = 10_000
+
+interface OwnNode {
+  readonly clock: Clock
+  report(diagnostic: { readonly kind: 'clock-skew'; readonly message: string }): void
+}
 
 /** What a node knows about the clocks of its live peers. */
 interface PeerTimes {
@@ -25,7 +29,7 @@ export class ClusterClock {
   #offsetMs: number | undefined
 
   constructor(
-    private readonly node: Pick<Namespace, 'clock' | 'report'>,
+    private readonly node: OwnNode,
     private readonly peers: PeerTimes,
   ) {}
 
@@ -56,7 +60,7 @@ export class ClusterClock {
 
   /** Whether this time is more than a minute ahead of most clocks. */
   isInFuture(unixMs: number): boolean {
-    const { monotonicMs, wallMs } = this.replica.namespace.clock()
+    const { monotonicMs, wallMs } = this.node.clock()
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
   }
 

@@ -6,7 +6,6 @@
 import { type Commands, type Entities, EntityError, type EventContext, Refusal } from 'grapevine-rx/entities'
 import { takeUntil, tap, timer } from 'rxjs'
 import type { History, Process } from '../history.js'
-import { isClockFault } from '../plan.js'
 import type { EffectChecker } from './effect-checker.js'
 
 /** Whether a call has found no owner or no store in time. */
@@ -124,14 +123,11 @@ export class Auctions {
 
   check(): void {
     const { history } = this
-    // A wrong clock may set a timer to a time after the end of the history.
-    const mustEnd = history.fault === undefined || !isClockFault(history.fault.kind)
     const longestBids = new Map<number, readonly number[]>()
     for (const [auction, deliveries] of this.#deliveries) {
       const { step, hasSucceeded } = deliveries.get(Math.max(...deliveries.keys()))!
       longestBids.set(auction, step.bids)
-      if (mustEnd && (step.name !== 'remove' || !hasSucceeded))
-        history.violate('each timer fires', `auction ${auction}`)
+      if (step.name !== 'remove' || !hasSucceeded) history.violate('each timer fires', `auction ${auction}`)
       if (step.bids.some((token) => this.#refusedTokens.has(token)))
         history.violate('a refused command is not applied', `auction ${auction}`)
       this.#shown.push(...[...deliveries.values()].map((delivery) => delivery.step.bids))
@@ -145,7 +141,7 @@ export class Auctions {
     }
     for (const process of history.running) {
       for (const [id, { bids }] of this.#lastStates.get(process) ?? [])
-        if (mustEnd && bids.length > 0) history.violate('state$ shows a deletion', `${process.id}, ${id}`)
+        if (bids.length > 0) history.violate('state$ shows a deletion', `${process.id}, ${id}`)
     }
     history.count('auctions', this.#deliveries.size)
     history.count('events', this.#keys.size)
