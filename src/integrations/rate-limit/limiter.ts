@@ -130,7 +130,9 @@ export class Limiter<R> {
       // An attempt without the time for a round trip would time out, and lose its hits.
       const roundTripMs = Math.min(2 * (nowMs - sentMs), cluster.timeoutMs / 4)
       if (nowMs + pauseMs + roundTripMs >= deadlineMs) break
+      this.#runningCalls += 1
       await cluster.timer$(pauseMs).forEach(() => undefined)
+      this.#runningCalls -= 1
       sentMs = cluster.nowMs()
     }
     this.#giveUpOnOwner(usage)

@@ -82,6 +82,8 @@ class RateLimitRun implements Run {
     const answers = await Promise.all(Array.from({ length: size }, () => this.#limiters.get(process)!(client)))
     const allowed = answers.filter(({ isAllowed }) => isAllowed).length
     const burst = { process, wasIsolated, size, allowed, sentMs, answeredMs: history.nowMs }
+    // The simulation still runs the timers of a killed process, but no client gets its answers.
+    if (process.wasKilled) return burst
     this.#burstsByClient.set(client, [...(this.#burstsByClient.get(client) ?? []), burst])
     history.trace(process, `allows ${allowed} of ${size} requests of ${client} after ${history.nowMs - sentMs} ms`)
     return burst
@@ -176,7 +178,7 @@ class RateLimitRun implements Run {
   #budgetDuring({ kind, victims, fromMs, untilMs }: Fault, burst: Burst): string | undefined {
     const { history } = this
     const { process, sentMs, answeredMs } = burst
-    const detectedMs = fromMs + detectWithinMs + transitMs(history)
+    const detectedMs = fromMs + detectWithinMs + transitMs(history) + this.#timeoutMs
     const endMs = untilMs === fromMs ? detectedMs : untilMs + mergeWithinMs
     if (answeredMs + transitMs(history) < fromMs || sentMs > endMs) return undefined
     const isSettled = kind === 'partition' && sentMs > detectedMs && answeredMs < untilMs

@@ -88,6 +88,14 @@ test('a request that the owner keeps postponing ends within timeoutMs, and its h
   expect(received().at(-1)).toBe('read 1')
 })
 
+test('a leave waits for a request that pauses between two attempts', async () => {
+  const { cluster, gossip, p, waits, received } = await start(0)
+  for (let i = 0; i < 6; i++) p.update.mockReturnValueOnce(['later'])
+  await waits()
+  await cluster.settle(gossip.leave())
+  expect(received()).toHaveLength(7)
+})
+
 test('a hit goes to the next owner if its owner ends without an answer', async () => {
   const { cluster, p, remote, waits, hit, warnings } = await start(0)
   p.update.mockImplementation(silence)
