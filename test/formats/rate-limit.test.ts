@@ -28,7 +28,7 @@ test('a process reads the golden registration', () => {
   expect(registration.is(golden['registration'])).toBe(true)
 })
 
-test.each(['replicate', 'release'] as const)('a process reads the golden call "%s"', (topic) => {
+test.each(['replicate', 'release', 'fetch'] as const)('a process reads the golden call "%s"', (topic) => {
   const { request, response } = golden[topic] as Record<string, unknown>
   expect([schema[topic].request.is(request), schema[topic].response.is(response)]).toEqual([true, true])
 })

@@ -1,21 +1,42 @@
-import { concat, defer, EMPTY, expand, from, interval, mergeMap, type Observable, retry, takeUntil, tap } from 'rxjs'
+import {
+  concat,
+  defer,
+  EMPTY,
+  expand,
+  from,
+  ignoreElements,
+  interval,
+  mergeMap,
+  type Observable,
+  repeat,
+  retry,
+  takeUntil,
+  tap,
+  timeout,
+} from 'rxjs'
 import type { PeerName } from '../../index.js'
 import { pauseCheckIntervalMs, PauseDetector } from '../../lib/pause-detector.js'
 import type { Cluster } from './cluster.js'
 import { type Algorithm, extendExpiry, type Writer } from './counter.js'
-import { type Answer, decodeGroups, encode, type Update } from './protocol.js'
+import { type Answer, decodeGroups, encode, type Released, slotIndexOf, type Update } from './protocol.js'
 import type { Replication } from './replication.js'
 import type { Slot, Table } from './table.js'
 
 /** A full process refuses new keys. If it evicted old ones, a flood of keys would lift the limit of a client. */
 export const maxCounters = 250_000
-/** A claim waits for this part of a request's timeout, so that the request still gets its answer. */
-const claimTimeoutShare = 0.75
+/** After this part of `timeoutMs`, a claim fetches the keys of waiting requests ahead of the others. */
+const fetchDelayShare = 0.25
+/** The peers have this part of `timeoutMs` to send those keys, so that the requests still get their answers. */
+const fetchTimeoutShare = 0.5
+const claimTimeoutMs = 60_000
 const claimRetryMs = 20
 
 interface Claim {
   readonly writer: Writer
   isGranted: boolean
+  readonly waitingKeys: Set<string>
+  /** The owner may count these keys before the whole claim is granted. */
+  readonly fetchedKeys: Set<string>
 }
 
 /**
@@ -39,7 +60,8 @@ export class Owner {
   ) {
     const { node, messages, subscriptions } = cluster
     messages.answer('update', (updates) => updates.map((update) => this.answer(update)))
-    messages.answer('release', (indexes, { peer }) => this.#release(indexes, peer))
+    messages.answer('release', (indexes, { peer }) => this.#release(peer, indexes))
+    messages.answer('fetch', (keys, { peer }) => this.#release(peer, keys.map(slotIndexOf), keys))
     subscriptions.add(cluster.members$.subscribe(() => this.#releaseMovedSlots()))
     subscriptions.add(
       messages.peers$.subscribe((live) => {
@@ -58,7 +80,11 @@ export class Owner {
     const slot = table.slotOf(key)
     if (this.#needsClaim(slot)) this.#claim(table.slots.filter((other) => this.#needsClaim(other)))
     const claim = this.#claims.get(slot)
-    if (claim?.isGranted !== true) return 'later'
+    if (claim === undefined) return 'later'
+    if (!claim.isGranted && !claim.fetchedKeys.has(key)) {
+      claim.waitingKeys.add(key)
+      return 'later'
+    }
     if (table.size >= maxCounters && !slot.counters.has(key)) return 'full'
     if (cluster.splitReason !== undefined) cluster.warn(cluster.splitReason)
 
@@ -79,45 +105,81 @@ export class Owner {
 
   #claim(slots: readonly Slot[]): void {
     const { cluster } = this
-    const claim = { writer: { id: cluster.randomId(), version: 0 }, isGranted: false }
+    const writer = { id: cluster.randomId(), version: 0 }
+    const claim: Claim = { writer, isGranted: false, waitingKeys: new Set(), fetchedKeys: new Set() }
+    for (const slot of slots) this.#claims.set(slot, claim)
     const grant = (): void => {
       claim.isGranted = true
+      claim.waitingKeys.clear()
+      claim.fetchedKeys.clear()
     }
-    for (const slot of slots) this.#claims.set(slot, claim)
-    // A process that has gone may have passed its counters to one that had answered before, so a retry asks all again.
-    const released$ = defer(() => this.#askAll$(slots.filter((slot) => this.#claims.get(slot) === claim))).pipe(
-      retry({ delay: () => cluster.timer$(claimRetryMs) }),
-    )
-    const overdue$ = cluster
-      .timer$(claimTimeoutShare * cluster.timeoutMs)
-      .pipe(tap(() => cluster.warn('a process has not answered the new owner of a counter in time')))
-    cluster.subscriptions.add(
-      concat(cluster.node.membersKnown$, released$).pipe(takeUntil(overdue$)).subscribe({ complete: grant }),
-    )
-  }
-
-  /** Also asks the earlier claimants that the answers name, because gossip may not have told this process of them yet. */
-  #askAll$(slots: readonly Slot[]): Observable<unknown> {
-    const { gossip, messages, members, timeoutMs } = this.cluster
-    const indexes = slots.map(({ index }) => index)
-    const asked = new Set([gossip.name])
-    const ask$ = (peer: PeerName): Observable<PeerName> => {
-      const { status = 'alive' } = gossip.members.get(peer) ?? {}
-      if (asked.has(peer) || status !== 'alive') return EMPTY
-      asked.add(peer)
-      return messages.request(peer, 'release', indexes, { timeoutMs }).pipe(
-        tap(({ copies }) => this.replication.receive(peer, copies)),
-        mergeMap(({ claimants }) => claimants),
+    const grantAnyway = (): void => {
+      cluster.warn('a process has not answered the new owner of a counter in time')
+      grant()
+    }
+    const released$ = this.#askAll$(claimTimeoutMs, (peer) => {
+      const indexes = slots.filter((slot) => this.#claims.get(slot) === claim).map(({ index }) => index)
+      return cluster.messages.request(peer, 'release', indexes, { timeoutMs: claimTimeoutMs })
+    })
+    const fetches$ = cluster
+      .timer$(fetchDelayShare * cluster.timeoutMs)
+      .pipe(
+        mergeMap(() =>
+          defer(() => this.#fetchWaitingKeys$(claim)).pipe(repeat({ delay: () => cluster.timer$(claimRetryMs) })),
+        ),
       )
-    }
-    return from([...members.map(({ name }) => name), ...this.#claimants]).pipe(expand(ask$))
+    // The fetches never emit. They run beside the transfer, and fail if a peer is silent.
+    cluster.subscriptions.add(released$.pipe(takeUntil(fetches$)).subscribe({ complete: grant, error: grantAnyway }))
   }
 
-  async #release(indexes: readonly number[], peer: PeerName) {
+  /** A flood of keys can make a transfer take seconds. It would lift every limit if requests had to wait for all of it. */
+  #fetchWaitingKeys$(claim: Claim): Observable<never> {
+    const { messages, timeoutMs } = this.cluster
+    const keys = [...claim.waitingKeys]
+    const grantKeys = (): void => {
+      for (const key of keys) {
+        claim.waitingKeys.delete(key)
+        claim.fetchedKeys.add(key)
+      }
+    }
+    return this.#askAll$(fetchTimeoutShare * timeoutMs, (peer) => {
+      const claimed = keys.filter((key) => this.#claims.get(this.table.slotOf(key)) === claim)
+      return messages.request(peer, 'fetch', claimed, { timeoutMs })
+    }).pipe(tap({ complete: grantKeys }))
+  }
+
+  /**
+   * Merges the answers of all live processes and completes, or fails after the timeout. It also asks the earlier claimants that the
+   * answers name, because gossip may not have told this process of them yet.
+   */
+  #askAll$(timeoutMs: number, request$: (peer: PeerName) => Observable<Released>): Observable<never> {
+    const { cluster } = this
+    const round$ = defer(() => {
+      const asked = new Set([cluster.gossip.name])
+      const ask$ = (peer: PeerName): Observable<PeerName> => {
+        const { status = 'alive' } = cluster.gossip.members.get(peer) ?? {}
+        if (asked.has(peer) || status !== 'alive') return EMPTY
+        asked.add(peer)
+        return request$(peer).pipe(
+          tap(({ copies }) => this.replication.receive(peer, copies)),
+          mergeMap(({ claimants }) => claimants),
+        )
+      }
+      return from([...cluster.members.map(({ name }) => name), ...this.#claimants]).pipe(expand(ask$))
+    })
+    // A process that has gone may have passed its counters to one that had answered before, so a retry asks all again.
+    const answered$ = round$.pipe(retry({ delay: () => cluster.timer$(claimRetryMs) }))
+    return concat(cluster.node.membersKnown$, answered$).pipe(
+      ignoreElements(),
+      timeout(timeoutMs, cluster.node.scheduler),
+    )
+  }
+
+  async #release(peer: PeerName, indexes: readonly number[], keys?: readonly string[]): Promise<Released> {
     const slots = this.table.slots.filter(({ index }) => indexes.includes(index))
     for (const slot of slots) this.#claims.delete(slot)
     this.#claimants.add(peer)
-    return { claimants: [...this.#claimants], copies: await this.replication.transfer(peer, slots) }
+    return { claimants: [...this.#claimants], copies: await this.replication.transfer(peer, slots, keys) }
   }
 
   #releaseMovedSlots(): void {

@@ -89,9 +89,13 @@ export type Copy = t.TypeOf<typeof copy>
 const listOf = <T>({ is }: t.Type<T>) =>
   t.refinement(t.UnknownArray, (items) => items.every(is)) as unknown as t.Type<T[]>
 
+const released = t.type({ copies: listOf(copy), claimants: t.array(t.string) })
+export type Released = t.TypeOf<typeof released>
+
 export const schema = {
   update: { request: listOf(update), response: listOf(answer) },
   replicate: { request: listOf(copy), response: t.type({ isLeaving: t.boolean }) },
   catchUp: { request: t.null, response: t.unknown },
-  release: { request: t.array(t.number), response: t.type({ copies: listOf(copy), claimants: t.array(t.string) }) },
+  release: { request: t.array(t.number), response: released },
+  fetch: { request: listOf(t.string), response: released },
 }

@@ -83,9 +83,9 @@ export class Replication {
     this.schedule()
   }
 
-  /** Sends a new owner what it lacks of some slots. Returns the last page instead of sending it, which saves a round trip. */
-  async transfer(peer: PeerName, slots: readonly Slot[]): Promise<Copy[]> {
-    return this.#copiesOf(await this.#sendFullPages(peer, slots))
+  /** Sends a new owner what it lacks of some slots, or only these `keys`. Returns the last page, which saves a round trip. */
+  async transfer(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<Copy[]> {
+    return this.#copiesOf(await this.#sendFullPages(peer, slots, keys))
   }
 
   async #sendAll(peer: PeerName): Promise<void> {
@@ -100,7 +100,7 @@ export class Replication {
   }
 
   /** Returns the pending counters that have not filled a page. */
-  async #sendFullPages(peer: PeerName, slots: readonly Slot[]): Promise<PageEntry[]> {
+  async #sendFullPages(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<PageEntry[]> {
     let page: PageEntry[] = []
     let bytes = 0
     for (const { counters, replicas } of slots) {
@@ -108,7 +108,7 @@ export class Replication {
       const replica = replicas.find(({ name }) => name === peer)
       const pending = replica?.pending ?? new Set(counters.keys())
       if (replica !== undefined) replica.pending = pending
-      for (const key of pending) {
+      for (const key of keys ?? pending) {
         const stored = counters.get(key)
         if (stored === undefined) continue
         page.push({ key, stored, pending })

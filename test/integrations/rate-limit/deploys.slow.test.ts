@@ -144,6 +144,22 @@ describe('the placement of counters', () => {
     expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[2], []])
   })
 
+  test('stays exact if a flood of keys makes a handover take longer than timeoutMs', async () => {
+    const { deployment, cluster, hitAll } = setUp()
+    deployment.startAll('a', 5000)
+    await deployment.ready('a')
+    await hitAll('a')
+    for (let i = 0; i < 20_000; i++) void deployment.on('a')(`flood ${i}`)
+    cluster.network.setLink('a', 'b', { latencyMs: 40 })
+    cluster.network.setLink('b', 'a', { latencyMs: 40 })
+    deployment.start('b')
+    await deployment.ready('b')
+    const left = cluster.gossip('a').leave()
+    expect(await hitAll('b')).toEqual([2])
+    await cluster.settle(left)
+    expect([await hitAll('b'), deployment.messagesOf('rate-limit-local')]).toEqual([[3], []])
+  })
+
   test('stops warning about crashed processes once another one has joined', async () => {
     const { deployment, cluster, hitAll } = setUp()
     deployment.startAll('abc', 5000)

@@ -48,6 +48,22 @@ describe('the owner of a slot', () => {
     expect([await hit(own), warnings]).toEqual([1, [expect.stringContaining('has not answered the new owner')]])
   })
 
+  test('fetches the key of a waiting request ahead of a slow transfer', async () => {
+    const { p, own, hit, warnings } = await startWithPeers()
+    p.release.mockImplementation(silence)
+    p.fetch.mockReturnValue(releasing(own, 5))
+    expect([await hit(own), p.fetch.mock.calls[0], warnings]).toEqual([6, [[keyOf(own)]], []])
+  })
+
+  test('releases it to a claimant that fetches a key, and sends only that key', async () => {
+    const { p, q, own, hit } = await startWithPeers()
+    await hit(own)
+    await p.ask('replicate', copies(1000))
+    expect(await q.ask('fetch', [keyOf(own)])).toMatchObject({ copies: [{ key: keyOf(own) }] })
+    q.release.mockReturnValue(releasing(own, 5))
+    expect(await hit(own)).toBe(7)
+  })
+
   test('stops counting when gossip shows another owner', async () => {
     const { cluster, p, q, clientOf, hit } = await startWithPeers()
     const client = clientOf('qa')

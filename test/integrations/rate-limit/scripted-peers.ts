@@ -36,6 +36,7 @@ const startPeer = (cluster: SimulatedCluster, host: string) => {
     ),
     replicate: jest.fn((_: Copy[]): object => ({ isLeaving: false })),
     release: jest.fn((_: number[]): object => ({ copies: [], claimants: [] })),
+    fetch: jest.fn((_: string[]): object => silence()),
   }
   for (const [topic, handler] of Object.entries(handlers)) messages.answer(topic, (value: never) => handler(value))
   const register = (fields = {}): void =>
