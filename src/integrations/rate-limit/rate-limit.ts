@@ -2,7 +2,20 @@
  * Builds the parts of one rate limit, and starts and ends them with the gossip node. A hit goes from the `Limiter` through the `Router`
  * to the `Owner` of its key, which counts it in its `Table`. `Replication` then sends the counter to a backup.
  */
-import { concat, defer, EMPTY, find, mergeMap, type Observable, onErrorResumeNext, takeUntil, tap, timer } from 'rxjs'
+import {
+  concat,
+  defer,
+  EMPTY,
+  find,
+  mergeMap,
+  type Observable,
+  onErrorResumeNext,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
 import { delayReadyIfStarting } from '../../api/readiness.js'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, stringLike } from '../../lib/arguments.js'
@@ -100,9 +113,11 @@ const handOver$ = (cluster: Cluster, limiter: Limiter<unknown>, replication: Rep
   if (cluster.subscriptions.closed) return EMPTY
   // The process could not send any further hits that it admitted by itself.
   limiter.tolerance = 0
-  const overdue$ = cluster
-    .timer$(Math.max(minHandoverMs, cluster.timeoutMs))
-    .pipe(tap(() => cluster.warn('this process ends before its peers have received all its hits')))
+  const overdue$ = replication.acknowledged$.pipe(
+    startWith(undefined),
+    switchMap(() => cluster.timer$(Math.max(minHandoverMs, cluster.timeoutMs))),
+    tap(() => cluster.warn('this process ends before its peers have received all its hits')),
+  )
   return timer(0, handoverPollMs, cluster.node.scheduler).pipe(
     tap(() => limiter.flush()),
     find(() => cluster.members.length === 0 || (!limiter.isBusy && replication.laggingPeers().length === 0)),

@@ -27,6 +27,10 @@ interface PageEntry {
  */
 export class Replication {
   readonly #triggers = new Subject<void>()
+  readonly #acknowledged = new Subject<void>()
+
+  /** Emits whenever a peer that stays has acknowledged a page. */
+  readonly acknowledged$ = this.#acknowledged.asObservable()
 
   constructor(
     private readonly cluster: Cluster,
@@ -130,6 +134,7 @@ export class Replication {
     if (isLeaving) return
     for (const { key, stored, pending } of page)
       if (this.table.slotOf(key).counters.get(key) === stored) pending.delete(key)
+    this.#acknowledged.next()
   }
 
   #copiesOf(page: readonly PageEntry[]): Copy[] {

@@ -1,3 +1,4 @@
+import { map, timer } from 'rxjs'
 import { maxCounters } from '../../../src/integrations/rate-limit/owner.js'
 import { keyOf } from '../../../src/integrations/rate-limit/protocol.js'
 import { copyOf, counterWith, silence, slotOf, startWithPeers } from './scripted-peers.js'
@@ -139,6 +140,14 @@ describe('replication', () => {
     await cluster.advanceByAsync(1000)
     expect(p.replicate).toHaveBeenCalledTimes(1)
     expect(p.replicate.mock.lastCall?.[0].length).toBeLessThan(1500)
+  })
+
+  test('delays a leave for as long as pages are acknowledged', async () => {
+    const { cluster, gossip, p, q, warnings } = await startWithPeers()
+    p.replicate.mockReturnValue(timer(2000, cluster.scheduler).pipe(map(() => ({ isLeaving: false }))))
+    await q.ask('replicate', copies(2000))
+    await cluster.settle(gossip.leave({ timeoutMs: 25_000 }))
+    expect([p.replicate.mock.calls.flat(2).length, warnings]).toEqual([2000, []])
   })
 
   test('delays a leave for 5 s without an acknowledgement, and tells senders that the process leaves', async () => {
