@@ -31,7 +31,7 @@ const scenarios: readonly Scenario[] = [
 const call = callerOf<Commands>()
 const formats = { perSecond: (value: number) => Math.round(value).toLocaleString('en'), medianMs: milliseconds }
 
-/** Entities with a store, beside a transaction with a row lock for each command. */
+/** Entities, beside a transaction with a row lock for each command. */
 export const run: Run = async ({ runs, quick }) => {
   const rounds = quick ? 1 : 3 * runs
   const server = new PostgresServer({ port: await reservePorts(), fsync: true })
