@@ -1,7 +1,7 @@
 import { buffer, filter, map, merge, type Observable, tap } from 'rxjs'
 import { perform } from '../lib/operators.js'
 import type { Arrival } from '../replication/incoming-deltas.js'
-import type { Delta, PeerName } from '../state/messages/message.js'
+import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { goneGossipMs } from '../state/peers/forgotten-peers.js'
 import type { Settings } from '../state/settings.js'
@@ -68,15 +68,6 @@ export const ownPauses = (
     }),
   )
   return merge(pauses$, overload$, absences$)
-}
-
-/**
- * Whether a peer has shown no sign of life since a long pause of this node. It may have ended so long ago that newer members never heard
- * of it, and they would report it as joined. They would hide a failed peer.
- */
-export const mayBeLongGone = ({ peers, health }: State<'peers' | 'health'>, name: PeerName): boolean => {
-  const peer = peers.get(name)
-  return peer !== undefined && peer.status !== 'failed' && peer.intervals.lastMs < health.outdatedBeforeMs
 }
 
 /**

@@ -1,5 +1,4 @@
 import { EMPTY, expand, map, type Observable, of, type SchedulerLike, timer } from 'rxjs'
-import { mayBeLongGone } from '../detection/local-health.js'
 import { type Emit, exhaustMapBy, filterMap, handle, mapToMany } from '../lib/operators.js'
 import { compare, missedGoodbyes, type MissingDelta, rememberedGeneration } from '../state/digests/comparison.js'
 import { declinedNames, type DigestState } from '../state/digests/digest.js'
@@ -70,8 +69,14 @@ const withoutSecrets = (state: AnswerState, missing: readonly MissingDelta[]): M
 const isOwnSecret = (state: AnswerState, { peer, isUnknownPeer }: MissingDelta): boolean =>
   peer === state.own && (state.claim.incumbent !== undefined || (isUnknownPeer === true && isFetching(state)))
 
-const isOutdatedIntroduction = (state: AnswerState, { peer, isUnknownPeer }: MissingDelta): boolean =>
-  isUnknownPeer === true && mayBeLongGone(state, peer.name)
+/**
+ * Whether the delta introduces a peer that has shown no sign of life since a long pause of this node. It may have ended so long ago
+ * that newer members never heard of it, and they would report it as joined. A failed peer does no harm, because they hide it.
+ */
+const isOutdatedIntroduction = ({ peers, health }: AnswerState, delta: MissingDelta): boolean => {
+  const peer = delta.isUnknownPeer === true ? peers.get(delta.peer.name) : undefined
+  return peer !== undefined && peer.status !== 'failed' && peer.intervals.lastMs < health.outdatedBeforeMs
+}
 
 /** Answers pulls, one at a time for each connection. */
 export const pullAnswers = (

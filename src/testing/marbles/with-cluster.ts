@@ -154,7 +154,8 @@ export class ClusterStage<S extends object = Schema> {
     values?: Readonly<Record<string, T>>,
     error?: unknown,
   ): Observable<T> => {
-    const fromStart$ = this.cold(marbles.replace(/^.*?\^/, '-'), values, error)
+    const startIndex = marbles.search(/(\([^)]*)?\^/) // a group that holds the `^` stays whole
+    const fromStart$ = this.cold(marbles.slice(Math.max(startIndex, 0)).replace('^', '-'), values, error)
     const subject = new Subject<T>()
     this.#afterDrawing(() => fromStart$.subscribe(subject))
     return subject.asObservable()

@@ -117,6 +117,12 @@ describe('inputs and subscriptions', () => {
     })
   })
 
+  test('a hot stream emits the values that share a group with its ^ at the start', () => {
+    withCluster(alone, ({ hot, expectStream }) => {
+      expectStream(hot('-x-(^a)b')).toBe('a---b')
+    })
+  })
+
   test('a subscription includes the column of ^, and excludes that of !', () => {
     withCluster(alone, ({ hot, expectStream }) => {
       expectStream(hot('abcdef'), '--^-!').toBe('--cd--')
