@@ -78,7 +78,9 @@ export default defineConfig(
           strict: true,
           types: { '^Subject$': false },
           // Callbacks that make an Observable, as rxjs calls them; and options that take a value or a stream of values.
-          names: { '^(create|factory|handler|project|selector|keys|tls|credentials|seeds|seedSource)$': false },
+          names: {
+            '^(create|factory|handler|project|selector|keys|tls|credentials|seeds|seedSource|hot|cold)$': false,
+          },
         },
       ],
     },

@@ -143,7 +143,7 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
 /** Only `decode` says where a value is wrong. It also refuses valid parts that are not encoded yet, such as a `Date`. */
 const errorsOfWritten = (codec: t.Type<unknown>, value: unknown): t.Errors => {
   const decoded = codec.decode(value)
-  const isValid = ({ type, actual }: t.ContextEntry): boolean => (type as t.Mixed).is(actual)
+  const isValid = ({ type, actual }: t.ContextEntry): boolean => (type as typeof type & Pick<t.Mixed, 'is'>).is(actual)
   return isLeft(decoded) ? decoded.left.filter(({ context }) => !context.some(isValid)) : []
 }
 

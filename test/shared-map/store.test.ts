@@ -88,7 +88,10 @@ describe('a shared map with a store', () => {
     await cluster.settle(a.replicated())
     cluster.advanceBy(5100)
     const savers: string[] = []
-    database.fateOf = ({ method, host }) => void (method === 'save' && savers.push(host))
+    database.fateOf = ({ method, host }) => {
+      if (method === 'save') savers.push(host)
+      return undefined
+    }
     skipTime('b', 1_800_000)
     cluster.advanceBy(15_000)
     expect([savers, survivors()]).toEqual([['b', 'a'], { session: 'valid' }])

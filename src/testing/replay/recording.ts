@@ -40,7 +40,7 @@ const Peer = t.type({
 })
 
 /** At a much larger time, a float cannot add the delay of a timer, and virtual time would stand still. */
-const Time = wholeNumberIn(0, Date.UTC(2200, 0))
+const Time = wholeNumberIn(0, Date.UTC(2200, 0)) as t.Type<number>
 
 const Step = t.type({
   self: t.union([Peer, t.undefined]),
