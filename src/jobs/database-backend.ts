@@ -28,12 +28,21 @@ import {
 import { clockRefreshMs } from '../lib/cluster-clock.js'
 import { backoffMs } from '../core/lib/backoff.js'
 import { messageOf } from '../lib/show.js'
-import { hasExpired, LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
+import { LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
 import type { StoreClient } from '../storage/store-client.js'
 import { CallQueue } from './call-queue.js'
 import type { Job, JobContext, JobBackend, Lease } from './job.js'
 import { JobError } from './once.js'
-import { compareRecords, hasEnded, interrupted, isRunning, nameOf, recordOf, type RunRecord } from './record.js'
+import {
+  compareRecords,
+  hasEnded,
+  interrupted,
+  isRunning,
+  nameOf,
+  recordOf,
+  recordsName,
+  type RunRecord,
+} from './record.js'
 import { replicatedBackend } from './replicated-backend.js'
 import { type JobRow, JobRows, RetryableError, type StoredRecord } from './rows.js'
 
@@ -67,7 +76,7 @@ export class DatabaseJobBackend implements JobBackend {
   readonly #queue: CallQueue
 
   constructor(
-    client: StoreClient,
+    private readonly client: StoreClient,
     private readonly context: Pick<JobContext, 'namespace' | 'replica' | 'records' | 'clock' | 'nextTurn$'>,
     private readonly isClosing: () => boolean,
   ) {
@@ -113,14 +122,26 @@ export class DatabaseJobBackend implements JobBackend {
     // In the deploy that adds the store, an old process holds no lease.
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
     const { namespace, replica } = this.context
-    const watch = new LeaseWatch(namespace.clock)
+    const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
+    let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
-      switchMap((row) => this.#ageLease$(job, running, row, watch)),
-      catchError(ignoreRetryable$),
+      switchMap((row) => {
+        const renewal = row.stored?.renewal ?? row.version
+        const takeOverIfExpired$ = (): Observable<unknown> => {
+          const hasExpired = watch.ageMsOf(renewal) >= takeoverAgeMs
+          mustWaitForUptime ||= !hasExpired
+          const isTooYoung = mustWaitForUptime && this.#msSince(job.context.createdMs) < minUptimeMs
+          return hasExpired && !isTooYoung ? this.#interrupt$(job, running, row) : EMPTY
+        }
+        return watch.poll$([renewal]).pipe(
+          throwIfEmpty(() => new RetryableError('the age is not saved')),
+          switchMap(takeOverIfExpired$),
+        )
+      }),
     )
     const isRunnerPeer = replica.replicaSet.live.get(running.node)?.id === running.processId
     return timer(isRunnerPeer ? overdueMs : 0, pollIntervalMs, namespace.scheduler).pipe(
-      exhaustMap(() => this.#queue.enqueue$('low', poll$)),
+      exhaustMap(() => this.#queue.enqueue$('low', poll$).pipe(this.#retrying())),
       ignoreElements(),
     )
   }
@@ -134,19 +155,9 @@ export class DatabaseJobBackend implements JobBackend {
     )
   }
 
-  /** Saves the present age of the lease, or ends the attempt if the lease has expired. */
-  #ageLease$(job: Job, running: RunRecord, row: JobRow, watch: LeaseWatch): Observable<unknown> {
-    const loaded = row.stored?.lease ?? { renewal: row.version }
-    const lease = watch.aged(loaded)
-    const mayTakeOver = !watch.hasPolled || this.#msSince(job.context.createdMs) >= minUptimeMs
-    if (mayTakeOver && hasExpired(lease, takeoverAgeMs)) {
-      const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
-      return this.#save$(row, running, this.#withExpiry(job, interrupted(running, { isGraceful })))
-    }
-    const saved$: Observable<unknown> = watch.isUnchanged(loaded)
-      ? this.#rows.save$(row, { ...this.#withExpiry(job, running), lease })
-      : of('nothing to save')
-    return saved$.pipe(tap(() => watch.remember([lease])))
+  #interrupt$(job: Job, running: RunRecord, row: JobRow): Observable<unknown> {
+    const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
+    return this.#save$(row, running, this.#withExpiry(job, interrupted(running, { isGraceful })))
   }
 
   /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */
@@ -267,6 +278,3 @@ export class DatabaseJobBackend implements JobBackend {
     return this.context.namespace.clock().monotonicMs - monotonicMs
   }
 }
-
-const ignoreRetryable$ = (error: unknown): Observable<never> =>
-  error instanceof RetryableError ? EMPTY : throwError(() => error as Error)

@@ -1,9 +1,8 @@
-// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the age of the lease.
+// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the last renewal.
 import * as t from 'io-ts'
 import { defer, map, type Observable, Subject, tap } from 'rxjs'
 import type { Namespace } from '../index.js'
 import { versionOf } from '../lib/format.js'
-import { type StoredLease, storedLease } from '../storage/lease-watch.js'
 import type { StoreClient, StoreReply } from '../storage/store-client.js'
 import { neverDue } from '../storage/store.js'
 import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
@@ -13,8 +12,8 @@ export interface StoredRecord {
   readonly record: RunRecord
   /** In Unix ms, or `Infinity`. */
   readonly expiresAt: number
-  /** Of a running attempt. A save without it renews the lease. */
-  readonly lease?: StoredLease | undefined
+  /** The row version that last renewed the lease of a running attempt. A save without it renews the lease. */
+  readonly renewal?: number | undefined
 }
 
 /** A row as it was loaded. A job without a row has version 0. */
@@ -27,7 +26,7 @@ export interface JobRow {
 /** A call has failed or met a conflict. The caller should load the row again, and need not report anything. */
 export class RetryableError extends Error {}
 
-const metaCodec = t.partial({ expiresAt: t.number, lease: storedLease })
+const metaCodec = t.partial({ expiresAt: t.number, renewal: t.number })
 
 /** Loads and saves the rows of jobs. Each stream emits once, or fails with a `RetryableError`. */
 export class JobRows {
@@ -50,11 +49,11 @@ export class JobRows {
   }
 
   /** Replaces the row by compare-and-set. Emits the monotonic time at which the save was sent, from which a lease counts. */
-  save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, lease }: StoredRecord): Observable<number> {
+  save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
     return defer(() => {
       const sentMs = this.namespace.clock().monotonicMs
       const version = this.client.nextVersion(expectedVersion)
-      const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), lease })
+      const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), renewal })
       const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
       return this.client.save$(recordsName, [write]).pipe(
         tap((reply) => {
@@ -72,8 +71,8 @@ export class JobRows {
     const record: unknown = JSON.parse(stateJson)
     const meta: unknown = JSON.parse(metaJson)
     if (runRecord.is(record) && metaCodec.is(meta)) {
-      const { expiresAt = Infinity, lease = { renewal: version } } = meta
-      return { record, expiresAt, lease: isRunning(record) ? lease : undefined }
+      const { expiresAt = Infinity, renewal = version } = meta
+      return { record, expiresAt, renewal: isRunning(record) ? renewal : undefined }
     }
     const subject = `the row of the job "${nameOf(key)}"`
     const consequence = 'this node keeps the row, and the job waits'

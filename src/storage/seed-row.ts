@@ -3,7 +3,6 @@ import * as t from 'io-ts'
 import { formatAddress } from '../core/lib/address.js'
 import type { Peer } from '../index.js'
 import { Format } from '../lib/format.js'
-import { storedLease } from './lease-watch.js'
 
 export const seedsFormat = new Format('store-seeds', 1)
 /** The id of the row is the name of the cluster, so clusters that share a store stay apart. */
@@ -17,10 +16,11 @@ const wantedEntriesForWaiting = 16
 const maxEntries = 32
 
 const seedEntry = t.intersection([
-  storedLease,
   t.type({
     /** The advertised `host:port`. */
     address: t.string,
+    /** The version of the row that last renewed it. */
+    renewal: t.number,
     /** A random id of the process that renews it. */
     processId: t.number,
   }),
@@ -40,11 +40,10 @@ export const seedRowState = t.type({ format: t.literal(seedsFormat.version), ent
 export interface SeedView {
   /** The entry with which this node would list itself. */
   readonly own: SeedEntry
-  readonly isListed: boolean
-  /** The unexpired entries at other addresses, with their present ages. */
+  /** The unexpired entry at the address of this node. */
+  readonly listed: SeedEntry | undefined
+  /** The unexpired entries at other addresses. */
   readonly others: readonly SeedEntry[]
-  /** Whether the entries of all members among them have aged in this poll. */
-  readonly haveMembersAged: boolean
   /** Whether an earlier poll has given this node seeds to try. */
   readonly hasSeeds: boolean
   readonly peers: readonly Peer[]
@@ -57,13 +56,15 @@ export const asObserver: SeedRule = () => undefined
 
 /**
  * Only a node that finds no member lists itself as one before it has joined, so the compare-and-set elects one founder. A node that
- * reaches no member saves their ages, and leaves its address, because they may be able to reach it.
+ * reaches no member leaves its address, because they may be able to reach it.
  */
-export const whileJoining: SeedRule = ({ own, isListed, others, haveMembersAged, hasSeeds, peers }) => {
+export const whileJoining: SeedRule = ({ own, listed, others, hasSeeds, peers }) => {
   if (!others.some(isOfMember)) return [...others, own].slice(-maxEntries)
-  const wantsEntry = hasSeeds && addressesOf(peers, 'alive').size === 0 && others.length < maxEntries
-  const entries = wantsEntry ? [...others, { ...own, isWaiting: true as const }] : others
-  return haveMembersAged || (wantsEntry && !isListed) ? entries : undefined
+  if (!hasSeeds || listed?.isWaiting === true) return undefined
+  const wantsEntry = addressesOf(peers, 'alive').size === 0 && others.length < maxEntries
+  if (wantsEntry) return [...others, { ...own, isWaiting: true }]
+  // An earlier process at this address has left its entry, for which others would wait.
+  return listed === undefined ? undefined : others
 }
 
 /** The entry of a failed peer stays until it expires, because that peer may run on the other side of a partition. */
@@ -71,7 +72,7 @@ export const asMember: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
   const wanted = entries.every(isOfMember) ? wantedEntries : wantedEntriesForWaiting
   if (countLive(entries, view.peers) < wanted) return [...entries, view.own].slice(-maxEntries)
-  return view.isListed ? entries : undefined
+  return view.listed === undefined ? undefined : entries
 }
 
 /**
@@ -80,7 +81,7 @@ export const asMember: SeedRule = (view) => {
  */
 export const whenLeaving: SeedRule = (view) => {
   const entries = withoutLeftPeers(view)
-  if (countLive(entries, view.peers) > 0) return view.isListed ? entries : undefined
+  if (countLive(entries, view.peers) > 0) return view.listed === undefined ? undefined : entries
   const hasStayingPeer = view.peers.some(({ status, isDraining }) => status === 'alive' && !isDraining)
   return hasStayingPeer ? [...entries, view.own] : entries
 }

@@ -22,7 +22,7 @@ import type { Gossip, Namespace, SeedRegistry } from '../index.js'
 import { checkValue } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { versionOf } from '../lib/format.js'
-import { hasExpired, LeaseWatch } from './lease-watch.js'
+import { LeaseWatch, parseOrUndefined } from './lease-watch.js'
 import {
   asMember,
   asObserver,
@@ -73,7 +73,8 @@ interface SeedRow {
 }
 
 type PollResult =
-  { readonly kind: 'failed' | 'conflict' } | { readonly kind: 'listed' | 'unlisted'; readonly seeds: readonly string[] }
+  | { readonly kind: 'failed' | 'conflict' }
+  | { readonly kind: 'listed' | 'unlisted'; readonly seeds: readonly string[]; readonly loaded: SeedRow }
 
 /** Reads the seeds for one node, and keeps its entry in the row. */
 class SeedRegistration {
@@ -81,6 +82,7 @@ class SeedRegistration {
   readonly #client: StoreClient
   readonly #processId: number
   readonly #watch: LeaseWatch
+  #hasSeeds = false
   #hasListedItself = false
 
   constructor(
@@ -89,7 +91,7 @@ class SeedRegistration {
   ) {
     this.#node = gossip.namespace('seeds')
     this.#client = new StoreClient(gossip, store, { subject: 'the seeds' })
-    this.#watch = new LeaseWatch(this.#node.clock)
+    this.#watch = new LeaseWatch(this.#client, this.#node.clock, seedsType, this.#node.cluster)
     this.#processId = Math.floor(this.#node.random() * 2 ** 32)
   }
 
@@ -134,10 +136,16 @@ class SeedRegistration {
           ignoreElements(),
         )
       return this.#poll$(rule).pipe(
-        switchMap((result) => merge('seeds' in result ? of(result.seeds) : EMPTY, untilNextPoll$(result))),
+        switchMap((result) =>
+          merge('seeds' in result ? merge(of(result.seeds), this.#age$(result.loaded)) : EMPTY, untilNextPoll$(result)),
+        ),
       )
     })
     return cycle$.pipe(repeat())
+  }
+
+  #age$({ entries }: SeedRow): Observable<never> {
+    return this.#watch.poll$(entries.map(({ renewal }) => renewal)).pipe(ignoreElements())
   }
 
   #withdraw$(): Observable<unknown> {
@@ -163,25 +171,18 @@ class SeedRegistration {
   #apply$(rule: SeedRule, row: SeedRow): Observable<PollResult> {
     const version = this.#client.nextVersion(row.version)
     const own = { address: formatAddress(this.gossip.address), renewal: version, processId: this.#processId }
-    const listed = row.entries.find(({ address }) => address === own.address)
+    const unexpired = row.entries.filter(({ renewal }) => this.#watch.ageMsOf(renewal) < expiryMs)
+    const listed = unexpired.find(({ address }) => address === own.address)
     if (listed !== undefined) this.#checkOwnEntry(listed)
-    const loaded = row.entries.filter((entry) => entry !== listed)
-    const others = loaded.map((entry) => this.#watch.aged(entry)).filter((entry) => !hasExpired(entry, expiryMs))
-    const entries = rule({
-      own,
-      isListed: listed !== undefined,
-      others,
-      haveMembersAged: loaded.filter(isOfMember).every((entry) => this.#watch.isUnchanged(entry)),
-      hasSeeds: this.#watch.hasPolled,
-      peers: [...this.gossip.peers.values()],
-    })
+    const others = unexpired.filter((entry) => entry !== listed)
+    const entries = rule({ own, listed, others, hasSeeds: this.#hasSeeds, peers: [...this.gossip.peers.values()] })
     const seeds = (rule === asMember ? others : others.filter(isOfMember)).map(({ address }) => address)
     const succeed$ = (stored: readonly SeedEntry[]): Observable<PollResult> => {
-      this.#watch.remember(stored)
-      if (!stored.includes(own)) return of({ kind: 'unlisted', seeds })
+      this.#hasSeeds = true
+      if (!stored.includes(own)) return of({ kind: 'unlisted', seeds, loaded: row })
       this.#hasListedItself = true
       // A node that is its own only seed bootstraps a cluster, so it gets its address only after the commit.
-      return of({ kind: 'listed', seeds: [...seeds, own.address] })
+      return of({ kind: 'listed', seeds: [...seeds, own.address], loaded: row })
     }
     if (entries === undefined) return succeed$(row.entries)
 
@@ -225,13 +226,5 @@ class SeedRegistration {
         return of(undefined)
       }),
     )
-  }
-}
-
-const parseOrUndefined = (json: string): unknown => {
-  try {
-    return JSON.parse(json)
-  } catch {
-    return undefined
   }
 }

@@ -157,6 +157,18 @@ describe('a lease', () => {
     expect([fleet.seconds, stored().state]).toEqual([[2], 'completed'])
   })
 
+  test.each([
+    { watcher: 'a peer', options: { seeds: ['a'] } },
+    { watcher: 'a separate process', options: alone },
+  ])('lasts if each call of its runner waits 3 s for a connection, while $watcher saves its age', ({ options }) => {
+    const { fleet, cluster, database } = beforeRun('a', 40_000)
+    fleet.untilNextCall()
+    fleet.start('b', options)
+    database.fateOf = ({ host }) => (host === 'a' ? { requestMs: 3000, replyMs: 1 } : undefined)
+    cluster.advanceBy(41_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+  })
+
   test('passes on early in a life if each process lives for 12 s, and every tenth call fails', () => {
     const { fleet, cluster, database } = withDatabase(({ jobs, work }) =>
       jobs.once('migration', work(5000)).catch(nothing),

@@ -142,6 +142,13 @@ describe('a node that is cut off from the members does not bootstrap', () => {
     expect([shop.founders, shop.messagesOf('not-joined')]).toEqual([['a'], [expect.stringContaining('firewalls')]])
   })
 
+  test('if each call of the member waits 2 s for a connection', async () => {
+    const { cluster, database, founders } = await setUp()
+    database.fateOf = ({ host }) => (host === 'a' ? { requestMs: 2000, replyMs: 1 } : undefined)
+    await cluster.advanceByAsync(30_000)
+    expect(founders).toEqual(['a'])
+  })
+
   test.each(['is down', 'takes no writes', 'is down while the node is paused'])(
     'if the database %s, and the member reconnects last',
     async (fault) => {
@@ -215,11 +222,13 @@ test('a node reads the golden row, and writes entries of the same form', async (
   const shop = new SeededCluster()
   const golden = goldenExamples(seedsFormat)['a member and a waiting process'] as { entries: object[] }
   shop.database.edit(seedsType, 'simulation', { state: JSON.stringify(golden) })
+  const meta = JSON.stringify(goldenExamples(seedsFormat)['meta of their ages'])
+  shop.database.edit(seedsType, 'ages:simulation', { meta })
   await shop.joinAll(['c'])
   const added = { address: 'c:7000', renewal: expect.any(Number) as number, processId: expect.any(Number) as number }
   const { entries, ...header } = JSON.parse(shop.database.rowOf(seedsType, 'simulation')!.state!) as typeof golden
   expect(header).toEqual({ format: 1 })
-  expect(entries).toEqual([{ ...golden.entries[1], ageMs: expect.any(Number) as number }, added])
+  expect(entries).toEqual([golden.entries[1], added])
 })
 
 test.each(['{"format":2}', '{broken'])('the row %s is reported, and does not count as empty', async (state) => {
