@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
-export const previousRelease = 'd9e9e21cf153e3206c0a0197e0c6f88ae2e9f095'
+export const previousRelease = 'bf46f5ef5cfd54918a77cfb31ec4dbb7f5342381'
 
 export const root = join(__dirname, '../..')
 
