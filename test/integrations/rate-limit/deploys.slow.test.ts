@@ -87,6 +87,18 @@ test('a store does not keep its node unready if the node cannot catch up with a 
   expect(await cluster.settle(limiter('client'))).toMatchObject({ isAllowed: true })
 })
 
+test('a store that is created after the start keeps the counts if the only old process leaves as soon as the store is ready', async () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 25 } })
+  const oldStore = createRateLimitStore(cluster.start('a'), 'api')
+  await cluster.settle(oldStore.ready())
+  await cluster.settle(oldStore.increment('client'))
+  await cluster.settle(cluster.start('b').ready())
+  const newStore = createRateLimitStore(cluster.gossip('b'), 'api')
+  await cluster.settle(newStore.ready())
+  await cluster.settle(cluster.gossip('a').leave())
+  expect(await cluster.settle(newStore.increment('client'))).toMatchObject({ totalHits: 2 })
+})
+
 describe('the placement of counters', () => {
   const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
   const setUp = () => {
