@@ -161,7 +161,7 @@ const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
   if (error instanceof ConfigError) return of({ kind: 'refused', error })
   const isPermanent = error instanceof NotSavedError && error.isPermanent
   if (!isPermanent) return throwError(() => error as Error)
-  const message = `the database refuses the identity row of the store: ${error.message}; limit your constraints to your own types`
+  const message = `the database refuses the identity row of the store: ${error.message}; keep the primary key of the table, and limit your constraints to your own types`
   return of({ kind: 'refused', error: new ConfigError(message, { cause: error }) })
 }
 

@@ -62,8 +62,8 @@ const rowsOfUnsafe = (result: unknown): unknown[] => {
  * come after the commit.
  */
 const refusals = /^(0A...|2....|3[DF]...|40001|40P01|4[24]...|53300|5[45]...|57014|57P03|P0...)$/
-/** Invalid data, a violated constraint, a value that is too large for an index, and an exception of a trigger. */
-const rowRefusals = /^(2[23]...|54000|P0001)$/
+/** Invalid data, a violated constraint, a missing primary key, a value that is too large for an index, and an exception of a trigger. */
+const rowRefusals = /^(2[23]...|42P10|54000|P0001)$/
 const diskFull = '53100'
 const insufficientPrivilege = '42501'
 

@@ -157,7 +157,8 @@ class Connection {
       return result
     } catch (error) {
       this.#rollBack()
-      throw isCommitting ? error : new NotSavedError(error, { isPermanent: violatesConstraint(error) })
+      const isPermanent = violatesConstraint(error) || lacksPrimaryKey(error)
+      throw isCommitting ? error : new NotSavedError(error, { isPermanent })
     }
   }
 
@@ -195,6 +196,9 @@ const violatesConstraint = (error: unknown): boolean => {
   const { code, errcode } = Object(error) as { code?: unknown; errcode?: unknown }
   return String(code).startsWith('SQLITE_CONSTRAINT') || Number(errcode) % 256 === sqliteConstraint
 }
+
+/** This error has no result code of its own. */
+const lacksPrimaryKey = (error: unknown): boolean => reasonOf(error).includes('does not match any PRIMARY KEY')
 
 const randomVersion = `1 + abs(random() % ${maxRowVersion})`
 

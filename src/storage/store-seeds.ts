@@ -194,7 +194,7 @@ class SeedRegistration {
         // A node that has joined works without its entry, so it goes on.
         if (!reply.isPermanent || rule !== whileJoining || this.#rule === asMember) return of({ kind: 'failed' })
         throw new ConfigError(
-          `the database refuses the row of the seeds: ${reply.reason}; limit your constraints to your own types`,
+          `the database refuses the row of the seeds: ${reply.reason}; keep the primary key of the table, and limit your constraints to your own types`,
         )
       }),
     )

@@ -162,7 +162,7 @@ describe.each(drivers)('with the package %s', (driver) => {
 
     test('no row is created while the table lacks its primary key', async () => {
       await admin.query('ALTER TABLE grapevine.rows DROP CONSTRAINT rows_pkey')
-      await expect(store.save('any', [write('a')])).rejects.toThrow(NotSavedError)
+      await expect(store.save('any', [write('a')])).rejects.toMatchObject({ code: 'NOT_SAVED', isPermanent: true })
     })
 
     test.each([[['a']], [['a', 'b']]])(

@@ -63,6 +63,13 @@ const checks = {
     await assert.rejects(store.save('user', [write('a'), write('b')]), { isPermanent: true, message: /one_account/ })
   },
 
+  async 'a table without its primary key refuses a new row for good'() {
+    const database = new DatabaseSync(':memory:')
+    const store = sqliteStore(database)
+    database.exec(store.setUpSql.replace(/,\s+PRIMARY KEY \(type, id\)/, ''))
+    await assert.rejects(store.save('any', [write('a')]), { isPermanent: true, message: /PRIMARY KEY/ })
+  },
+
   async 'emptied tables are a new store'(store, admin) {
     for (const { name } of admin.prepare(`SELECT name FROM sqlite_master WHERE type = 'table'`).all())
       admin.exec(`DELETE FROM ${name}`)

@@ -18,6 +18,7 @@ test('the store for SQLite passes its checks on Node 22', () => {
     'a manual UPDATE cannot destroy a state, but may pass over a tombstone',
     'a plain INSERT gives a row that is due',
     'a unique index refuses a row for good, by its name',
+    'a table without its primary key refuses a new row for good',
     'emptied tables are a new store',
     'a save with a rejected row says that it has written nothing',
     'a save gives up while another process writes, and works afterwards',

@@ -115,7 +115,7 @@ test('the erasure leaves only tombstones, which the purge removes after a week',
   await untilRowCount(0, `concat(state, meta) LIKE '%customer%' OR due_ms IS NOT NULL`)
   expect(await runSql('DELETE')).toMatchObject({ rowCount: 0 })
   await admin.query(`UPDATE grapevine.rows SET version = 1, saved_at = now() - interval '8 days'`)
-  expect(await runSql('DELETE')).toMatchObject({ rowCount: 2 })
+  expect(await runSql('DELETE')).toMatchObject({ rowCount: 3 }) // two orders and one dead letter
 })
 
 test('the backup can be restored into a database on which the application has run', async () => {

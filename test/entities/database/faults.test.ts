@@ -162,8 +162,8 @@ test('a save that takes 8 s is not sent again', async () => {
 })
 
 describe('a burst of commands [slow]', () => {
-  const sendBurst = async (length: number, msPerRow: number) => {
-    const games = new StoredGames({}, ['a'])
+  const sendBurst = async (length: number, msPerRow: number, hosts = ['a']) => {
+    const games = new StoredGames({}, hosts)
     let freeAtMs = 0
     let longestSaveMs = 0
     games.fateOf = ({ method, writes }) => {
@@ -181,6 +181,16 @@ describe('a burst of commands [slow]', () => {
     const { outcomes, saves, longestSaveMs } = await sendBurst(2000, 12)
     expect([new Set(outcomes), saves.flat().length]).toEqual([new Set([1]), 2000])
     expect(longestSaveMs).toBeLessThan(4000)
+  })
+
+  test('to three owners that share 50 rows a second succeeds, and writes each row once', async () => {
+    const { outcomes, saves } = await sendBurst(1000, 20, ['a', 'b', 'c'])
+    expect([new Set(outcomes), saves.flat().length]).toEqual([new Set([1]), 1000])
+  })
+
+  test('shrinks its saves after one has taken over 3 s', async () => {
+    const { saves } = await sendBurst(200, 80)
+    expect(saves.slice(0, 3).map(({ length }) => length)).toEqual([50, 50, 37])
   })
 
   test('that the database cannot write in time leaves no outcome unknown', async () => {
@@ -202,6 +212,19 @@ test('a command that violates a constraint has an unknown outcome if an earlier 
     return games.saves.length === 1 ? 'reply lost' : 'violates a constraint'
   }
   expect(await games.timed(games.note('a', 'x', 'line'))).toEqual({ result: 'OUTCOME_UNKNOWN', seconds: 0 })
+})
+
+test('a timer that violates a constraint is reported, backs off, and fires once the constraint is gone [slow]', async () => {
+  const games = new StoredGames({}, ['a', 'b'])
+  await games.settle(games.latest.dispatch('x', 'start', 100))
+  const savesBefore = games.saves.length
+  games.fateOf = ({ method }) => (method === 'save' ? 'violates a constraint' : undefined)
+  await games.cluster.advanceByAsync(60_000)
+  expect(games.saves.length - savesBefore).toBeLessThanOrEqual(4)
+  expect(games.messagesOf('store-failed')).toContainEqual(expect.stringMatching(/timers .* "x".*violates a constraint/))
+  games.fateOf = () => undefined
+  await games.cluster.advanceByAsync(66_000)
+  expect(games.storedLogOf('x')).toEqual(['finished'])
 })
 
 describe('a read of an entity whose timer is due', () => {
