@@ -24,6 +24,8 @@ export class HttpConnections {
   readonly #open = new Map<Socket, ServerResponse | undefined>()
   /** The responses that lost their connection before they ended. */
   readonly #abandoned = new Set<ServerResponse>()
+  /** The abandoned responses whose grace period has ended during the shutdown. */
+  readonly #overdue: ServerResponse[] = []
   #keepsAlive = true
 
   /** Returns `undefined` for anything but a server for HTTP/1. */
@@ -82,7 +84,8 @@ export class HttpConnections {
 
   /** Closes all connections. If that cuts off requests, `warn` gets a message that names them. */
   cutOff(warn: (message: string) => void): void {
-    const unfinished = [...this.#responses.filter(isRunning), ...[...this.#open.values()].filter(isStillSending)]
+    const running = [...this.#responses, ...this.#overdue.splice(0)].filter(isRunning)
+    const unfinished = [...running, ...[...this.#open.values()].filter(isStillSending)]
     for (const socket of this.#open.keys()) socket.destroy()
     this.server.closeAllConnections()
     this.#open.clear()
@@ -90,7 +93,7 @@ export class HttpConnections {
     if (unfinished.length === 0) return
     const names = unfinished.slice(0, maxNamedRequests).map(requestNameOf).join(', ')
     warn(
-      `the shutdown has cut off HTTP requests (${unfinished.length} in all): ${names}; end them sooner, or raise "timeoutMs"`,
+      `the shutdown has cut off HTTP requests (${unfinished.length} in all): ${names}; end them sooner, or raise "timeoutMs" if their clients still waited`,
     )
   }
 
@@ -103,7 +106,13 @@ export class HttpConnections {
     this.#open.delete(socket)
     if (!isRunning(response)) return
     this.#abandoned.add(response)
-    setTimeout(() => this.#abandoned.delete(response), abandonedGraceMs).unref()
+    setTimeout(() => this.#endGrace(response), abandonedGraceMs).unref()
+  }
+
+  /** A GET changes nothing, and each cancelled download leaves one that never ends, so it is not reported. */
+  #endGrace(response: ServerResponse): void {
+    this.#abandoned.delete(response)
+    if (!this.#keepsAlive && response.req.method !== 'GET') this.#overdue.push(response)
   }
 }
 

@@ -77,14 +77,16 @@ test('the node stays until a handler whose client has gone ends its response', a
   await ended
 })
 
-test('a response that has lost its client and never ends holds the shutdown for 10 s, not for the timeout [slow]', async () => {
+test('a response that has lost its client and never ends holds the shutdown for only 10 s, and is reported [slow]', async () => {
   const { ended, request } = await prepare({ timeoutMs: 3_600_000 })
-  const { sent } = await request()
+  const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
+  const { sent } = await request('POST')
   const startMs = performance.now()
   sent.destroy()
   process.emit('SIGURG')
   await ended
   expect(performance.now() - startMs).toBeGreaterThan(9900)
+  expect(printed.mock.calls).toEqual([[expect.stringContaining('POST /pay')]])
 })
 
 test('a running request finishes although the node has stopped before', async () => {
