@@ -187,7 +187,8 @@ export const entityErrors = async () => {
 
     @Get(':seats')
     async buy(@Param('seats') seats: string) {
-      await this.shows.dispatch('x', 'buy', Number(seats), { idempotencyKey: 'k' })
+      const idempotencyKey = seats === '9' ? 'refused' : 'k' // a refusal uses up its key
+      await this.shows.dispatch('x', 'buy', Number(seats), { idempotencyKey })
       return {}
     }
   }
