@@ -398,6 +398,19 @@ describe('the alerts for side effects', () => {
     const games = startGames({ commands: { ...commands, finish }, timers: { finish: ({ endsAtMs }) => endsAtMs } })
     void games.dispatch('17', 'start', 1000)
     shop.run(7 * minutes)
+    shop.expectAlerts('Errors')
+    shop.verify()
+  })
+
+  test('fire for a timer whose result the database does not save', () => {
+    const store = memoryStore()
+    const games = startGames({ timers: { finish: ({ endsAtMs }) => endsAtMs }, store })
+    void games.dispatch('17', 'start', 10_000)
+    shop.run(5)
+    jest.spyOn(store, 'save').mockImplementation(() => {
+      throw new Error('the disk is full')
+    })
+    shop.run(7 * minutes)
     shop.expectAlerts('TimersLate', 'Errors')
     shop.verify()
   })
