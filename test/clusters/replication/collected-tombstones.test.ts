@@ -53,14 +53,14 @@ test('a resync does not bring back an expired value [slow]', () => {
   cluster.advanceBy(5000) // the tombstone is collected meanwhile, so the node needs a resync
   owner.set('k1', 'later')
   cluster.advanceBy(5000)
-  expect(seen).toEqual(['expired'])
+  expect(seen).toEqual(['set', 'expired'])
   cluster.time('fast').drift(1)
   cluster.network.heal()
   expect(cluster.runUntil(() => fast.value('owner:7000', 'k1') === 'later', 10_000, 10)).toBeDefined()
   expect(cluster.gossip('other').value('owner:7000', 'lease')).toBe('mine')
   expect(cluster.node('owner').own.gcVersion).toBeGreaterThan(0)
   cluster.advanceBy(30_000)
-  expect(seen).toEqual(['expired'])
+  expect(seen).toEqual(['set', 'expired'])
   expect(violations).toEqual([])
 })
 
@@ -76,7 +76,7 @@ test('a value that was deleted during a partition never returns [slow]', () => {
     for (let i = 0; i < 20; i += 2) nodes[0].delete(`k${i}`)
     cluster.advanceBy(8000)
     const back: string[] = []
-    nodes[3].updates$.subscribe(({ key, kind }) => kind === 'set' && back.push(key))
+    nodes[3].updates$.subscribe((update) => update.kind === 'set' && !update.isInitial && back.push(update.key))
     cluster.network.partition(['a', 'b'], ['c', 'd']) // connects the two nodes that missed the deletions
     cluster.advanceBy(8000)
     cluster.network.heal()
