@@ -1,5 +1,6 @@
 // Records the moving picture of the README from the built site: one scene of the playground, at twice its speed.
 import gifenc from 'gifenc'
+import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { PNG } from 'pngjs'
 import { serve } from 'vitepress'
@@ -57,5 +58,6 @@ frames.forEach((frame, index) => {
   })
 })
 gif.finish()
-writeFileSync(file, gif.bytes())
-console.log(`\n${file}: ${Math.round(gif.bytes().length / 1000)} kB`)
+const optimized = execFileSync('gifsicle', ['-O3'], { input: gif.bytes() })
+writeFileSync(file, optimized)
+console.log(`\n${file}: ${Math.round(optimized.length / 1000)} kB`)

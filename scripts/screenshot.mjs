@@ -22,7 +22,7 @@ try {
   const { y: height } = await page.locator('member-table').boundingBox()
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1200, height } })
   // 64 colours keep the picture small, because it is part of the package.
-  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '64', '-'], { input }))
+  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))
 } finally {
   await Promise.all([browser.close(), inspector.close()])
 }
