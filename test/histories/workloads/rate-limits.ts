@@ -17,6 +17,10 @@ const reportIntervalMs = 10_000
 const detectWithinMs = 10_000
 const mergeWithinMs = 20_000
 
+const sides = ['the side of the victims', 'the other side'] as const
+/** After a split has healed, a request may reach the owner of either side. It can then get what the two have left together. */
+const bothSides = 'both sides'
+
 /** Requests that one client sends to one process at the same time. */
 interface Burst {
   readonly process: Process
@@ -146,15 +150,17 @@ class RateLimitRun implements Run {
     const spent = new Map<string, number>()
     for (const burst of bursts) {
       const budget = this.#budgetOf(burst)
-      const allowed = (spent.get(budget) ?? 0) + burst.allowed
-      spent.set(budget, allowed)
+      spent.set(budget, (spent.get(budget) ?? 0) + burst.allowed)
+      const pooled = budget.startsWith(bothSides) ? sides.map((side) => budget.replace(bothSides, side)) : []
+      const allowed = [budget, ...pooled].reduce((sum, name) => sum + (spent.get(name) ?? 0), 0)
       // Each process that starts brings one more allowance.
       const starts = history.processes.filter(
         ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
       )
       // On a slow core, the answers of an owner also arrive after `timeoutMs`, and look like timeouts.
       const limits = isCpuFault(history.plan.fault.kind) && this.#hasTimedOut(burst) ? 2 : 1
-      if (allowed > limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size)))
+      const bound = limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size))
+      if (allowed > bound * Math.max(1, pooled.length))
         return history.violate(
           'no client exceeds the bound',
           `${client} has got ${allowed} from ${budget} at ${burst.answeredMs} ms`,
@@ -191,7 +197,8 @@ class RateLimitRun implements Run {
       return isCpuFault(kind) ? undefined : 'the hits without a backup'
     const splitsCluster = kind === 'partition' || kind === 'pause' || isCut(history.plan)
     if (!splitsCluster) return undefined
-    return victims.some(({ host }) => host === process.host) ? 'the side of the victims' : 'the other side'
+    if (answeredMs > untilMs) return bothSides
+    return victims.some(({ host }) => host === process.host) ? sides[0] : sides[1]
   }
 
   #hasTimedOut({ sentMs, answeredMs }: Burst): boolean {
