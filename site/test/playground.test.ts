@@ -88,6 +88,8 @@ test('a job and an entity survive a crash, and the visitor buys the next seat', 
 
 test('ten nodes keep up with real time', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=0-loss-10,0-write-bob&watch=ada`)
+  // Until the worker answers, the page shows the opening scene, which has the same write and a later time.
+  await page.getByRole('button', { name: /^jon/ }).waitFor()
   await shows(page, 'updates$', 'bob set counter to 1')
   // The page times itself, because the polls of Playwright would slow it down.
   const speed = await page.getByRole('timer').evaluate(async (timer) => {
@@ -163,6 +165,8 @@ test('a click on the picture of the cluster before does not damage the run of a 
 
 test('a slider loses no step of an arrow key', async () => {
   const page = await visit(`${playground}#seed=1&nodes=10&end=60000&do=&watch=ada`)
+  // Until the worker answers, the page shows the opening scene, which has the same write and a later time.
+  await page.getByRole('button', { name: /^jon/ }).waitFor()
   await page.getByRole('slider', { name: 'Speed' }).fill('3')
   const latency = page.getByRole('slider', { name: 'Latency' })
   await latency.focus()
