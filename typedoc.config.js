@@ -34,7 +34,7 @@ const expandedGossipOptions = /`AllOptions`(?:(\\<`S`\\>) & \(\[`Schema`\]\S* \*
 
 /** Whether a section says only what the signature above it shows. */
 const repeatsSignature = (section) =>
-  /^#+ (Extended by|Inherited from|Overrides|Implementation of)\n/.test(section) ||
+  /^#{4,} (Extended by|Inherited from|Overrides|Implementation of)\n/.test(section) ||
   (/^#+ (Type )?Parameters\n/.test(section) && !section.includes('| Description |')) ||
   /^#+ Returns\n\n.*\n+(\*\*\*\n+)?$/.test(section)
 
