@@ -106,9 +106,9 @@ export class DatabaseJobBackend implements JobBackend {
     const renewal$ = this.#commit$(job.key, started.record, started).pipe(this.#retrying())
     return this.#queue.enqueue$('high', claim$).pipe(
       this.#retrying(),
+      map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
       // Only a claim gives up. An outcome is retried, because its work would otherwise run again.
       takeUntil(this.failOnRefusal$(job)),
-      map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
     )
   }
 

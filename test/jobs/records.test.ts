@@ -5,7 +5,6 @@ import { NEVER, throwError } from 'rxjs'
 import { ClusterClock } from '../../src/lib/cluster-clock.js'
 import { compareRecords, followsFrom, predecessorsAfter, type RunRecord } from '../../src/jobs/record.js'
 import { Records } from '../../src/jobs/records.js'
-import type { MapReplica } from '../../src/shared-map/replica.js'
 import { JobFleet, kindsOf } from './fleet.js'
 
 type Fields = Partial<RunRecord>
