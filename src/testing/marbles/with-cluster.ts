@@ -127,7 +127,7 @@ export class ClusterStage<S extends object = Schema> {
     }
   }
 
-  /** A stream whose diagram begins anew with each subscription. `#` stands for `error`. */
+  /** A stream whose diagram begins again with each subscription. `#` stands for `error`. */
   readonly cold = <T = string>(
     marbles: string,
     values?: Readonly<Record<string, T>>,
