@@ -66,6 +66,6 @@ const printError = (error: unknown): void => {
   process.stderr.write(`grapevine-rx: a stream of server-sent events has failed: ${stackOf(error)}\n`)
 }
 
-/** Only a page of a feed counts: the messages of an application may have `hasMore` for ever, which would lift the bound. */
+/** Only a page of a feed counts: the messages of an application may all have `hasMore`, which would lift the bound. */
 const isContinued = ({ kind, hasMore }: { readonly kind?: unknown; readonly hasMore?: unknown }): boolean =>
   hasMore === true && (kind === 'all' || kind === 'changes')
