@@ -15,7 +15,7 @@ export const embedDashboard = (files) => ({
   },
 })
 
-export const peerDependencyPrefix = '\0peer-dependency:'
+const peerDependencyPrefix = '\0peer-dependency:'
 
 /**
  * Loads each optional peer dependency through src/integrations/peer-dependencies.ts, which says what to install. Bundlers accept a

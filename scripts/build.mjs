@@ -4,12 +4,12 @@
 // The code for Node exists once, as CommonJS in dist/cjs, with named exports that ES modules can import. So `import` and `require`
 // get the same classes. Entry points for browsers and for the edge runtime of Next.js are ES modules in dist/browser.
 import { readFileSync, rmSync } from 'node:fs'
-import { dirname, join, sep } from 'node:path'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'tsdown'
 import { dashboard } from './build-dashboard.mjs'
 import { writeNotices } from './build-notices.mjs'
-import { embedDashboard, guardPeerDependencies, patchNssocket, peerDependencyPrefix } from './build-plugins.mjs'
+import { embedDashboard, guardPeerDependencies, patchNssocket } from './build-plugins.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const { exports, bin, peerDependenciesMeta } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
@@ -27,12 +27,8 @@ const commands = Object.values(bin).map(nameOf)
 /** All other libraries are ordinary dependencies. These need `patchNssocket`. */
 const bundled = ['nssocket', 'eventemitter2']
 
-/** Sources outside the folders of the entry points, and the libraries bundled with them. */
-const isShared = (id) =>
-  !id.endsWith('.d.ts') &&
-  !id.startsWith(peerDependencyPrefix) &&
-  id !== join(root, 'src/index.ts') &&
-  ![...library, ...commands].some((name) => name !== 'index' && id.startsWith(join(root, 'src', dirname(name), sep)))
+/** Whether the entry point `grapevine-rx` imports this module directly. */
+const isImportedByCore = (id, graph) => graph.getModuleInfo(id)?.importers.includes(join(root, 'src/index.ts'))
 
 const outDir = join(root, 'dist')
 for (const folder of ['cjs', 'browser']) rmSync(join(outDir, folder), { recursive: true, force: true })
@@ -59,9 +55,9 @@ const bundles = await build({
     strict: true,
     chunkFileNames: 'shared/[name].cjs',
     comments: { annotation: true, jsdoc: false, legal: true },
-    // One chunk for all that is not in the folder of an entry point. The entry point `grapevine-rx` is then a short list of
-    // exports: when an ES module imports CommonJS, Node searches the text of that file for the names of its exports.
-    codeSplitting: { groups: [{ name: 'library', test: isShared }] },
+    // One chunk has all that `grapevine-rx` needs, and no code that only features use. That entry point is then a short list
+    // of exports: when an ES module imports CommonJS, Node searches the text of that file for the names of its exports.
+    codeSplitting: { groups: [{ name: (id, graph) => (isImportedByCore(id, graph) ? 'library' : null) }] },
   },
 })
 
