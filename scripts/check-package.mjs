@@ -112,7 +112,7 @@ function compile(programs, options) {
   run(process.execPath, [createRequire(import.meta.url).resolve('typescript/bin/tsc')])
 }
 
-/** Both figures come from one process, and the least of several runs counts: other work on the machine only adds. */
+/** Both figures come from one process, because the speed of a shared machine varies between runs. The median run counts. */
 function importCost() {
   writeFileSync(
     join(project, 'cost.mjs'),
@@ -123,8 +123,9 @@ function importCost() {
     await import('${manifest.name}')
     console.log(JSON.stringify([between - begin, cpuMs() - between]))`,
   )
-  const runs = Array.from({ length: 10 }, () => JSON.parse(run(process.execPath, ['cost.mjs'])))
-  const [rxjsMs, ownMs] = [0, 1].map((i) => Math.min(...runs.map((cpuMs) => cpuMs[i])))
+  const runs = Array.from({ length: 21 }, () => JSON.parse(run(process.execPath, ['cost.mjs'])))
+  const shareOf = ([rxjsMs, ownMs]) => ownMs / rxjsMs
+  const [rxjsMs, ownMs] = runs.sort((a, b) => shareOf(a) - shareOf(b))[Math.floor(runs.length / 2)]
   const figures = `${ownMs.toFixed(0)} ms of CPU beyond the ${rxjsMs.toFixed(0)} ms of rxjs`
   if (ownMs > maxImportCost * rxjsMs) throw new Failed(`the import costs ${figures}: more than ${maxImportCost} of it`)
   return figures
