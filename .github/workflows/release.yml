@@ -1,9 +1,10 @@
-# Publishes the commit of a version tag to npm, with provenance. CONTRIBUTING.md describes the steps around it.
+# Publishes the commit of a version tag to npm, with provenance. docs/internals/releases.md describes the steps around it.
+# The actions are pinned by commit, because whoever moves one of their tags could otherwise change the package.
 name: Release
 
 on:
   push:
-    tags: ['v[0-9]+.[0-9]+.[0-9]+']
+    tags: ['v[0-9]+.[0-9]+.[0-9]+', 'v[0-9]+.[0-9]+.[0-9]+-*']
 
 permissions:
   contents: read
@@ -17,10 +18,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@fbc6f3992d24b796d5a048ff273f7fcc4a7b6c09 # v5.1.0
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           node-version-file: .nvmrc
           package-manager-cache: false
@@ -42,7 +43,7 @@ jobs:
           url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           npm pkg set repository.type=git "repository.url=git+$url.git" "bugs=$url/issues" "homepage=$url#readme"
       - run: npm pack
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         with:
           name: package
           path: grapevine-rx-*.tgz
@@ -56,14 +57,15 @@ jobs:
     permissions:
       id-token: write
     steps:
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@a0853c24544627f65ddf259abe73b1d18a591444 # v5.0.0
         with:
           node-version: 24 # its npm supports trusted publishing
           registry-url: https://registry.npmjs.org
           package-manager-cache: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@634f93cb2916e3fdff6788551b99b062d0335ce0 # v5.0.0
         with:
           name: package
-      - run: npm publish ./grapevine-rx-*.tgz --provenance --access public
+      - run: npm publish ./grapevine-rx-*.tgz --provenance --access public --tag "$DIST_TAG"
         env:
+          DIST_TAG: ${{ contains(github.ref_name, '-') && 'next' || 'latest' }}
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }} # only for the first release

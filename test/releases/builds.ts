@@ -5,7 +5,7 @@ import { build, type Plugin } from 'esbuild'
 import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
-/** The tag of the last release, or a full commit id until there is one. CONTRIBUTING.md says when it moves. */
+/** The tag of the last release, or a full commit id until there is one. docs/internals/releases.md says when it moves. */
 export const previousRelease = 'bf46f5ef5cfd54918a77cfb31ec4dbb7f5342381'
 
 export const root = join(__dirname, '../..')
