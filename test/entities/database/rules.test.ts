@@ -1,4 +1,4 @@
-// Each test fails without the rule in its title. docs/internals/how-a-store-commits.md lists them.
+// Each test fails without the rule in its title. docs/internals/how-a-store-commits.md explains the design.
 import { Refusal } from 'grapevine-rx/entities'
 import { NEVER } from 'rxjs'
 import { commands, type Game, initial } from '../games.js'
