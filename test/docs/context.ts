@@ -28,7 +28,6 @@ export declare function lookUpPrice(sku: string): Promise<number>
 export declare function refreshCache(tenant: string): Promise<void>
 export declare function sendInvoices(): Promise<void>
 export declare function sendReport(scheduledAt: Date): Promise<void>
-export declare function show(peer: string, value: unknown): void
 export declare const AuthGuard: Type<CanActivate>
 export interface AuthenticatedRequest {
   readonly url: string
