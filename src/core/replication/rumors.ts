@@ -6,8 +6,10 @@ import type { PeerState } from '../state/maps/peer-state.js'
 import type { Delta, PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { PeerSample } from '../state/peers/peer-sample.js'
+import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import {
+  bridgeRounds,
   maxDirectPeers,
   maxStatusPauses,
   minFanout,
@@ -28,10 +30,10 @@ export interface Rumor {
   /**
    * - `urgent`: a departure, a recovery, a refutation of this node, or a join in a small cluster.
    * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so one push is usually enough.
-   * - `spare`: writes in a small cluster. Their owner reaches all nodes itself, so the rumor only bridges a broken link.
+   * - `bridge`: writes in a small cluster. Their owner pushes them to all nodes, so the rumor only goes to peers with a broken link.
    * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
    */
-  readonly topic: 'urgent' | 'join' | 'spare' | 'status'
+  readonly topic: 'urgent' | 'join' | 'bridge' | 'status'
   readonly peer: PeerState
   /** How many times to push the rumor; `rumorRepeats` by default. */
   readonly pushes?: number | undefined
@@ -39,6 +41,10 @@ export interface Rumor {
 
 /** Whether the cluster is so small that each writer pushes to all of its peers. */
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
+
+/** Whether another node has lately asked for an indirect probe of the peer. The peer may then miss the pushes of that node. */
+const hasBrokenLink = ({ now, settings }: State<'peers'>, peer: Replica): boolean =>
+  now.awakeMs - peer.helpedMs < bridgeRounds * settings.roundIntervalMs
 
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
@@ -51,16 +57,19 @@ const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined =
   if (topic === undefined) return undefined
   // Only a digest that is larger than at rest asks for unknown peers in a large cluster, and so repairs a missed join.
   const canRepairJoins = state.settings.maxDigestBytes > restingDigestBytes
-  const isPushedOnce = topic === 'spare' || (topic === 'join' && canRepairJoins)
+  const isPushedOnce = topic === 'bridge' || (topic === 'join' && canRepairJoins)
   return { kind: 'rumor', topic, peer: change.peer, pushes: isPushedOnce ? 1 : undefined }
 }
 
 const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topic'] | undefined => {
-  const { now, settings } = state
+  const { peers, now, settings } = state
   if (kind === 'refuted') return 'status'
   // Each node decides itself whether a peer has failed.
   if (settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
-  if (reachesAllPeers(state)) return kind === 'written' ? 'spare' : 'urgent'
+  if (reachesAllPeers(state)) {
+    if (kind !== 'written') return 'urgent'
+    return [...peers.live].some((other) => hasBrokenLink(state, other)) ? 'bridge' : undefined
+  }
   if (peer.status === 'left' || kind === 'recovered') return 'urgent'
   // `broadcast` spreads writes, but the tree of a new peer has gaps until all nodes know that peer.
   const isNewPeer = now.monotonicMs - peer.statusSinceMs < newPeerPauses * settings.rumorDelayMs
@@ -111,21 +120,25 @@ export const rumorPushes = (
           const message = takeMessage(state, queue, topic)
           if (message === undefined) return
           const successors = topic === 'join' ? state.peers.ring.successors : []
-          for (const target of new Set([...nextTargets(), ...successors])) {
-            // A writer knows its own writes.
-            const isNews = topic !== 'spare' || message.deltas.some(({ name }) => name !== target.name)
-            if (isNews) emit(sendTo(target, message))
-          }
+          const targets = topic === 'bridge' ? bridgeTargets(state, message) : nextTargets()
+          for (const target of new Set([...targets, ...successors])) emit(sendTo(target, message))
         }),
       )
     }
     return merge(
       spread$('urgent', 0, () => 1),
       spread$('join', 0, () => 1),
-      spread$('spare', rumorDelayMs, () => repairPauses),
+      spread$('bridge', rumorDelayMs, () => repairPauses),
       spread$('status', rumorDelayMs, (waiting) => Math.max(1, Math.min(maxStatusPauses, pausesPerRumor * waiting))),
     )
   })
+
+/** Up to `rumorFanout` random peers with a broken link. A writer needs no announcement of only its own writes. */
+const bridgeTargets = (state: State<'peers'>, { deltas }: RumorMessage): PeerState[] =>
+  state.peers.live
+    .pick(state.random, maxDirectPeers)
+    .filter((peer) => hasBrokenLink(state, peer) && deltas.some(({ name }) => name !== peer.name))
+    .slice(0, state.settings.rumorFanout)
 
 /** Returns a function that gives the targets of the next rumor. With new targets for each, a busy node would dial the whole cluster. */
 export const rumorTargets = (state: State<'peers'>): (() => PeerState[]) => {

@@ -67,11 +67,13 @@ describe('a node that writes', () => {
 })
 
 test.each([
-  ['announces it to others if it comes from the writer', 'c', ['b']],
+  ['announces it to a peer with a broken link if it comes from the writer', 'c', ['b']],
   ['announces nothing if it comes from an exchange with a third node', 'b', []],
 ])('a node that gets a write %s', (_, source, told) => {
   const cluster = new RecordedCluster()
-  const [a, b, c] = cluster.join('a', 'b', 'c')
+  const [a, b, c] = cluster.join('a', 'b', 'c', 'd')
+  cluster.network.cut('b', 'c')
+  cluster.advanceBy(15_000)
   cluster.network.partition(['c'])
   c.gossip.set('k', 1)
   const sent = cluster.recordMessages()

@@ -74,12 +74,22 @@ describe('a rumor', () => {
       time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))
 
-  it('about writes in a small cluster goes out once in twelve delays, and not to the writer', () =>
+  it('about writes in a small cluster goes out once in twelve delays, only to peers with a broken link, and not to the writer', () =>
     inVirtualTime((time) => {
       const heard = ' a---a---a---a--------------'
       const pushed = '--b-----------------------b'
-      const { spread$ } = node(time, { rumorFanout: 2 })
-      time.expectObservable(spread$(heard, { topic: 'spare', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
+      const { state, spread$ } = node(time, { rumorFanout: 3 }, 5)
+      for (const name of ['a', 'b']) state.peers.get(name)!.helpedMs = 0
+      time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
+    }))
+
+  it('about writes in a small cluster goes to `rumorFanout` peers at most, and to none 128 rounds after their indirect probes', () =>
+    inVirtualTime((time) => {
+      const heard = ' a----- 120ms a--'
+      const pushed = '--(aa) 120ms ---'
+      const { state, spread$ } = node(time, { rumorFanout: 2, roundIntervalMs: 1 }, 5)
+      for (const peer of state.peers.all()) peer.helpedMs = 0
+      time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
     }))
 
   it('about a join in a large cluster goes to the two successors, too', () =>
@@ -149,7 +159,7 @@ const written = { name: 'a', entries: [set(1, 'k')] }
 test.each<[string, object, number, Partial<Settings>, string[]]>([
   ['a join as urgent', { name: 'new' }, 0, {}, ['urgent']],
   ['a departure as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
-  ['a write in a small cluster as spare', written, 0, {}, ['spare']],
+  ['no write in a small cluster without a broken link', written, 0, {}, []],
   ['no write in a large cluster', written, 40, {}, []],
   ['the write of a new peer in a large cluster as a join', written, 40, { rumorDelayMs: 20 }, ['join']],
   ['a join in a large cluster as a join', { name: 'new' }, 40, {}, ['join']],
