@@ -20,7 +20,7 @@ import {
   tap,
   toArray,
 } from 'rxjs'
-import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
+import { exhaustMapBy, filterMap, perform } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
 import { pauseCheckIntervalMs, PauseDetector } from '../lib/pause-detector.js'
 import type { MapRpc } from './rpc.js'
@@ -28,11 +28,16 @@ import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from './store-sync.js'
 
 const parallelExchanges = 4
+/**
+ * A replica is at rest after this many ticks without a change of the entries or the replica set, and then compares once in as many.
+ * The number is even, so it always has the same partner, and their connection stays open.
+ */
+const restingTicks = 8
 
 /**
  * Schedules anti-entropy. This replica is current once it has compared its entries with every live replica. It must repeat that after
- * a pause of this process, and with each replica that recovers from a failure. While it is current, it compares with one partner per
- * second, which repairs the writes that their writers could not deliver.
+ * a pause of this process, and with each replica that recovers from a failure. While it is current, it compares with its partners,
+ * which repairs the writes that their writers could not deliver.
  *
  * A replica with a store is not current before it also has the stored entries.
  */
@@ -136,15 +141,32 @@ export class CatchUp {
     })
   }
 
-  /** Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again. */
+  /**
+   * Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again.
+   *
+   * A replica at rest skips most ticks. A replica that shows it another hash ends the rest, so a repair does not wait at each hop.
+   */
   #antiEntropy$(): Observable<unknown> {
-    return interval(pauseCheckIntervalMs, this.context.namespace.scheduler).pipe(
-      tap(() => this.#pauseDetector.check()),
+    const { replicaSet, rpc, context } = this
+    let quietTicks = 0
+    const isAtRest = (): boolean => quietTicks > restingTicks
+    const endRest = (): void => {
+      quietTicks = 0
+    }
+    const changes$ = merge(replicaSet.changed$, context.table.changes$).pipe(perform(endRest))
+    const partners$ = interval(pauseCheckIntervalMs, context.namespace.scheduler).pipe(
+      tap(() => {
+        quietTicks += 1
+        this.#pauseDetector.check()
+      }),
+      filter((tick) => !isAtRest() || tick % restingTicks === 0),
+      filterMap((tick) => replicaSet.partner(tick)),
+    )
+    return merge(changes$, partners$, rpc.differingReplicas$.pipe(filter(isAtRest), tap(endRest))).pipe(
       filter(() => this.#hasCaughtUp.value),
-      filterMap((tick) => this.replicaSet.partner(tick)),
       exhaustMapBy(
         (partner) => partner,
-        (partner) => this.rpc.compare$(partner).pipe(catchError(() => EMPTY)),
+        (partner) => rpc.compare$(partner).pipe(catchError(() => EMPTY)),
       ),
     )
   }

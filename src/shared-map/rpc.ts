@@ -14,6 +14,7 @@ import {
   map,
   mergeMap,
   type Observable,
+  Subject,
   takeUntil,
   tap,
   timer,
@@ -72,6 +73,9 @@ export class MapRpc {
   readonly #nextTurn$: Observable<unknown>
   /** The writers whose clocks this node has reported. */
   readonly #writersAhead = new Set<number>()
+  readonly #differingReplicas = new Subject<RemoteReplica>()
+  /** Emits a replica that has compared with this one, and has other entries. */
+  readonly differingReplicas$ = this.#differingReplicas.asObservable()
 
   constructor(
     private readonly context: MapStoreContext,
@@ -106,7 +110,11 @@ export class MapRpc {
         ...(root !== table.root && { hashes: Buffer.from(table.hashes) }),
         ...(storeSync?.isLoaded === true && { hasStoredEntries: true }),
       }
-      if (id === undefined) return this.#response(summary)
+      if (id === undefined) {
+        const replica = this.replicaSet.live.get(peer)
+        if (replica !== undefined && root !== table.root) this.#differingReplicas.next(replica)
+        return this.#response(summary)
+      }
       const known = isCurrent()
         ? { replicas: this.replicaSet.joiners }
         : { replicas: this.replicaSet.directlyKnown, isCatchingUp: true }

@@ -45,6 +45,33 @@ test('new replicas become ready although one of them has heard of a replica that
   expect(cluster.runUntil(() => maps.every(({ isReady }) => isReady), 30_000, 500)).toBeDefined()
 })
 
+describe('a replica at rest', () => {
+  test('compares every 8 s, and each second again after a write', () => {
+    const deployment = new MapDeployment()
+    const [a] = deployment.joinAll('a', 'b')
+    deployment.cluster.advanceBy(10_000)
+    const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+    deployment.cluster.advanceBy(16_000)
+    expect(compare$).toHaveBeenCalledTimes(2 * 2)
+    compare$.mockClear()
+    a.set('x', 1)
+    deployment.cluster.advanceBy(5000)
+    expect(compare$).toHaveBeenCalledTimes(2 * 5)
+  })
+
+  test('pulls a write that it has missed as soon as another replica shows it a different hash', () => {
+    const deployment = new MapDeployment()
+    const [a, b] = deployment.joinAll('a', 'b')
+    jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+    for (const value of [1, 2]) {
+      deployment.cluster.advanceBy(10_000)
+      a.set('x', value)
+      deployment.cluster.advanceBy(1100)
+      expect(b.get('x')).toBe(value)
+    }
+  })
+})
+
 describe('on a link that needs longer than the usual timeout of a request', () => {
   test('a writer sends its entries once, and gets their acknowledgement', async () => {
     const deployment = new MapDeployment()
