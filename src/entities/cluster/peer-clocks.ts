@@ -10,17 +10,20 @@ import {
   share,
   startWith,
   switchMap,
+  takeUntil,
   tap,
   timeInterval,
+  timer,
 } from 'rxjs'
-import { perform } from '../../core/lib/operators.js'
 import type { Namespace, PeerName } from '../../index.js'
 import { clockRefreshMs, clockToleranceMs, ClusterClock } from '../../lib/cluster-clock.js'
 import type { Messages } from '../../messages/index.js'
 
 const timeTopic = 'time'
-/** A slower answer says too little about the time. */
-const timeoutMs = 2000
+/** How long the peers have to answer. The first request also opens a connection, which takes several round trips. */
+const timeoutMs = 8000
+/** A slower answer may differ from the own clock only because it is old, for example after a pause of this process. */
+const maxRoundTripMs = 2000
 
 /**
  * Collects the clocks of the peers for the `ClusterClock` that all entity types of a node follow. A wrong clock would
@@ -65,6 +68,7 @@ export class PeerClocks {
     return from(peers).pipe(
       filter((peer) => this.#clusterClock.isOwnWrong || !this.#offsetsMs.has(peer)),
       mergeMap((peer) => this.#ask$(peer)),
+      takeUntil(timer(timeoutMs, this.namespace.scheduler)),
       tap({ complete: () => this.#endComparison() }),
     )
   }
@@ -73,12 +77,14 @@ export class PeerClocks {
     return this.messages.request(peer, timeTopic, null, { timeoutMs }).pipe(
       catchError(() => EMPTY), // The next round asks again.
       timeInterval(this.namespace.scheduler),
-      perform(({ value: peerMs, interval: roundTripMs }) => {
-        // After a pause of this process, an old answer can overtake its timeout.
-        if (typeof peerMs !== 'number' || roundTripMs > timeoutMs) return
+      mergeMap(({ value: peerMs, interval: roundTripMs }) => {
+        if (typeof peerMs !== 'number') return EMPTY
         const { monotonicMs, wallMs } = this.namespace.clock()
+        const agrees = Math.abs(peerMs - wallMs) <= clockToleranceMs
+        if (!agrees && roundTripMs > maxRoundTripMs) return this.#ask$(peer)
         this.#offsetsMs.set(peer, peerMs - monotonicMs)
-        if (Math.abs(peerMs - wallMs) <= clockToleranceMs) this.#endComparison()
+        if (agrees) this.#endComparison()
+        return EMPTY
       }),
     )
   }
