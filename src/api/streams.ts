@@ -6,7 +6,7 @@ import type { EntrySnapshot } from '../core/state/maps/entry.js'
 import { isMemberKey, type PeerState } from '../core/state/maps/peer-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { DiagnosticPrinter } from './diagnostic-printer.js'
-import { type Diagnostic, withSeverity } from './diagnostic.js'
+import { type Diagnostic, diagnosticOf } from './diagnostic.js'
 import type { TypedValues } from './typed-values.js'
 import type { UnknownValues, Update } from './types.js'
 
@@ -166,7 +166,7 @@ export class Streams {
 
   #emitEvent(effect: Effect): void {
     if (effect.kind === 'update') return this.#emitUpdate(effect.update)
-    if (effect.kind === 'diagnostic') return this.#emitDiagnostic(withSeverity(effect.diagnostic))
+    if (effect.kind === 'diagnostic') return this.#emitDiagnostic(diagnosticOf(effect.diagnostic))
     if (effect.kind === 'membership' && effect.lost !== undefined) this.#emitLoss(effect.event, effect.lost)
     this.#effectsByKind.next(effect.kind, effect)
     if (effect.kind === 'own-update') this.#changesByKey.next(effect.key, effect)
@@ -178,7 +178,7 @@ export class Streams {
       this.#updates.next(update)
       this.#changesByKey.next(update.key, update)
     }
-    if (refused !== undefined) this.#emitDiagnostic(withSeverity(refused))
+    if (refused !== undefined) this.#emitDiagnostic(diagnosticOf(refused))
   }
 
   #emitLoss({ peer, kind }: MembershipEvent, entries: EntrySnapshot): void {

@@ -1,5 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
+import { printable } from '../lib/show.js'
 import { generateKey } from '../network/security/keyring.js'
 import { type AddCommand, type CliEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
@@ -57,7 +58,7 @@ export const runProgram = async (argv: readonly string[], environment: CliEnviro
     return 0
   } catch (cause) {
     if (cause instanceof CommanderError) return cause.exitCode === 0 ? 0 : 2 // commander has printed its message
-    environment.stderr.write(`grapevine-rx: ${cause instanceof Error ? cause.message : String(cause)}\n`)
+    environment.stderr.write(`grapevine-rx: ${printable(cause instanceof Error ? cause.message : String(cause))}\n`)
     return cause instanceof UsageError || cause instanceof ConfigError ? 2 : 1
   }
 }

@@ -1,4 +1,5 @@
 import type { MembershipEvent, UnknownValues, Update } from '../index.js'
+import { printable } from '../lib/show.js'
 
 /** Formats rows as lines with aligned columns. `rightAligned` lists the indexes of the columns that hold numbers. */
 export const columns = (
@@ -24,16 +25,12 @@ export const tableOf = <Row>(rows: readonly Row[], table: TextTable<Row>): strin
 }
 
 /** Values of other processes reach the terminal only as JSON, which has no control characters. */
-export const valueText = (value: unknown): string =>
-  JSON.stringify(value).replace(/[\u007f-\u009f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
-
-/** Escapes the control characters in a line that has names from other processes. */
-export const printable = (line: string): string => line.replace(/\p{Control}/gu, (character) => keyText(character))
+export const valueText = (value: unknown): string => printable(JSON.stringify(value))
 
 /** A key may contain control characters, too. */
 export const keyText = (key: string): string => valueText(key).slice(1, -1)
 
-export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2)
+export const jsonText = (value: unknown): string => JSON.stringify(value, null, 2).split('\n').map(printable).join('\n')
 
 export const lineOf = (event: Update<UnknownValues> | MembershipEvent): string => {
   const start = `${new Date().toTimeString().slice(0, 8)}  ${event.peer} ${event.kind}`

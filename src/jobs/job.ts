@@ -2,7 +2,7 @@ import { type Observable, Subscription, timer } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import { type RetryPolicy, retryPolicyOf } from '../lib/retry.js'
-import { messageOf } from '../lib/show.js'
+import { messageOf, printable } from '../lib/show.js'
 import type { MapReplica } from '../shared-map/replica.js'
 import type { ClusterClock } from '../lib/cluster-clock.js'
 import type { Schedule } from './schedule.js'
@@ -127,7 +127,7 @@ export class Job extends Subscription {
     if (failures > this.#retry.maxRetries || !this.hasAttemptAfter(running))
       return this.failRun$({ ...running, failedAtMs: clock.nowMs() }, reason, details)
     const delayMs = this.#retry.delayMs(failures, namespace.random)
-    const subject = `attempt ${running.attempt} of "${this.idOf(running.atMs)}"`
+    const subject = `attempt ${running.attempt} of "${printable(this.idOf(running.atMs))}"`
     this.report('job-failed', `${subject} failed, and a retry follows in ${formatDuration(delayMs)}: ${details}`)
     const retryAtMs = clock.nowMs() + delayMs
     return this.write$(running, { ...running, state: 'pending', failures, retryAtMs, error: storable(reason) })
@@ -136,16 +136,14 @@ export class Job extends Subscription {
   /** Reports a failure, and ends the run. */
   failRun$(last: RunRecord, reason: string, details = reason): Observable<never> {
     const { retryAtMs: _, ...run } = last
-    this.report('job-failed', `"${this.idOf(run.atMs)}" failed: ${details}`)
+    this.report('job-failed', `"${printable(this.idOf(run.atMs))}" failed: ${details}`)
     return this.write$(last, { ...run, state: 'failed', error: storable(reason) })
   }
 
   /** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
   pauseAfter$(cause: unknown): Observable<unknown> {
-    this.report(
-      'job-failed',
-      `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`,
-    )
+    const message = `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`
+    this.report('job-failed', printable(message))
     return timer(pauseAfterErrorMs, this.context.namespace.scheduler)
   }
 

@@ -1,7 +1,16 @@
 // Turns the application's values and errors into text. No function here throws, because the callers are handling a failure already.
-import { inspect, types } from 'node:util'
+import { types } from 'node:util'
 
 const maxLength = 80
+const maxErrorsPerStack = 10
+
+/** Escapes control characters as in JSON, so that outside text can neither add a line to a log nor control a terminal. */
+export const printable = (text: string): string =>
+  text.replace(/[\p{Control}\u2028\u2029]/gu, (character) =>
+    character < ' '
+      ? JSON.stringify(character).slice(1, -1)
+      : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
 
 export const show = (value: unknown): string => {
   const text = orTypeOf(value, () => textOf(value))
@@ -15,8 +24,34 @@ export const messageOf = (cause: unknown): string =>
 /** Like `messageOf`, without the name of a plain `Error`, for use inside a sentence. */
 export const reasonOf = (cause: unknown): string => messageOf(cause).replace(/^Error: /, '')
 
-/** A thrown value of any type with its stack trace, for a log. */
-export const stackOf = (cause: unknown): string => orTypeOf(cause, () => inspect(cause))
+/** The message, code, stack trace and causes of a thrown value, for a log. Its other properties may hold secrets, such as headers. */
+export const stackOf = (thrown: unknown): string =>
+  orTypeOf(thrown, () => {
+    const chain = new Set([thrown])
+    for (const error of chain) {
+      const { cause, errors } = Object(error) as Record<string, unknown>
+      for (const next of [cause, errors].flat())
+        if (next !== undefined && chain.size < maxErrorsPerStack) chain.add(next)
+    }
+    return [...chain].map(traceOf).join('\n    caused by ')
+  })
+
+/** Like `printable`, but it keeps the line breaks that `stackOf` writes. */
+export const printableStack = (text: string): string =>
+  text
+    .split(/\n(?= {4}(?:at|caused by) )/)
+    .map(printable)
+    .join('\n')
+
+const traceOf = (error: unknown): string => {
+  if (typeof error !== 'object' || error === null) return printable(String(error))
+  const { message, code, stack } = error as Record<string, unknown>
+  const text = typeof message === 'string' ? message : `an object with the keys ${show(Object.keys(error))}`
+  const heading = (isError(error) ? String(error) : text) + (code === undefined ? '' : ` (code ${show(code)})`)
+  // The stack repeats the message, whose lines may look like frames.
+  const lines = typeof stack === 'string' ? stack.replace(`: ${text}`, '').split('\n') : []
+  return [heading, ...lines.filter((line) => line.startsWith('    at '))].map(printable).join('\n')
+}
 
 /** `instanceof` alone would miss an error of another realm. */
 const isError = (cause: unknown): cause is Error => types.isNativeError(cause) || cause instanceof Error

@@ -69,3 +69,23 @@ test('neither an unknown kind nor a missing message of a library stops the node'
   expect(() => library.report({ kind: 'library' } as never)).toThrow(ConfigError)
   expect([gossip.status, lines]).toEqual(['idle', ['grapevine-rx warning (library): stale: the board is old']])
 })
+
+const forged = 'x\nFORGED\n    at FORGED \u001b\u009b\u2028'
+const escaped = String.raw`x\nFORGED\n    at FORGED \u001b\u009b\u2028`
+
+test('a diagnostic has its control characters escaped, for the printer and for subscribers', () => {
+  const { gossip, library } = setUp()
+  library.report({ kind: 'library', message: forged })
+  gossip.diagnostics$.subscribe(({ message }) => lines.push(message))
+  library.report({ kind: 'library', message: forged })
+  expect(lines).toEqual([`grapevine-rx warning (library): ${escaped}`, escaped])
+})
+
+test('neither the name nor the error of a job adds a line to its stack trace', async () => {
+  const cluster = new SimulatedCluster()
+  const done = createJobs(cluster.start('a')).once(forged, () => Promise.reject(new Error(forged)))
+  await cluster.settle(done.catch(() => undefined))
+  const [first, ...frames] = lines.join('\n').split('\n')
+  expect(first).toContain(`"${escaped}" failed: Error: ${escaped}`)
+  expect(frames[0]).toMatch(/^ {4}at .*printed-diagnostics/)
+})

@@ -14,7 +14,7 @@ let site: Site
 afterEach(() => site.close())
 
 const start = async (options: SiteOptions = {}, report = golden['sync']) => {
-  site = new Site({ recovery: {}, maxPayloadBytes: 4096, ...options })
+  site = new Site({ recovery: {}, ...options })
   const a = site.start('a')
   const b = createMessages(site.cluster.start('b', { seeds: ['a'] }), { namespace: 'socket.io:main' })
   b.answer('sync', () => ({ live: [], missing: [], departures: [], ...(report as object) }))
@@ -48,9 +48,8 @@ test('a server writes the examples of its messages', async () => {
   a.in('room').socketsLeave('new')
   a.in('room').disconnectSockets(true)
   a.serverSideEmit('hello', 1)
-  a.to('room').emit('x', 'x'.repeat(5000))
   await site.advance(100)
-  const titles = ['event', 'event with exceptions and flags', 'join', 'leave', 'disconnect', 'server event', 'lost']
+  const titles = ['event', 'event with exceptions and flags', 'join', 'leave', 'disconnect', 'server event']
   expect(sent.slice(-titles.length)).toEqual(titles.map(example))
 })
 

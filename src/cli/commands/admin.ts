@@ -99,5 +99,5 @@ const call = async ({ admin, token }: AdminFlags, { method, path, body }: AdminR
   if (response.ok && typeof answer?.peers === 'number') return { peers: answer.peers }
   if (response.status === 401) throw new Error(`${admin} does not accept the token`)
   if (typeof answer?.error !== 'string') throw new Error(`${admin} is no inspector (HTTP status ${response.status})`)
-  throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error.replace(/\p{Cc}/gu, ' ')}`)
+  throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error}`)
 }

@@ -3,9 +3,10 @@ import { merge, takeUntil } from 'rxjs'
 import { toolRole } from '../../api/members.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { createGossip, type Gossip } from '../../index.js'
+import { printable } from '../../lib/show.js'
 import { clusterCommand, type ClusterFlags, nodeOptions } from '../cluster.js'
 import { type AddCommand, collect, integerIn, type Output, parseAssignment, whenAborted } from '../command.js'
-import { lineOf } from '../text.js'
+import { lineOf, valueText } from '../text.js'
 
 interface AgentFlags extends ClusterFlags {
   readonly name?: string
@@ -37,7 +38,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
       for (const assignment of flags.set ?? []) publish(gossip, assignment)
       const events = merge(gossip.updates$, gossip.membership$)
         .pipe(takeUntil(whenAborted(signal)))
-        .forEach((event) => void stdout.write(`${flags.json ? JSON.stringify(event) : lineOf(event)}\n`))
+        .forEach((event) => void stdout.write(`${flags.json ? valueText(event) : lineOf(event)}\n`))
       await gossip.start()
       if (!flags.json) stdout.write(`${gossip.name} listens on ${formatAddress(gossip.address)}\n`)
       if (flags.stdin && stdin !== undefined) publishLines(gossip, stdin, stderr)
@@ -60,7 +61,7 @@ const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Outp
     try {
       publish(gossip, line)
     } catch (cause) {
-      stderr.write(`error: ${(cause as Error).message}\n`)
+      stderr.write(`error: ${printable((cause as Error).message)}\n`)
     }
   })
 }

@@ -53,7 +53,7 @@ export const watch: AddCommand = (program, environment) =>
         warnOfSilence(observer, environment)
         return selectedEvents$(gossip, isSelected).pipe(
           filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
-          map((event) => (flags.json ? JSON.stringify({ ...event, ...noEvidence }) : lineOf(event))),
+          map((event) => (flags.json ? valueText({ ...event, ...noEvidence }) : lineOf(event))),
         )
       })
     })

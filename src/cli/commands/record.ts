@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs'
 import { map, tap } from 'rxjs'
 import { record } from '../../index.js'
+import { printable } from '../../lib/show.js'
 import { marblesOf } from '../../testing/index.js'
 import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
 import { type AddCommand, integerIn } from '../command.js'
-import { printable } from '../text.js'
 
 export const recordCluster: AddCommand = (program, environment) =>
   clusterCommand(program, 'record [keys...]')

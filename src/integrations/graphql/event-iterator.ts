@@ -1,9 +1,26 @@
-import type { GraphQLError } from 'graphql'
+import { GraphQLError } from 'graphql'
 import type { Unsubscribable } from 'rxjs'
 
-/** Begins to deliver payloads, and at most one error, which ends them. */
-export type Connect = (next: (payload: unknown) => void, fail: (error: GraphQLError) => void) => Unsubscribable
+/** Ends a subscription that may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. */
+export class MissedEventsError extends GraphQLError {
+  constructor() {
+    super('this subscription may have missed events: subscribe again, and reload', {
+      extensions: { code: 'MISSED_EVENTS' },
+    })
+  }
+}
 
+export interface ReceivedEvent {
+  readonly payload: unknown
+  /** The size of its JSON. */
+  readonly bytes: number
+}
+
+/** Begins to deliver events, and at most one error, which ends them. */
+export type Connect = (next: (event: ReceivedEvent) => void, fail: (error: GraphQLError) => void) => Unsubscribable
+
+/** A server stops calling `next()` when its client stops reading. */
+const maxQueuedBytes = 16 * 1024 * 1024
 const done = { done: true, value: undefined } as const
 
 /**
@@ -14,7 +31,8 @@ const done = { done: true, value: undefined } as const
  * Only if that event has not become a result, for example because a filter has dropped it, does the iterator throw.
  */
 export class EventIterator implements AsyncIterableIterator<unknown> {
-  readonly #payloads: unknown[] = []
+  readonly #queue: ReceivedEvent[] = []
+  #queuedBytes = 0
   readonly #readers: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void }[] = []
   #subscription: Unsubscribable | undefined
   /** Set when no further payload follows. It has an error that the client has not been told of. */
@@ -26,7 +44,7 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
     const result = new Promise<IteratorResult<unknown>>((resolve, reject) => this.#readers.push({ resolve, reject }))
     if (this.#end === undefined) {
       this.#subscription ??= this.connect(
-        (payload) => this.#add(payload),
+        (event) => this.#add(event),
         (error) => this.#fail(error),
       )
     }
@@ -36,7 +54,7 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
 
   return(): Promise<IteratorResult<unknown>> {
     this.#subscription?.unsubscribe()
-    this.#payloads.length = 0
+    this.#queue.length = 0
     this.#end = {}
     this.#serveReaders()
     return Promise.resolve(done)
@@ -51,29 +69,35 @@ export class EventIterator implements AsyncIterableIterator<unknown> {
     return this
   }
 
-  #add(payload: unknown): void {
+  #add(event: ReceivedEvent): void {
     if (this.#end !== undefined) return
-    this.#payloads.push(payload)
+    if (this.#queuedBytes >= maxQueuedBytes) {
+      this.#queue.length = 0
+      return this.#fail(new MissedEventsError())
+    }
+    this.#queue.push(event)
+    this.#queuedBytes += event.bytes
     this.#serveReaders()
   }
 
   #fail(error: GraphQLError): void {
     if (this.#end !== undefined) return
     this.#subscription?.unsubscribe()
-    this.#payloads.push(
-      failingEvent(error, () => {
-        this.#end = {}
-      }),
-    )
+    const payload = failingEvent(error, () => {
+      this.#end = {}
+    })
+    this.#queue.push({ payload, bytes: 0 })
     this.#end = { error }
     this.#serveReaders()
   }
 
   #serveReaders(): void {
-    while (this.#payloads.length > 0 || this.#end !== undefined) {
+    while (this.#queue.length > 0 || this.#end !== undefined) {
       const reader = this.#readers.shift()
       if (reader === undefined) return
-      if (this.#payloads.length > 0) reader.resolve({ done: false, value: this.#payloads.shift() })
+      const event = this.#queue.shift()
+      this.#queuedBytes -= event?.bytes ?? 0
+      if (event !== undefined) reader.resolve({ done: false, value: event.payload })
       else if (this.#end?.error === undefined) reader.resolve(done)
       else {
         reader.reject(this.#end.error)

@@ -4,5 +4,6 @@
  * @see docs/guides/graphql.md
  * @module
  */
-export { createPubSub, type GossipPubSub, MissedEventsError, type PubSubOptions } from './pub-sub.js'
+export { MissedEventsError } from './event-iterator.js'
+export { createPubSub, type GossipPubSub, type PubSubOptions } from './pub-sub.js'
 export type { LibraryIterator } from './pub-sub.js'

@@ -3,13 +3,13 @@ import { PubSubEngine } from 'graphql-subscriptions'
 import * as t from 'io-ts'
 import { merge, Subject, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
-import type { Gossip, Namespace, PeerName } from '../../index.js'
+import { type Gossip, type Namespace, type PeerName, ValueError } from '../../index.js'
 import { aFunction, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
 import { Format, versionOf } from '../../lib/format.js'
-import { messageOf } from '../../lib/show.js'
+import { messageOf, show } from '../../lib/show.js'
 import { createAdapterMessages } from '../../messages/create-messages.js'
 import type { TypedMessages } from '../../messages/index.js'
-import { EventIterator } from './event-iterator.js'
+import { EventIterator, MissedEventsError, type ReceivedEvent } from './event-iterator.js'
 import { decodePayload, encodePayload } from './payload.js'
 
 /** How subscriptions behave. */
@@ -21,20 +21,11 @@ export interface PubSubOptions {
   readonly failsOn?: 'loss' | 'possible-loss' | 'never' | undefined
   /**
    * Restores types that JSON lacks, like the second argument of `JSON.parse`. A `Date` needs none. If it throws, the event counts as
-   * missed.
+   * missed for its trigger.
    *
    * @example (key, value) => (key === 'homepage' ? new URL(value as string) : value)
    */
   readonly reviver?: ((key: string, value: unknown) => unknown) | undefined
-}
-
-/** Ends a subscription whose process may have missed events. Its `extensions.code` is `MISSED_EVENTS`. Clients see it, so it names no peer. */
-export class MissedEventsError extends GraphQLError {
-  constructor() {
-    super('this subscription may have missed events: subscribe again, and reload', {
-      extensions: { code: 'MISSED_EVENTS' },
-    })
-  }
 }
 
 const closedError = (): GraphQLError =>
@@ -58,8 +49,10 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   readonly #options: PubSubOptions
   readonly #namespace: Namespace
   readonly #messages: TypedMessages<{ event: unknown }>
-  readonly #payloads = new KeyedSubject<unknown>()
-  /** Emits when the iterators must end because of missed events, and completes at the close. */
+  readonly #events = new KeyedSubject<ReceivedEvent>()
+  /** Emits when the iterators of one trigger must end because of an unreadable event. */
+  readonly #lossesByTrigger = new KeyedSubject<undefined>()
+  /** Emits when all iterators must end because of missed events, and completes at the close. */
   readonly #losses = new Subject<void>()
   readonly #subscriptions = new Map<number, Subscription>()
   #lastId = 0
@@ -88,6 +81,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
    */
   publish<K extends keyof E & string>(trigger: K, payload: E[K]): Promise<void> {
     return new Promise((resolve) => {
+      if (typeof trigger !== 'string') throw new ValueError(`a trigger must be a string, not ${show(trigger)}`)
       const event: t.TypeOf<typeof eventCodec> = {
         format: graphqlFormat.version,
         trigger,
@@ -100,7 +94,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
 
   /** Calls a function for each event. Unlike an iterator, it does not learn of missed events. Resolves with the id for `unsubscribe`. */
   subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => void): Promise<number> {
-    const subscription = this.#payloads.of$(trigger).subscribe((payload) => onMessage(payload as E[K]))
+    const subscription = this.#events.of$(trigger).subscribe(({ payload }) => onMessage(payload as E[K]))
     this.#lastId += 1
     this.#subscriptions.set(this.#lastId, subscription)
     return Promise.resolve(this.#lastId)
@@ -116,11 +110,13 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
    * `GraphQLError` whose code is `LIFECYCLE`. The last event throws that error when it is read, so that it reaches the client as a result.
    */
   override asyncIterableIterator<T>(triggers: string | readonly string[]): LibraryIterator<T> {
-    const payloads$ = merge(...[triggers].flat().map((trigger) => this.#payloads.of$(trigger)))
+    const names = [triggers].flat()
+    const events$ = merge(...names.map((trigger) => this.#events.of$(trigger)))
     const iterator = new EventIterator((next, fail) => {
-      const subscription = payloads$.subscribe(next)
+      const subscription = events$.subscribe(next)
       const end = { next: () => fail(new MissedEventsError()), complete: () => fail(closedError()) }
       subscription.add(this.#losses.subscribe(end))
+      for (const trigger of names) subscription.add(this.#lossesByTrigger.of$(trigger).subscribe(end))
       return subscription
     })
     return iterator as unknown as LibraryIterator<T> // the library's type has private members
@@ -139,16 +135,17 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
       this.#namespace.report(graphqlFormat.diagnose(unreadable))
       return this.#miss('loss')
     }
-    if (!this.#payloads.isObserved(event.trigger)) return
+    if (!this.#events.isObserved(event.trigger)) return
     try {
-      this.#payloads.next(event.trigger, decodePayload(event.json, this.#options.reviver))
+      const payload = decodePayload(event.json, this.#options.reviver)
+      this.#events.next(event.trigger, { payload, bytes: Buffer.byteLength(event.json ?? 'null') })
     } catch (cause) {
       this.#namespace.report({
         kind: 'handler-failed',
         peer,
         message: `cannot read a GraphQL event: ${messageOf(cause)}`,
       })
-      this.#miss('loss')
+      if (this.#options.failsOn !== 'never') this.#lossesByTrigger.next(event.trigger, undefined)
     }
   }
 

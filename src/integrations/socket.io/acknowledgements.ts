@@ -1,5 +1,7 @@
-import { map, Observable, takeUntil, timer } from 'rxjs'
+import { Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags } from 'socket.io-adapter'
+import { filterMap } from '../../core/lib/operators.js'
+import { payloadOf } from '../../messages/delivery/frame.js'
 import type { AckCallback, CountCallback, Namespaces, Selection } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, type Servers } from './servers.js'
@@ -26,7 +28,7 @@ export class Acknowledgements {
     private readonly namespaces: Namespaces,
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
-      this.#askLocalClients$(event).pipe(map((report) => asJson(report) as AckProgress)),
+      this.#askLocalClients$(event).pipe(filterMap((report) => this.#encode(report))),
     )
   }
 
@@ -48,6 +50,18 @@ export class Acknowledgements {
       })
     }
     follow(this.#askLocalClients$(event))
+  }
+
+  /** Reports and drops an answer that is too deep to travel. It would end the stream, which also has the answers of other clients. */
+  #encode(report: AckProgress): AckProgress | undefined {
+    try {
+      const json = asJson(report)
+      payloadOf(json)
+      return json as AckProgress
+    } catch (cause) {
+      this.servers.reportLoss(cause)
+      return undefined
+    }
   }
 
   /** Passes on the reports of one server. */

@@ -15,7 +15,15 @@ import { Recovery } from './recovery.js'
 import { RoomRoutes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type RecoverySession, RecoverySessions } from './sessions.js'
-import { type EventData, interrupt, type IoNamespace, type IoSocket, type Packet, shorten } from './socket-io.js'
+import {
+  type EventData,
+  interrupt,
+  type IoNamespace,
+  type IoSocket,
+  isHash,
+  type Packet,
+  shorten,
+} from './socket-io.js'
 import { Transfers } from './transfers.js'
 
 /** The components that all namespaces of one Socket.IO server share. Each part uses only those before it. */
@@ -43,13 +51,15 @@ export const createParts = (servers: Servers, routeByRoom: boolean): AdapterPart
 const eventType = 2
 /** A client chooses its session id and its offset. Real ones are much shorter, and longer ones are not worth sending to all servers. */
 const maxIdLength = 64
+/** A room that no socket can join. An empty set of rooms would select all sockets. */
+const emptyRoom = Symbol('empty room') as unknown as Room
 
 /** One namespace of a Socket.IO server. It passes each operation to all servers. Its base class, the in-memory adapter, serves the local sockets. */
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
   readonly #name: string
-  /** The local rooms whose names are too long to send, by their shortened names. */
-  readonly #longRooms = new Map<string, Room>()
+  /** The local rooms whose names travel as hashes, by those hashes. */
+  readonly #hashedRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
   /** The sessions of the connected clients, by the ids of their sockets. */
@@ -70,11 +80,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     if (this.#lifetimeMs !== undefined) parts.sessions.isEnabled = true
     this.on('create-room', (room: Room) => {
       const name = shorten(room)
-      if (name !== room) this.#longRooms.set(name, room)
+      if (isHash(name)) this.#hashedRooms.set(name, room)
       parts.routes.retain(this.#name, name)
     })
     this.on('delete-room', (room: Room) => {
-      this.#longRooms.delete(shorten(room))
+      this.#hashedRooms.delete(shorten(room))
       parts.routes.release(this.#name, shorten(room))
     })
     // `io.adapter()` replaces an adapter without closing it.
@@ -156,7 +166,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   deliver(selection: Selection, data: EventData, flags: BroadcastFlags, offset: string | undefined): void {
     // The base class would encode the packet even if nobody gets it.
-    const isHere = (name: Room): boolean => this.rooms.has(name) || this.#longRooms.has(name)
+    const isHere = (name: Room): boolean => this.rooms.has(this.#roomOf(name))
     if (selection.rooms.length > 0 && !selection.rooms.some(isHere)) return
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
@@ -272,7 +282,13 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   #optionsOf({ rooms, except }: Selection, flags: BroadcastFlags = {}): BroadcastOptions {
-    const expand = (name: string): Room => this.#longRooms.get(name) ?? name
+    const expand = (name: string): Room => this.#roomOf(name)
     return { rooms: new Set(rooms.map(expand)), except: new Set(except.map(expand)), flags }
+  }
+
+  /** The reverse of `shorten`. */
+  #roomOf(name: string): Room {
+    if (!isHash(name)) return name
+    return this.#hashedRooms.has(name) ? (this.#hashedRooms.get(name) as Room) : emptyRoom
   }
 }

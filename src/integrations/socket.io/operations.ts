@@ -44,8 +44,6 @@ interface ServerEvent {
 type ControlMessage =
   | { readonly kind: 'command'; readonly selection: Selection; readonly command: SocketCommand }
   | ({ readonly kind: 'server-event' } & ServerEvent)
-  /** The sender could not encode an event. */
-  | { readonly kind: 'lost'; readonly selection: Selection }
 
 /** The result of a scatter-gather request: the answers that arrived, and the first error. */
 interface Gathered {
@@ -81,17 +79,21 @@ export class Operations {
     })
   }
 
+  /** An event that cannot travel reaches no client, so that no session lacks an event that another one has. */
   emit(selection: Selection, data: EventData, flags: BroadcastFlags): void {
     const isLocal = flags.local === true
     const event: ClientEvent = { id: this.servers.positions.nextId(isLocal), selection, data, flags }
-    if (!isLocal) this.servers.start.whenOpen(() => this.#sendEvent(event))
-    this.#deliver(event)
+    if (isLocal) return this.#deliver(event)
+    this.servers.start.whenOpen(() => {
+      const isSent = this.#send(selection, 'event', pack(event))
+      if (isSent) this.#deliver(event)
+    })
   }
 
   command(selection: Selection, command: SocketCommand, flags: BroadcastFlags): void {
     if (flags.local !== true) {
       this.servers.start.whenOpen(() => {
-        this.#sendControlMessage(selection, { kind: 'command', selection, command })
+        this.#send(selection, 'control', { kind: 'command', selection, command })
         if (command.kind === 'join') this.routes.suspend()
       })
       this.#endDisconnectedSessions(selection, command)
@@ -103,7 +105,7 @@ export class Operations {
   emitToServers(namespace: string, data: unknown[]): void {
     const everybody = { namespace, rooms: [], except: [] }
     if (typeof data.at(-1) !== 'function') {
-      this.servers.start.whenOpen(() => this.#sendControlMessage(everybody, { kind: 'server-event', namespace, data }))
+      this.servers.start.whenOpen(() => this.#send(everybody, 'control', { kind: 'server-event', namespace, data }))
       return
     }
     const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
@@ -140,9 +142,6 @@ export class Operations {
       }
       case 'server-event':
         return this.namespaces.get(message.namespace).at(-1)?.nsp._onServerSideEmit(message.data)
-      case 'lost':
-        for (const session of this.sessions.select(message.selection)) this.sessions.remove(session)
-        return
       default: {
         const unreadable = { subject: `a Socket.IO packet of ${peer}`, version: socketIoFormat.version, peer }
         this.servers.gossipNamespace.report(
@@ -171,29 +170,19 @@ export class Operations {
     }
   }
 
-  #sendEvent(event: ClientEvent): void {
-    const { selection, flags } = event
-    try {
-      this.#send(selection, 'event', pack(event))
-    } catch (cause) {
-      this.servers.reportLoss(cause)
-      if (flags.volatile === undefined) this.#sendControlMessage(selection, { kind: 'lost', selection })
-    }
-  }
-
-  #sendControlMessage(selection: Selection, message: ControlMessage): void {
-    try {
-      this.#send(selection, 'control', message)
-    } catch (cause) {
-      this.servers.reportLoss(cause)
-    }
-  }
-
-  /** Throws for a message that is too long or is not JSON. */
-  #send(selection: Selection, topic: 'event' | 'control', message: PackedEvent | ControlMessage): void {
+  /** Reports a message that is too large, too deep or not JSON, and returns `false` for it. */
+  #send(selection: Selection, topic: 'event' | 'control', message: PackedEvent | ControlMessage): boolean {
+    const { messages } = this.servers
     const peers = this.routes.select(selection)
-    if (peers === 'all') this.servers.messages.broadcast(topic, asJson(message))
-    else if (peers.length > 0) this.servers.messages.send(peers, topic, asJson(message))
+    try {
+      if (peers === 'all') messages.broadcast(topic, asJson(message))
+      // Without peers, `send` only checks the message. A session may take it to another server later.
+      else if (peers.length > 0 || this.sessions.isEnabled) messages.send(peers, topic, asJson(message))
+      return true
+    } catch (cause) {
+      this.servers.reportLoss(cause)
+      return false
+    }
   }
 
   /** Asks the live servers that may have selected sockets, and waits for all. A server that is gone has no answers, and causes no error. */

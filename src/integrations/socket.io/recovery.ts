@@ -114,7 +114,9 @@ export class Recovery {
       const sent$ = this.transfers.sent$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
       const done$ = this.#handOver$(peer, batch.map(offerOf), transferTimeoutMs).pipe(catchError(() => of(false)))
       await firstValueFrom(merge(sent$, done$), { defaultValue: undefined })
-      if (batch.every((session) => this.sessions.has(session))) return
+      const untaken = batch.filter((session) => this.sessions.has(session))
+      if (untaken.length === batch.length) return
+      remaining.push(...untaken) // a session that cannot be encoded ends the transfer of its batch
     }
   }
 }

@@ -71,11 +71,19 @@ export const asJson = (value: unknown): unknown => {
   return copy
 }
 
-/** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name is sent as its hash. */
+const hashPrefix = 'sha256:'
+
+export const isHash = (name: unknown): boolean => typeof name === 'string' && name.startsWith(hashPrefix)
+
+/**
+ * Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name is sent as its hash. So is
+ * a name that looks like a hash, which would otherwise stand for another room.
+ */
 export const shorten = (name: string): string => {
-  if (typeof name === 'string' ? name.length <= 128 : Object(name) !== name) return name
-  const string = typeof name === 'string' ? name : inspect(name)
-  return createHash('sha256').update(string).digest('base64url')
+  if (typeof name === 'string' ? name.length <= 128 && !isHash(name) : Number.isFinite(name)) return name
+  // JSON escapes lone surrogates, which are all equal in UTF-8.
+  const text = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
+  return hashPrefix + createHash('sha256').update(text).digest('base64url')
 }
 
 /** Whether a value that a client may have chosen is small enough to send to other servers. */

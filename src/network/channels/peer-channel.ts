@@ -5,6 +5,7 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
+import { name as peerName } from '../wire/peer-state.js'
 import {
   type Answered,
   type Channel,
@@ -42,7 +43,7 @@ export interface ChannelContext {
 /** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */
 const ChannelHello = t.type({
   cluster: t.string,
-  from: t.string,
+  from: peerName,
   to: t.string,
   service: t.union([t.string, t.null]),
   versions: t.tuple([t.number, t.number]),

@@ -1,4 +1,4 @@
-import { ConfigError, LifecycleError } from 'grapevine-rx'
+import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
 import { createPubSub, type PubSubOptions } from 'grapevine-rx/graphql'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import type { GraphQLError } from 'graphql'
@@ -64,6 +64,40 @@ test('a reviver restores other types, and an event for which it throws counts as
   await a.publish('x', { page: 'no URL' })
   await cluster.advanceByAsync(100)
   expect(seen).toEqual([{ page: new URL('http://a/'), at: new Date(0) }, 'MISSED_EVENTS'])
+})
+
+test.each([
+  ['loss', ['MISSED_EVENTS']],
+  ['never', []],
+] as const)(
+  'with failsOn %s, an unreadable event gives its trigger %j, and spares the others',
+  async (failsOn, own) => {
+    const { cluster, a, b } = startTwo({ failsOn, reviver: (_, value) => new URL(value as string).host })
+    const seen = ['x', 'y'].map((trigger) => collect(b.asyncIterableIterator(trigger)))
+    await a.publish('x', 'no URL')
+    await a.publish('y', 'http://host/')
+    await cluster.advanceByAsync(100)
+    expect(seen).toEqual([own, ['host']])
+  },
+)
+
+test('publish refuses a trigger that is not a string, which no receiver could read', async () => {
+  await expect(startTwo().a.publish(7 as never, 1 as never)).rejects.toThrow(ValueError)
+})
+
+test('an iterator that falls 16 MiB behind drops its events and fails, and the others go on [slow]', async () => {
+  const { cluster, a } = startTwo()
+  const stalled = a.asyncIterableIterator('x')
+  void stalled.next()
+  const seen = collect(a.asyncIterableIterator('x'))
+  for (let i = 0; i < 18; i++) {
+    await a.publish('x', 'x'.repeat(2 ** 20))
+    await cluster.advanceByAsync(100)
+  }
+  const late = collect(stalled)
+  await cluster.advanceByAsync(100)
+  expect([seen.length, late.length]).toEqual([18, 1])
+  expect(late).toEqual(['MISSED_EVENTS'])
 })
 
 test('calls of next() that precede the first event get the events in order', async () => {

@@ -578,10 +578,9 @@ describe('a client is not recovered', () => {
     ['if it was removed from a room meanwhile', ({ c }) => c.socketsLeave('room')],
     ['if it was added to a room meanwhile', ({ c }) => c.in('room').socketsJoin('other')],
     ['if it was disconnected meanwhile', ({ c }) => c.in('room').disconnectSockets()],
-    ['if an event was too long for the other servers', ({ c }) => c.to('room').emit('x', 'x'.repeat(10_000))],
     ['with an unknown offset', ({ client }) => Object.assign(client.socket, { _lastOffset: 'other' })],
   ])('%s', async (_, happen) => {
-    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, maxPayloadBytes: 8192 })
+    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 } })
     servers.client.drop()
     await happen(servers)
     await site.advance(20)

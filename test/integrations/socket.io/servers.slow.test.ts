@@ -119,15 +119,6 @@ describe('servers that come and go', () => {
     })
   })
 
-  test('a packet above maxPayloadBytes reaches only the clients of its server, and causes a diagnostic', async () => {
-    const [a, b] = await start({ maxPayloadBytes: 4096 })
-    const clients = [await site.connect(a), await site.connect(b)]
-    a.emit('x', 'x'.repeat(5000))
-    await site.advance(100)
-    expect(clients.map(({ heard }) => heard.length)).toEqual([1, 0])
-    expect(site.diagnostics.map(({ kind }) => kind)).toContain('messages-lost')
-  })
-
   test('a burst beyond maxUnackedBytes causes a diagnostic on the sender and on the receivers', async () => {
     const [a] = await start({ maxUnackedBytes: 4096 })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))

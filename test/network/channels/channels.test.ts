@@ -215,6 +215,20 @@ test.each([
   expect(b.accepted).toEqual(accepted)
 })
 
+test.each([
+  ['has a line break', 'a\nb'],
+  ['is too long', 'a'.repeat(766)],
+])('a hello is refused if its name %s', async (_, from) => {
+  const b = await start('b')
+  const { socket, closed } = await rawClient(b.address)
+  const hello = JSON.stringify({ cluster: 'test', from, to: 'b', service: 'echo', versions: [1, 1] })
+  socket.write(binaryFrame([Buffer.alloc(17)]))
+  socket.end(binaryFrame([Buffer.of(1), Buffer.from(hello)]))
+  await closed
+  expect(b.accepted).toEqual([])
+  expect(await b.reported('refused-message')).toContain('the hello is malformed')
+})
+
 test('a dialler may not announce a large record before its hello', async () => {
   const b = await start('b', { encryptionKeys })
   const { socket } = await rawClient(b.address)

@@ -3,7 +3,7 @@ import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microser
 import { distinctUntilChanged, filter, from, noop, type Observable, startWith, switchMap, take, timeout } from 'rxjs'
 import { filterMap } from '../../../core/lib/operators.js'
 import { LifecycleError } from '../../../index.js'
-import { messageOf } from '../../../lib/show.js'
+import { messageOf, printable } from '../../../lib/show.js'
 import { type Messages, RequestError } from '../../../messages/index.js'
 import { type GossipFeatureOptions, optionsToken } from '../options.js'
 import { GossipService } from '../services.js'
@@ -81,7 +81,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
     const { messages } = this.#broker
     const { subject, json } = this.#encode(packet)
-    const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
+    const log = (problem: string): void => this.#logger.error(printable(`${problem}. Event pattern: ${subject}`))
     const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
     const matching = this.#broker.matching(subject)
     if (matching.length === 0) log('There is no matching event handler defined in the cluster')

@@ -1,0 +1,73 @@
+// What one client sends or chooses must not affect the other clients.
+import { shorten } from '../../../src/integrations/socket.io/socket-io.js'
+import { Site, type SiteOptions } from './simulated.js'
+
+let site: Site
+afterEach(() => site.close())
+
+const start = (options: SiteOptions = {}) => {
+  site = new Site({ recovery: {}, maxPayloadBytes: 8192, ...options })
+  return site.startThree()
+}
+
+const tooDeep: unknown = JSON.parse('['.repeat(1001) + ']'.repeat(1001))
+
+test.each([
+  ['deep', tooDeep],
+  ['large', 'x'.repeat(10_000)],
+])('an event that is too %s is reported, reaches no client, and ends no session', async (_, value) => {
+  const [a, b, c] = await start()
+  const away = await site.connect(b, ['room'])
+  const clients = [away, await site.connect(a, ['room']), await site.connect(b, ['room'])]
+  away.drop()
+  a.to('room').emit('x', value)
+  a.to('room').emit('x', 'next')
+  expect(await site.reconnect(away, c)).toBe(true)
+  expect(clients.map(({ heard }) => heard)).toEqual([['next'], ['next'], ['next']])
+  expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
+})
+
+test('an event that is too deep does not keep the sessions of a room on one server from moving', async () => {
+  const [a, b] = await start({ routeByRoom: true })
+  const client = await site.connect(a, ['room'])
+  client.drop()
+  a.to('room').emit('x', tooDeep)
+  expect([await site.reconnect(client, b), client.heard]).toEqual([true, []])
+})
+
+test('a server that leaves hands over a session, however many earlier ones cannot be encoded', async () => {
+  const [a, b] = await start()
+  for (let i = 0; i < 6; i++) (await site.connect(a)).onServer().data = tooDeep
+  const client = await site.connect(a)
+  await site.settle(site.shutDown(a))
+  expect(await site.reconnect(client, b)).toBe(true)
+})
+
+test('an acknowledgement that is too deep is reported, and those of the other clients arrive', async () => {
+  const [a, b] = await start()
+  for (const value of [tooDeep, 'yes']) {
+    const { socket } = await site.connect(b)
+    socket.on('ask', (answer: (value: unknown) => void) => answer(value))
+  }
+  const answers: unknown[] = []
+  const everybody = { rooms: new Set<string>(), flags: {} }
+  a.sockets.adapter.broadcastWithAck({ type: 2, data: ['ask'] }, everybody, jest.fn(), (one) => answers.push(one))
+  await site.advance(100)
+  expect([answers, site.diagnostics.map(({ kind }) => kind)]).toEqual([['yes'], ['messages-lost']])
+})
+
+const long = 'r'.repeat(200)
+
+test.each([
+  ['a long name and its hash', long, shorten(long)],
+  ['long names that are equal in UTF-8', `${long}\ud800`, `${long}\ufffd`],
+  ['names that are equal in JSON', undefined as never, null as never],
+])('%s are different rooms', async (_, room, similar) => {
+  const [a, b, c] = await start()
+  const clients = [await site.connect(c, [room]), await site.connect(a, [similar]), await site.connect(b, [similar])]
+  a.to([room]).emit('x', 'room')
+  a.to([similar]).emit('x', 'similar')
+  a.except([room]).emit('x', 'others')
+  await site.advance(20)
+  expect(clients.map(({ heard }) => heard.join())).toEqual(['room', 'similar,others', 'similar,others'])
+})

@@ -1,0 +1,34 @@
+import { jsonText, valueText } from '../../src/cli/text.js'
+import { stackOf } from '../../src/lib/show.js'
+
+const withoutFrames = (cause: unknown): string[] =>
+  stackOf(cause)
+    .split('\n')
+    .filter((line) => !line.startsWith('    at '))
+
+test('a printed error has its message, code, frames and causes, but no other properties', () => {
+  const headers = { authorization: 'secret' }
+  const cause = new AggregateError([{ message: 'refused', code: 7, headers }, { headers }, 'text'], 'all failed')
+  const error = Object.assign(new TypeError('no answer', { cause }), { code: 'E_HTTP', headers })
+  expect(stackOf(error)).toMatch(/\n {4}at .*show\.test/)
+  expect(withoutFrames(error)).toEqual([
+    'TypeError: no answer (code "E_HTTP")',
+    '    caused by AggregateError: all failed',
+    '    caused by refused (code 7)',
+    '    caused by an object with the keys ["headers"]',
+    '    caused by text',
+  ])
+})
+
+test('a printed error ends at a cycle of causes, and after ten errors', () => {
+  const cyclic = new Error('again')
+  cyclic.cause = cyclic
+  expect(withoutFrames(cyclic)).toEqual(['Error: again'])
+  expect(withoutFrames(new AggregateError(Array(100).keys()))).toHaveLength(10)
+})
+
+test.each([jsonText, valueText])('%p of the command line escapes control characters, and stays valid JSON', (print) => {
+  const value = { '\u009b': '\n\u001b\u007f\u2028' }
+  expect(print(value)).toMatch(/^[\n -~]+$/)
+  expect(JSON.parse(print(value))).toEqual(value)
+})
