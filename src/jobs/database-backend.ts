@@ -27,7 +27,7 @@ import {
 } from 'rxjs'
 import { clockRefreshMs } from '../lib/cluster-clock.js'
 import { backoffMs } from '../core/lib/backoff.js'
-import { messageOf } from '../lib/show.js'
+import { messageOf, printable } from '../lib/show.js'
 import { LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
 import type { StoreClient } from '../storage/store-client.js'
 import { CallQueue } from './call-queue.js'
@@ -241,7 +241,7 @@ export class DatabaseJobBackend implements JobBackend {
       this.#retrying(),
       catchError((cause: unknown) => {
         const message = `this node cannot copy the record of the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
-        this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message })
+        this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message: printable(message) })
         return EMPTY
       }),
     )

@@ -106,8 +106,9 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   }
 
   /**
-   * The events from the first `next()` on. They end with a {@link MissedEventsError} as `failsOn` says, and at `close` with a
-   * `GraphQLError` whose code is `LIFECYCLE`. The last event throws that error when it is read, so that it reaches the client as a result.
+   * The events from the first `next()` on. They end with a {@link MissedEventsError} as `failsOn` says or when their reader falls
+   * 16 MiB behind, and at `close` with a `GraphQLError` whose code is `LIFECYCLE`. The last event throws that error when it is read,
+   * so that it reaches the client as a result.
    */
   override asyncIterableIterator<T>(triggers: string | readonly string[]): LibraryIterator<T> {
     const names = [triggers].flat()
