@@ -94,6 +94,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
+  it('escapes the pattern of an event without a handler in its log', async () => {
+    expect(await observe('patternWithLineBreak')).toContainEqual(expect.stringContaining('Event pattern: a\\nb'))
+  })
+
   it('gives a new worker an event that is emitted right after its listen()', async () => {
     expect(await observe('firstEvents')).toEqual([0, 1, 2, 3, 4, 5])
   })

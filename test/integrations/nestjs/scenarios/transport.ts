@@ -274,3 +274,11 @@ export const callsDuringShutdown = async () => {
   await Promise.all([app.close(), next.close(), seed.leave()])
   return { running: await running, later: later.flat() }
 }
+
+export const patternWithLineBreak = async () => {
+  const seed = await startSeed()
+  const { app, client } = await startCaller(seed, 0)
+  await outcomeOf(client.emit('a\nb', {}))
+  await Promise.all([app.close(), seed.leave()])
+  return logged.splice(0)
+}
