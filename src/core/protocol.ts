@@ -1,7 +1,7 @@
 import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, share, Subject, tap, timer } from 'rxjs'
 import { catchUps, viewRefreshes } from './detection/catch-ups.js'
 import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
-import { failures } from './detection/failures.js'
+import { failureRumors, failures } from './detection/failures.js'
 import { callBacks, help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
 import { type Delay, ownPauses } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
@@ -172,6 +172,7 @@ const detection = (
     catchUps(toCatchUp$, { merged$, probeMessages$ }, ask, state, scheduler),
     refutations(heard$, state),
     suspicionRumors(suspects$, evaluations$, state),
+    failureRumors(failures$),
     probes(toProbe$, ask, state),
     // A write to a peer in doubt may wait in its connection, and its remaining time starts only when it arrives.
     merge(evaluations$, failures$).pipe(perform(() => state.own.announceExpiries())),

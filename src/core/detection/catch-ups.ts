@@ -2,11 +2,12 @@ import {
   distinctUntilChanged,
   filter,
   finalize,
-  interval,
   map,
   merge,
   mergeMap,
   type Observable,
+  of,
+  repeat,
   type SchedulerLike,
   share,
   skip,
@@ -28,6 +29,7 @@ import type { Effect } from '../state/journal.js'
 import type { DigestRow } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
+import { repeatRoundTrips } from '../state/tuning.js'
 import { callBackRequests, chooseHelpers, helpRequests, type ProbeMessage } from './indirect-probes.js'
 import { type Delay, exceedsTolerance } from './local-health.js'
 
@@ -35,7 +37,8 @@ import { type Delay, exceedsTolerance } from './local-health.js'
  * Finds out when the copy of a peer is current. A sign of life does not show that: heartbeats overtake writes, and a message may have
  * waited for a whole partition or pause. So the node sends a new request, and the copy must reach the version in the answer.
  *
- * The node repeats the request with each heartbeat. If it hears of the peer through others only, it also asks helpers for their acks.
+ * The node repeats the request with each heartbeat, or less often if round trips are long. If it hears of the peer through others only, it
+ * also asks helpers for their acks.
  *
  * No probe reaches a peer whose port is blocked, so the helpers also ask the peer to call back. Its digest is as good as an answer if it
  * shows a heartbeat that this node has raised after it began to ask.
@@ -44,7 +47,7 @@ export const catchUps = (
   wanted$: Observable<Replica>,
   { merged$, probeMessages$ }: { merged$: Observable<Merged>; probeMessages$: Observable<ProbeMessage> },
   ask: Exchange,
-  state: State<'own' | 'peers' | 'budget' | 'lossRate'>,
+  state: State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>,
   scheduler: SchedulerLike,
 ): Observable<Effect> =>
   wanted$.pipe(
@@ -54,7 +57,9 @@ export const catchUps = (
       peer.catchUp = catchUp
     }),
     mergeMap(({ peer, catchUp }) => {
-      const ticks$ = interval(state.settings.heartbeatIntervalMs, scheduler).pipe(startWith(-1))
+      const intervalMs = (): number =>
+        Math.max(state.settings.heartbeatIntervalMs, repeatRoundTrips * state.roundTrips.medianMs)
+      const ticks$ = of(undefined).pipe(repeat({ delay: () => timer(intervalMs(), scheduler) }))
       const replies$ = ticks$.pipe(
         mergeMap(() => ask({ purpose: 'probe', to: peer.address, digest: digestOf(state, [peer]) })),
         ofKind('replied'),

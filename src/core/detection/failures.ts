@@ -1,9 +1,11 @@
 import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
+import type { Rumor } from '../replication/rumors.js'
 import type { State } from '../state/node-state.js'
 import { isSilent, phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareFailed } from '../state/peers/status-changes.js'
 import {
+  declarationQuorum,
   maxReporters,
   minProbingMs,
   recentRefutationRounds,
@@ -36,16 +38,26 @@ export const failures = (
   )
 }
 
+/** Tells other nodes of each failure, so that an overloaded one can follow without waiting for its rounds. */
+export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor> =>
+  failures$.pipe(map((peer) => ({ kind: 'rumor', topic: 'status', peer, pushes: declarationQuorum })))
+
 /**
  * When the suspicion of a peer expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
  * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
  * suspicions. When there are many, refutations spread more slowly.
+ *
+ * A confirmed suspect has had its time when other nodes have declared it failed. An overloaded node would wait much longer than they,
+ * because its awake time runs slowly and its round trips are long.
  */
-const expiresMs = (state: State<'peers' | 'roundTrips'>, { suspicion, slowestRefutationMs }: Replica): number => {
+const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
+  const { suspicion, failedProbes, slowestRefutationMs } = peer
   if (suspicion === undefined) return Infinity
   const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
   const { roundIntervalMs, pauseToleranceMs } = state.settings
+  const declarations = failedProbes?.reportedFailedBy.size ?? 0
+  if (declarations >= declarationQuorum && suspicion.isConfirmed(live.size)) return suspicion.sinceMs
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash

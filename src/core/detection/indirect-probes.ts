@@ -94,12 +94,9 @@ export const indirectProbes = (
     const isInDoubt = (): boolean => peer.failedProbes === failedProbes && state.peers.isLive(peer)
     const isUnreachable = (): boolean =>
       failedProbes.unreachable > 0 && unreachableFrom.size >= Math.min(minHelpers, helpers.length)
-    // The timeout shrinks with the round-trip times, which a stall that has just ended has raised. A peer to which this node cannot
-    // connect is not merely slow, so the longest of those times do not count for it.
-    const timeoutMs = (): number =>
-      failedProbes.unreachable > 0 ? state.roundTrips.typicalIndirectTimeoutMs : state.roundTrips.indirectTimeoutMs
+    // The timeout shrinks with the round-trip times, which a stall that has just ended has raised.
     const startMs = scheduler.now()
-    const overdue$ = evaluations$.pipe(filter(() => scheduler.now() - startMs > timeoutMs()))
+    const overdue$ = evaluations$.pipe(filter(() => scheduler.now() - startMs > state.roundTrips.indirectTimeoutMs))
     const unreached$ = merge(results$, ownAttempt$).pipe(
       takeWhile(() => isInDoubt() && !isUnreachable()),
       takeUntil(merge(timer(state.roundTrips.indirectTimeoutMs, scheduler), overdue$)),

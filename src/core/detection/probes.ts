@@ -181,9 +181,6 @@ const counts = (state: EvidenceState, peer: Replica): boolean => {
   return peer.falseAlarms?.isActive(state.now.awakeMs) !== true || isSilent(state, peer)
 }
 
-/**
- * Whether this node probes the peer for other nodes. It would overlook a crash of the peer meanwhile, so a few slow replies must not
- * extend that time.
- */
+/** Whether this node probes the peer for other nodes. */
 export const isHelping = ({ now, roundTrips }: State<'roundTrips'>, peer: Replica): boolean =>
-  now.awakeMs - peer.helpedMs < 2 * roundTrips.typicalIndirectTimeoutMs
+  now.awakeMs - peer.helpedMs < 2 * roundTrips.indirectTimeoutMs

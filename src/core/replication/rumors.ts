@@ -31,7 +31,7 @@ export interface Rumor {
    * - `urgent`: a departure, a recovery, a refutation of this node, or a join in a small cluster.
    * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so one push is usually enough.
    * - `bridge`: writes in a small cluster. Their owner pushes them to all nodes, so the rumor only goes to peers with a broken link.
-   * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
+   * - `status`: a suspicion, a refutation or a failure. If these concern many peers, they are collected for longer.
    */
   readonly topic: 'urgent' | 'join' | 'bridge' | 'status'
   readonly peer: PeerState
@@ -64,7 +64,7 @@ const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined =
 const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topic'] | undefined => {
   const { peers, now, settings } = state
   if (kind === 'refuted') return 'status'
-  // Each node decides itself whether a peer has failed.
+  // A node spreads only the failures that it has declared itself.
   if (settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
   if (reachesAllPeers(state)) {
     if (kind !== 'written') return 'urgent'

@@ -11,6 +11,9 @@ export const maxReporters = 3
 /** Two nodes that cannot connect to a peer rule out a mere pause. */
 export const unreachableQuorum = 2
 
+/** A node follows so many others that have declared a confirmed suspect failed. A single one may be the faulty node. */
+export const declarationQuorum = 2
+
 // Flow control
 
 /** The window for a node that has not been measured yet. It takes a third of a second on a link of 50 kB/s. */
@@ -220,7 +223,7 @@ export const refutationMargin = 2
 /** A paused peer is suspected after the indirect probes have timed out. So this much of `pauseToleranceMs` has passed by then. */
 export const minProbingMs = 1000
 
-/** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
+/** Suspicions and catch-ups are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
 export const repeatRoundTrips = 8
 
 /** For this many rounds after any refutation, a suspected crash gets the longer timeout. */

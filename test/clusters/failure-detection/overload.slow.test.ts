@@ -52,3 +52,23 @@ describe('nodes that share one CPU core', () => {
     expect(new Set(log.of('failed'))).toEqual(new Set(['n7:7000']))
   })
 })
+
+test.each([1, 2, 3])('a throttled node reports a paused peer within 3 s after the other nodes (seed %i)', (seed) => {
+  const log = new MembershipLog()
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1 }, watch: log.watch })
+  const others = names.slice(0, 8)
+  cluster.startMany([...others, 'throttled', 'paused'])
+  cluster.advanceBy(20_000)
+  const runOneQuotaPeriod = (): void => {
+    cluster.pause('throttled')
+    cluster.advanceBy(1450)
+    cluster.resume('throttled')
+    cluster.advanceBy(50)
+  }
+
+  cluster.pause('paused')
+  for (let i = 0; i < 10 && log.of('failed').length < others.length; i++) runOneQuotaPeriod()
+  runOneQuotaPeriod()
+
+  expect(log.of('failed')).toEqual(Array(others.length + 1).fill('paused:7000'))
+})

@@ -17,6 +17,8 @@ const messages = {
   H: told('abc', '', 60), // p is suspected at a higher heartbeat
   o: rumor('a', { deltas: [delta({ heartbeat: 50 })] }), // an old heartbeat
   r: rumor('a', { deltas: [delta({ heartbeat: 51 })] }), // the refutation
+  a: rumor('a', { deltas: [delta({ status: 'failed' })] }), // a or b has declared p failed
+  b: rumor('b', { deltas: [delta({ status: 'failed' })] }),
   l: rumor('a', { deltas: [delta({ status: 'left' })] }),
 }
 
@@ -44,6 +46,10 @@ test.each([
                                                                  '---------------p-'],
   ['does not fail if it refutes the suspicion in time',          '3-------------r--------------------',
                                                                  '-----------------------------------'],
+  ['fails when two other nodes have declared it failed',         '3-a-ab-',
+                                                                 '-----p-'],
+  ['fails by their declarations only after a confirmation',      '2ab----3-',
+                                                                 '-------p-'],
   ['does not fail if it leaves',                                 'U-l--',
                                                                  '-----'],
 ])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))

@@ -78,12 +78,12 @@ describe('a node whose probe of p has failed', () => {
     }))
 
   test.each([
-    ['unreachable', '1 s', '---n-------------'],
-    ['unanswered', '8 s', ' ----------------n'],
-  ] as const)('after a few slow replies, waits for silent helpers about an %s peer for %s', (failure, _, expected) =>
+    ['1 s after a few slow replies', 4, '  --n------'],
+    ['8 round trips if most are slow', 6, '--------n'],
+  ])('waits for silent helpers for %s', (_, slowReplies, expected) =>
     inFramesOf(500, (scene) => {
-      for (const ms of [1, 1, 1, 1, 1, 1000, 1000, 1000, 1000]) scene.state.roundTrips.measured(ms)
-      const unreached$ = probing(scene, 'abc', failure, 'hllllllllllllllll').pipe(ofKind('unreached'))
+      for (let i = 0; i < 10; i++) scene.state.roundTrips.measured(i < slowReplies ? 500 : 1)
+      const unreached$ = probing(scene, 'abc', 'unanswered', 'hllllllll').pipe(ofKind('unreached'))
       scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
     }),
   )

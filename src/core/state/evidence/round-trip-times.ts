@@ -45,12 +45,8 @@ export class RoundTripTimes {
     this.timeoutMs = minMs
   }
 
+  /** How long indirect probes may take. One ack of several helpers is enough, so the longest round trips do not count. */
   get indirectTimeoutMs(): number {
-    return indirectTimeouts * this.timeoutMs
-  }
-
-  /** The indirect timeout if all round trips were typical. A few replies that a fault has delayed do not raise it. */
-  get typicalIndirectTimeoutMs(): number {
     return indirectTimeouts * this.#timeoutFor(this.medianMs)
   }
 

@@ -1,0 +1,20 @@
+import { NEVER } from 'rxjs'
+import { catchUps } from '../../../src/core/detection/catch-ups.js'
+import { inFramesOf } from '../support/scene.js'
+import { meet } from '../support/state.js'
+
+test.each([
+  ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
+  ['every 8 round trips if those are long', 250, 'p---p---p-', '----n---n-'],
+])('a catch-up asks a silent peer and its helpers %s', (_, roundTripMs, probes, helpRequests) =>
+  inFramesOf(500, ({ state, scheduler, peers, network, hot, act, counts, see }) => {
+    const { p } = peers('p', 'a', 'b', 'c')
+    const { ask, asked$ } = network()
+    state.roundTrips.measured(roundTripMs)
+    act('-h-h-h-h-h', { h: () => meet(state, 'p', { heartbeat: p.heartbeat + 1 }) })
+
+    const requests$ = catchUps(hot('p', { p }), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler)
+    see(asked$, probes)
+    see(counts(requests$), helpRequests, { n: 6 })
+  }),
+)
