@@ -142,9 +142,14 @@ export class GossipNode implements WatchedNode {
     return this.#state.health.isViewStale || exceedsTolerance(this.#state, pausedMs)
   }
 
+  /** The time that stops while this process is paused or overloaded. */
+  awakeMsAt(now: Instant): number {
+    return this.#scheduler.awakeMsAt(now)
+  }
+
   /** The phi of each live peer. Reading it is no step, so it cannot change what the node does. */
   phisAt(now: Instant): ReadonlyMap<PeerName, number> {
-    return phisOfLivePeers(this.#state, this.#scheduler.awakeMsAt(now))
+    return phisOfLivePeers(this.#state, this.awakeMsAt(now))
   }
 
   isSeed(address: Address): boolean {

@@ -93,6 +93,38 @@ describe('a slow dial', () => {
   })
 })
 
+test('a throttled sender keeps its connection to a busy peer', () => {
+  const { cluster, first, second } = startQuiet(2)
+  first.send(second.name, 'x', 1)
+  cluster.advanceBy(100)
+  const dials = watchDials(cluster)
+  cluster.pause('n1')
+  first.send(second.name, 'x', 2)
+  for (let period = 0; period < 3; period++) {
+    cluster.pause('n0')
+    cluster.advanceBy(1450)
+    cluster.resume('n0')
+    cluster.advanceBy(10)
+  }
+  cluster.resume('n1')
+  cluster.advanceBy(100)
+  expect([second.received, dials()]).toEqual([[1, 2], 0])
+})
+
+test('long round trips postpone the replacement of a connection, and the warning, but not the loss', () => {
+  const { cluster, first, second } = startQuiet(2)
+  cluster.network.setLink('n0', 'n1', { latencyMs: 750, mtuBytes: 5000 })
+  cluster.advanceBy(20_000)
+  const dials = watchDials(cluster)
+  first.send(second.name, 'x', 'x'.repeat(6000))
+  cluster.advanceBy(8000)
+  expect(dials()).toBe(1)
+  cluster.advanceBy(17_000)
+  expect(first.diagnostics).toEqual([])
+  cluster.advanceBy(21_000)
+  expect(first.diagnostics).toMatchObject([{ kind: 'messages-delayed' }, { kind: 'messages-lost' }])
+})
+
 describe('messages and timers', () => {
   test('a request on open connections costs two messages, two acknowledgements and their timers', () => {
     const requests = (count: number): number =>

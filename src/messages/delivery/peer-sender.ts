@@ -67,9 +67,12 @@ export class PeerSender {
   #ticks: Subscription | undefined
   #dials: Subscription | undefined
   #connection: OutgoingConnection | undefined
-  /** These four describe the time since the last new acknowledgement. */
+  #sinceTickMs: (() => number) | undefined
+  /** These five describe the time since the last new acknowledgement. */
   #failedDials = 0
   #waitedMs = 0
+  /** The part of `#waitedMs` that load does not explain. Only it is a sign of a broken link. */
+  #silentMs = 0
   #idleMs = 0
   #lastFailure: string | undefined
 
@@ -171,7 +174,9 @@ export class PeerSender {
     this.#ticks?.unsubscribe()
     this.#ticks = undefined
     this.#dials?.unsubscribe()
+    this.#sinceTickMs = undefined
     this.#waitedMs = 0
+    this.#silentMs = 0
     this.#idleMs = 0
   }
 
@@ -239,6 +244,7 @@ export class PeerSender {
     connection.isArriving = !isNew && connection.state !== 'handshake'
     if (isNew) {
       this.#waitedMs = 0
+      this.#silentMs = 0
       this.#idleMs = 0
       this.#failedDials = 0
       this.#lastFailure = undefined
@@ -253,30 +259,34 @@ export class PeerSender {
   }
 
   #tick(): void {
+    const elapsedMs = Math.min(tickMs, Math.ceil(this.#sinceTickMs?.() ?? tickMs))
+    this.#sinceTickMs = this.context.gossip.channels?.clock.stopwatch()
     const connection = this.#connection
-    if (this.queue.isFullyAcked) this.#countIdleTick()
+    if (this.queue.isFullyAcked) this.#countIdleTick(elapsedMs)
     else if (connection?.isArriving === true) connection.isArriving = false
-    else this.#countSilentTick()
+    else this.#countSilentTick(elapsedMs)
   }
 
-  #countIdleTick(): void {
-    this.#idleMs += tickMs
+  #countIdleTick(elapsedMs: number): void {
+    this.#idleMs += elapsedMs
     if (this.#idleMs < idleTimeoutMs) return
     // Unlike `destroy`, this lets later channels use the same connection.
     if (this.#connection?.isMultiplexed === true) this.#connection.channel.end()
     this.#stop()
   }
 
-  #countSilentTick(): void {
+  #countSilentTick(elapsedMs: number): void {
     const { peer, endpoint, context } = this
     const wasStalled = this.isStalled
+    const isWarningDue = this.#silentMs < warnAfterMs && this.#silentMs + elapsedMs >= warnAfterMs
     this.#waitedMs += tickMs
+    this.#silentMs += elapsedMs
     const detail = `the peer has acknowledged nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
     if (endpoint === undefined && this.#waitedMs >= endpointTimeoutMs)
       return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
     if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
-    if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) context.losses.delayed(peer, detail)
-    if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection)
+    if (isWarningDue && endpoint?.isAlive === true) context.losses.delayed(peer, detail)
+    if (this.#connection !== undefined) return this.#countSilenceOf(this.#connection, elapsedMs)
     if (!this.isStalled) return
     this.#reportDisconnection()
     // One probe is enough for a slow dial. The peer may be overloaded, and each failed dial causes a further probe.
@@ -284,8 +294,8 @@ export class PeerSender {
   }
 
   /** Each further connection gets more time, because the peer may just be busy. */
-  #countSilenceOf(connection: OutgoingConnection): void {
-    connection.silentMs += tickMs
-    if (connection.silentMs > Math.max(stallTimeoutMs, this.#waitedMs / 2)) connection.close('no reply')
+  #countSilenceOf(connection: OutgoingConnection, elapsedMs: number): void {
+    connection.silentMs += elapsedMs
+    if (connection.silentMs > Math.max(stallTimeoutMs, this.#silentMs / 2)) connection.close('no reply')
   }
 }

@@ -17,7 +17,7 @@ import {
   type Link,
   maxHandshakeBytes,
 } from './channel.js'
-import { loadAwareTimer$ } from './load-aware-timer.js'
+import type { LoadAwareClock } from './load-aware-clock.js'
 import { readRefusal, recordOverheadBytes, RecordLayer, SessionRefusal, refusalRecord } from '../security/records.js'
 
 /** The relay needs more of a channel than other services do. */
@@ -30,7 +30,7 @@ export interface ChannelContext {
   readonly name: PeerName
   readonly keyring: Keyring | undefined
   readonly scheduler: SchedulerLike
-  readonly roundTripMs: () => number
+  readonly clock: LoadAwareClock
   /** The channels that have not closed yet. Each adds and removes itself. */
   readonly channels: Set<PeerChannel>
   readonly services: Map<string, Service>
@@ -50,13 +50,11 @@ const ChannelHello = t.type({
 })
 type ChannelHello = t.TypeOf<typeof ChannelHello>
 
-const maxHandshakeMs = 30_000
 /** The hello needs one more round trip on a connection that has just answered. It gets twice the time of that answer, or at least this. */
 const minHelloMs = 2000
 
 /** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. A relay and TLS need 15 round trips. */
-export const handshakeTimeoutMs = ({ roundTripMs }: ChannelContext): number =>
-  Math.min(maxHandshakeMs, Math.max(5000, Math.round(20 * roundTripMs())))
+export const handshakeTimeoutMs = 5000
 
 /**
  * One end of a channel. The handshake takes two round trips:
@@ -105,14 +103,14 @@ export class PeerChannel implements Channel, Link {
 
   /** @param connect$ Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
   open(connect$: (salt: Buffer) => Observable<Answered>): this {
-    const { channels, scheduler } = this.context
+    const { channels, clock } = this.context
     channels.add(this)
-    const startMs = scheduler.now()
-    const firstTimeout = this.#limitHandshake(handshakeTimeoutMs(this.context))
+    const elapsedMs = clock.stopwatch()
+    const firstTimeout = this.#limitHandshake(handshakeTimeoutMs)
     const next = ({ link: connection, frame: first }: Answered): void => {
       if (this.dialled !== undefined) {
         firstTimeout.unsubscribe()
-        this.#limitHandshake(Math.max(minHelloMs, Math.round(2 * (scheduler.now() - startMs))))
+        this.#limitHandshake(Math.max(minHelloMs, Math.round(2 * elapsedMs())))
       }
       this.#connection = connection
       connection.events = {
@@ -145,7 +143,7 @@ export class PeerChannel implements Channel, Link {
   readonly #fail = (detail: string): void => this.#close('destroy', detail)
 
   #limitHandshake(timeoutMs: number): Subscription {
-    const timeout$ = loadAwareTimer$(timeoutMs, this.context.scheduler)
+    const timeout$ = this.context.clock.timer$(timeoutMs)
     // eslint-disable-next-line rxjs-x/no-ignored-error -- a timer never errors
     const timeout = timeout$.subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`))
     this.#opening.add(timeout)

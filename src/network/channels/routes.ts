@@ -1,7 +1,6 @@
 import {
   BehaviorSubject,
   catchError,
-  defer,
   EMPTY,
   endWith,
   filter,
@@ -9,6 +8,7 @@ import {
   merge,
   mergeMap,
   type Observable,
+  race,
   repeat,
   ReplaySubject,
   retry,
@@ -18,7 +18,6 @@ import {
   tap,
   throwError,
   throwIfEmpty,
-  timeout,
   timer,
 } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
@@ -26,7 +25,6 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
 import { RecordLayer } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
-import { loadAwareTimer$ } from './load-aware-timer.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */
@@ -50,8 +48,8 @@ export interface Tunnels {
   readonly relayed$: (peer: PeerName, relay: PeerName) => Observable<FrameConnection>
 }
 
-/** The direct link has this time for itself, or three round trips, which its answer takes with TLS. */
-const minHeadStartMs = 1000
+/** The direct link has this time for itself. With TLS, its answer takes three round trips. */
+const headStartMs = 1000
 /** The next relay is tried after this time, while the earlier attempts go on. */
 const relayIntervalMs = 500
 const maxRelaysPerAttempt = 4
@@ -59,10 +57,9 @@ const maxRelaysPerAttempt = 4
 const retestMs = 5000
 
 /** The first result of the attempts, or an error after the time for a handshake. */
-export const inTime$ = <T>(context: ChannelContext, attempts$: Observable<T>): Observable<T> => {
-  const late$ = throwError(() => new Error('no answer'))
-  const { scheduler } = context
-  return attempts$.pipe(timeout({ first: handshakeTimeoutMs(context), with: () => late$, scheduler }), take(1))
+export const inTime$ = <T>({ clock }: ChannelContext, attempts$: Observable<T>): Observable<T> => {
+  const late$ = clock.timer$(handshakeTimeoutMs).pipe(mergeMap(() => throwError(() => new Error('no answer'))))
+  return race(attempts$, late$).pipe(take(1))
 }
 
 /** Lasts from an attempt to dial a live peer until the peer answers directly, or is gone. That usually takes milliseconds. */
@@ -175,7 +172,7 @@ export class Routes {
         this.#askForCalls()
       }),
     )
-    const retests$ = loadAwareTimer$(retestMs, this.context.scheduler).pipe(
+    const retests$ = this.context.clock.timer$(retestMs).pipe(
       mergeMap(() => this.#retest$(route)),
       repeat(),
     )
@@ -197,16 +194,13 @@ export class Routes {
    * load. So it gets the time of a handshake, unless a further connection fails.
    */
   #headStart$(route: PeerRoute): Observable<unknown> {
-    const { scheduler, roundTripMs } = this.context
-    return defer(() => {
-      const headStartMs = Math.max(minHeadStartMs, Math.round(3 * roundTripMs()))
-      const restOfHandshake$ = loadAwareTimer$(handshakeTimeoutMs(this.context) - headStartMs, scheduler)
-      const notAccepted$ = route.isAccepted.pipe(filter((isAccepted) => !isAccepted))
-      return loadAwareTimer$(headStartMs, scheduler).pipe(
-        mergeMap(() => merge(notAccepted$, restOfHandshake$)),
-        take(1),
-      )
-    })
+    const { clock } = this.context
+    const restOfHandshake$ = clock.timer$(handshakeTimeoutMs - headStartMs)
+    const notAccepted$ = route.isAccepted.pipe(filter((isAccepted) => !isAccepted))
+    return clock.timer$(headStartMs).pipe(
+      mergeMap(() => merge(notAccepted$, restOfHandshake$)),
+      take(1),
+    )
   }
 
   #search$(route: PeerRoute): Observable<unknown> {

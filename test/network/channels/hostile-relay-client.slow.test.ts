@@ -4,6 +4,7 @@ import { mergeMap, type Observable, of, tap } from 'rxjs'
 import { openChannels } from '../../../src/api/channels.js'
 import type { GossipInstance } from '../../../src/api/gossip.js'
 import { answer$, attempt$, type FrameConnection, ignored } from '../../../src/network/channels/channel.js'
+import { LoadAwareClock } from '../../../src/network/channels/load-aware-clock.js'
 import { type ChannelContext, PeerChannel } from '../../../src/network/channels/peer-channel.js'
 import { maxCarriers } from '../../../src/network/channels/relay.js'
 import { tunnel$, writeChunks } from '../../../src/network/channels/tcp-connections.js'
@@ -28,7 +29,7 @@ const startCluster = () => {
     name: mallory.name,
     keyring: undefined,
     scheduler: cluster.scheduler,
-    roundTripMs: () => 0,
+    clock: new LoadAwareClock({ awakeMs: () => cluster.now(), medianRoundTripMs: () => 0 }, cluster.scheduler),
     channels: new Set(),
     services: new Map(),
     admissionFault: () => undefined,
