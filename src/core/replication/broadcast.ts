@@ -65,7 +65,7 @@ const newsIn = (changes: readonly PeerChange[]): News[] => {
 /** The eager push: forwards the news of each member to this node's children in that member's tree. */
 const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
   news$.pipe(
-    filter(({ member }) => state.peers.ring.childrenFor(member.name).length > 0),
+    filter(({ member }) => state.peers.childrenFor(member.name).length > 0),
     inBatches(
       { pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) },
       state,
@@ -141,8 +141,7 @@ const smallDelta = (state: BroadcastState, peer: PeerState, fromVersion: number)
 const byChild = (state: BroadcastState, deltas: readonly Delta[]): Map<Replica, Delta[]> => {
   const groups = new Map<Replica, Delta[]>()
   for (const delta of deltas)
-    for (const child of state.peers.ring.childrenFor(delta.name))
-      groups.set(child, [...(groups.get(child) ?? []), delta])
+    for (const child of state.peers.childrenFor(delta.name)) groups.set(child, [...(groups.get(child) ?? []), delta])
   return groups
 }
 

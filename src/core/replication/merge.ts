@@ -215,7 +215,7 @@ const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): re
   }
   if (replica.resync?.isDone === true) replica.resync.postpone(delta, nowMs)
   const applied = makeRoom(state, replica, delta)
-    ? peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
+    ? peers.trackChange(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
     : undefined
   replica.heardOf(delta.senderMaxVersion, nowMs)
   if (applied === undefined) {
@@ -253,7 +253,7 @@ const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): boolea
     (replica.resync ?? replica).entries.size + delta.entries.length > maxEntries ||
     delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
   if (!isNearLimit || !replica.canApply(delta)) return true
-  peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
+  peers.trackChange(replica, () => replica.collect(delta, now.monotonicMs))
   const missingBytes = peers.bytes + growthBytes(replica, delta, maxEntries) - settings.maxStateBytes
   return missingBytes <= 0 || (replica.status === 'alive' && replica.announced && evictGone(state, missingBytes))
 }

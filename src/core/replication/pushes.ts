@@ -84,7 +84,7 @@ export const pushes = (
 export const directTargets = (state: PushState): Replica[] => {
   const { own, peers, settings } = state
   if (settings.rumorFanout === 0) return []
-  return reachesAllPeers(state) ? [...peers.live] : peers.ring.childrenFor(own.name)
+  return reachesAllPeers(state) ? [...peers.live] : peers.childrenFor(own.name)
 }
 
 /** A new target is assumed to have the writes of the last push, and pulls them otherwise. */

@@ -70,7 +70,7 @@ export const expireDue = (state: State<'own' | 'peers' | 'deadlines'>): void => 
       own.expire(entry, now.monotonicMs)
       journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
     } else if (replica?.entries === map) {
-      const change = peers.trackBytes(replica, () => replica.expire(entry))
+      const change = peers.trackChange(replica, () => replica.expire(entry))
       if (change !== undefined) emitUpdates(state, replica, [change])
     }
   }

@@ -71,11 +71,13 @@ export const rolesOf = ({ entries }: PeerState): readonly string[] => {
   return Array.isArray(roles) && roles.every((role) => typeof role === 'string') ? Object.freeze(roles) : noRoles
 }
 
-/** The zone of a member. Without an entry that is a string, it is the advertised host. */
-export const zoneOf = ({ entries, address }: PeerState): string => {
+/** The option `zone` of a member. An entry that is not a string counts as none. */
+export const configuredZoneOf = ({ entries }: PeerState): string | undefined => {
   const zone = entries.get(zoneKey)?.value
-  return typeof zone === 'string' ? zone : address.host
+  return typeof zone === 'string' ? zone : undefined
 }
+
+export const zoneOf = (member: PeerState): string => configuredZoneOf(member) ?? member.address.host
 
 /** A rumor introduces a peer without its entries. Until the first one arrives, the introduction tells whether the peer is starting. */
 export const isStarting = ({ entries, maxVersion, isIntroducedAsStarting }: PeerState): boolean =>

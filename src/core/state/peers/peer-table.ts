@@ -1,7 +1,7 @@
 import { formatAddress } from '../../lib/address.js'
 import { pickSome, type Random } from '../../lib/random.js'
 import type { Environment } from '../environment.js'
-import type { PeerState } from '../maps/peer-state.js'
+import { configuredZoneOf, type PeerState } from '../maps/peer-state.js'
 import type { ExpiryDeadlines } from '../maps/versioned-map.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import { maxRequested } from '../tuning.js'
@@ -28,7 +28,7 @@ export class PeerTable {
   /** The peers whose resync is complete, and is being merged into the visible copy. */
   readonly merging = new Set<Replica>()
   readonly forgotten: ForgottenPeers
-  /** An upper bound of the encoded bytes of all peers. `trackBytes` keeps it up to date. */
+  /** An upper bound of the encoded bytes of all peers. `trackChange` keeps it up to date. */
   bytes = 0
   /** When a peer was last added or changed its status, on the monotonic clock. */
   regroupedMs = -Infinity
@@ -40,7 +40,8 @@ export class PeerTable {
   readonly #requested = new Set<PeerName>()
   /** Until this time, any node may still gossip a peer that this node forgot early to free capacity. */
   #evictedUntilMs = -Infinity
-  #ring: Ring<Replica> | undefined
+  /** The rings of all live members, and of those in this node's zone. */
+  #rings: { all?: Ring<Replica>; zone?: Ring<Replica> } = {}
 
   constructor(
     private readonly environment: Environment,
@@ -66,8 +67,23 @@ export class PeerTable {
 
   /** The ring of the live members. It is built at its first use after a change. */
   get ring(): Ring<Replica> {
-    this.#ring ??= new Ring(this.own.name, this.live)
-    return this.#ring
+    this.#rings.all ??= new Ring(this.own.name, this.live)
+    return this.#rings.all
+  }
+
+  /**
+   * This node's children in the broadcast tree of a member. A node in the root's zone has its parent on the ring of that zone, so a write
+   * does not leave the zone on its way there. All other nodes have theirs on the whole ring.
+   */
+  childrenFor(root: PeerName): Replica[] {
+    const member = this.stateOf(root)
+    const zone = member && configuredZoneOf(member)
+    if (zone === undefined) return this.ring.childrenFor(root)
+    const isInZone = (other: PeerState): boolean => configuredZoneOf(other) === zone
+    const inOtherZones = this.ring.childrenFor(root).filter((child) => !isInZone(child))
+    if (!isInZone(this.own)) return inOtherZones
+    this.#rings.zone ??= new Ring(this.own.name, this.live.filter(isInZone))
+    return [...this.#rings.zone.childrenFor(root), ...inOtherZones]
   }
 
   get(name: PeerName): Replica | undefined {
@@ -93,7 +109,7 @@ export class PeerTable {
   setStatus(replica: Replica, status: Status, sinceMs = this.environment.now.monotonicMs): void {
     this.#groupOf(replica.status).delete(replica)
     this.#groupOf(status).add(replica)
-    this.#ring = undefined
+    this.#rings = {}
     replica.status = status
     replica.catchUp = undefined
     replica.statusSinceMs = sinceMs
@@ -114,7 +130,7 @@ export class PeerTable {
     this.regroupedMs = replica.changedMs
     this.#replicas.set(replica.name, replica)
     this.live.add(replica)
-    this.#ring = undefined
+    this.#rings = {}
     this.#requested.delete(replica.name)
     return replica
   }
@@ -132,17 +148,19 @@ export class PeerTable {
     this.bytes -= replica.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
-    this.#ring = undefined
+    this.#rings = {}
     this.merging.delete(replica)
     replica.entries.clear()
     replica.resync?.entries.clear()
   }
 
-  /** Runs a change of a replica, and updates `bytes`. */
-  trackBytes<T>(replica: Replica, change: () => T): T {
-    const before = replica.bytes
+  /** Runs a change of a replica, and updates what depends on its entries. */
+  trackChange<T>(replica: Replica, change: () => T): T {
+    const { bytes } = replica
+    const zone = configuredZoneOf(replica)
     const result = change()
-    this.bytes += replica.bytes - before
+    this.bytes += replica.bytes - bytes
+    if (configuredZoneOf(replica) !== zone) delete this.#rings.zone
     return result
   }
 

@@ -33,7 +33,7 @@ export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
   const { peers, journal, now } = state
   const wasStarting = isStarting(replica)
   const version = digestMaxVersion(replica)
-  const changes = peers.trackBytes(replica, () => replica.mergeResync())
+  const changes = peers.trackChange(replica, () => replica.mergeResync())
   emitUpdates(state, replica, changes)
   replica.heardOf(version, now.monotonicMs)
   if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
@@ -69,7 +69,7 @@ export const recover = (state: State<'peers'>, replica: Replica): void => {
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announced = true
   emitMembership(state, 'joined', replica)
-  state.peers.trackBytes(replica, () => replica.reveal())
+  state.peers.trackChange(replica, () => replica.reveal())
   mergeResync(state, replica)
 }
 
