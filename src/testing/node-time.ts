@@ -29,7 +29,7 @@ export class NodeTime implements SchedulerLike {
     /** The initial value of the monotonic clock. */
     originMs = 0,
     /** Without a core, work takes no time. */
-    private readonly core?: SimulatedCore,
+    private core?: SimulatedCore,
   ) {
     this.#baseMs = scheduler.now()
     this.#monotonicMs = originMs
@@ -54,6 +54,11 @@ export class NodeTime implements SchedulerLike {
   /** Sets the wall clock forward or, with a negative number, back. */
   step(byMs: number): void {
     this.#stepMs += byMs
+  }
+
+  /** @internal Runs all further work on another core. */
+  moveTo(core: SimulatedCore): void {
+    this.core = core
   }
 
   get paused(): boolean {

@@ -49,3 +49,15 @@ test('a simulation notices a node that stops although no fault has ended it', ()
 test('a node keeps its name if a later process with that name answers a probe and then stops [slow]', () => {
   expect(runSimulation(drawSimulation(3_000_219)).violations).toEqual([])
 })
+
+test('a throttled host delays only its own work, also after a restart, and its queue does not extend the bound', () => {
+  const cluster = new SimulatedCluster()
+  const injector = new FaultInjector(cluster, quiet)
+  injector.apply({ kind: 'throttle', node: 'n0', costMs: 100 })
+  for (const host of quiet.nodes) injector.start(host, 0)
+  const done: string[] = []
+  for (const host of ['n0', 'n0', 'n1', 'n1']) cluster.time(host).whenRunning(() => done.push(host))
+  injector.endFaults()
+  expect(done).toEqual(['n0', 'n1', 'n1', 'n0'])
+  expect(cluster.scheduler.now()).toBe(0)
+})

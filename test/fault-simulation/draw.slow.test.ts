@@ -25,6 +25,13 @@ test('a fifth of the simulations have more than 32 peers for each node', () => {
   expect(simulations.filter(({ nodes }) => nodes.length > 33)).toHaveLength(20)
 })
 
+test('a fifth of the simulations have throttled nodes, and so has a fifth of the large ones', () => {
+  const simulations = Array.from({ length: 100 }, (_, i) => drawSimulation(1000 + i))
+  const throttled = simulations.filter(({ actions }) => actions.some(({ kind }) => kind === 'throttle'))
+  expect(throttled).toHaveLength(20)
+  expect(throttled.filter(({ nodes }) => nodes.length > 33)).toHaveLength(4)
+})
+
 test('some simulations mix options, except for message limits and the peer limit of seeds', () => {
   const simulations = Array.from({ length: 200 }, (_, i) => drawSimulation(2 * (i + 1)))
   const mixed = simulations.filter(({ own }) => Object.keys(own ?? {}).length > 0)

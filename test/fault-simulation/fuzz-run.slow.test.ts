@@ -20,3 +20,7 @@ test.each([454, 770])('fault simulation %i, whose clocks are years apart, conver
   expect(simulation.family).toBe('far clocks')
   expect(runSimulation(simulation).violations).toEqual([])
 })
+
+test('fault simulation 57, whose nodes are throttled, breaks no rule', () => {
+  expect(runSimulation(drawSimulation(57))).toMatchObject({ violations: [], census: { 'throttled runs': 1 } })
+})

@@ -27,6 +27,7 @@ const describeSimulation = ({
   stableNames,
   options,
   own = {},
+  zones = {},
   encode,
   actions,
   endsMs,
@@ -34,6 +35,7 @@ const describeSimulation = ({
   `  seed ${seed} (${family}), nodes ${nodes.join(' ')}, named by ${stableNames ? 'their first host' : 'their address'}`,
   `  ${encode ? 'encoded, ' : ''}calm from ${endsMs} ms`,
   `  options ${JSON.stringify(options)}`,
+  `  zones ${JSON.stringify(zones)}`,
   ...Object.entries(own).map(([host, its]) => `  on ${host} ${JSON.stringify(its)}`),
   ...actions.map(({ atMs, ...fault }) => `  ${String(atMs).padStart(6)} ms ${JSON.stringify(fault)}`),
 ]

@@ -2,6 +2,7 @@ import type { Json } from '../../../src/core/lib/json.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import { ValueError } from '../../../src/lib/errors.js'
 import { perfectLink } from '../../../src/testing/link.js'
+import { SimulatedCore } from '../../../src/testing/node-time.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { type Fault, seedsOf, type FaultSimulation } from './simulation.js'
 
@@ -10,6 +11,23 @@ const aroundValueBytes = 80
 
 /** The last write of each key on a host; `undefined` for a deletion. Expiring values are left out. */
 export type LastWritten = ReadonlyMap<string, Json | undefined>
+
+/** A core whose queue ends with the faults. A queue of many seconds would otherwise extend the time to converge. */
+class FlushableCore extends SimulatedCore {
+  readonly #queue = new Set<() => void>()
+
+  override run(work: () => void): void {
+    const runOnce = (): void => {
+      if (this.#queue.delete(runOnce)) work()
+    }
+    this.#queue.add(runOnce)
+    super.run(runOnce)
+  }
+
+  flush(): void {
+    for (const work of this.#queue) work()
+  }
+}
 
 /** Applies faults to a cluster; numbers its writes, so that no two values are equal. */
 export class FaultInjector {
@@ -21,12 +39,17 @@ export class FaultInjector {
   readonly #written = new Map<string, Map<string, Json | undefined>>()
   /** The processes that no fault has ended. */
   readonly #spared = new Set<GossipNode>()
+  /** The core of each throttled host. */
+  readonly #throttled = new Map<string, FlushableCore>()
+  /** The core of all other hosts. */
+  #sharedCore: FlushableCore
 
   constructor(
     private readonly cluster: SimulatedCluster,
     private readonly simulation: FaultSimulation,
   ) {
     this.#owners = new Map(simulation.nodes.map((node) => [node, node]))
+    this.#sharedCore = new FlushableCore(cluster.scheduler)
   }
 
   /** Applies a fault if that is possible. Returns whether it was. */
@@ -49,7 +72,10 @@ export class FaultInjector {
         cluster.network.heal()
         return true
       case 'core':
-        cluster.core.costMs = fault.costMs
+        this.#sharedCore.costMs = fault.costMs
+        return true
+      case 'throttle':
+        this.#throttle(fault.node, fault.costMs)
         return true
       case 'restart':
         return this.start(fault.node, fault.clockOffsetMs)
@@ -71,7 +97,9 @@ export class FaultInjector {
     this.#kill(host)
     this.#written.delete(host)
     const options = { ...simulation.own?.[host], ...(simulation.stableNames ? { name: node } : {}) }
-    cluster.start(host, { clockOffsetMs, seeds: seedsOf(simulation), settings: options })
+    const zone = simulation.zones?.[host]
+    cluster.start(host, { clockOffsetMs, seeds: seedsOf(simulation), settings: options, options: { zone } })
+    cluster.time(host).moveTo(this.#throttled.get(host) ?? this.#sharedCore)
     this.#spared.add(cluster.node(host))
     return true
   }
@@ -84,9 +112,9 @@ export class FaultInjector {
     const { cluster } = this
     cluster.network.heal()
     cluster.network.setLinks(perfectLink)
-    cluster.core.costMs = 0
+    this.#endOverload()
     for (const host of cluster.names) cluster.resume(host)
-    cluster.advanceBy(cluster.core.lateMs) // an overload lasts until the core has worked off its queue
+    cluster.advanceBy(0)
     for (const host of cluster.names) cluster.time(host).drift(1)
     this.#provideSeed()
     for (const node of cluster.names) this.apply({ kind: 'write', node, keys: ['last'], bytes: 0 })
@@ -135,7 +163,9 @@ export class FaultInjector {
     this.cluster.crash(host)
   }
 
-  #applyTo(fault: Exclude<Extract<Fault, { node: string }>, { kind: 'restart' | 'move' | 'namesake' }>): void {
+  #applyTo(
+    fault: Exclude<Extract<Fault, { node: string }>, { kind: 'throttle' | 'restart' | 'move' | 'namesake' }>,
+  ): void {
     const { cluster } = this
     const { node } = fault
     const time = cluster.time(node)
@@ -161,6 +191,21 @@ export class FaultInjector {
       case 'write':
         for (const key of time.paused ? [] : fault.keys) this.#write(node, key, fault.bytes, fault.ttlMs)
     }
+  }
+
+  #endOverload(): void {
+    const overloaded = [this.#sharedCore, ...this.#throttled.values()]
+    this.#sharedCore = new FlushableCore(this.cluster.scheduler)
+    this.#throttled.clear()
+    for (const host of this.cluster.names) this.cluster.time(host).moveTo(this.#sharedCore)
+    for (const core of overloaded) core.flush()
+  }
+
+  #throttle(host: string, costMs: number): void {
+    const core = this.#throttled.get(host) ?? new FlushableCore(this.cluster.scheduler)
+    core.costMs = costMs
+    this.#throttled.set(host, core)
+    if (this.cluster.names.includes(host)) this.cluster.time(host).moveTo(core)
   }
 
   #delete(host: string, key: string): void {

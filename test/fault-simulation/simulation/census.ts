@@ -1,5 +1,6 @@
 import type { Generation } from '../../../src/core/state/generation.js'
 import type { Resync } from '../../../src/core/state/maps/resync.js'
+import { maxDirectPeers } from '../../../src/core/state/tuning.js'
 import { PerPeer, type Step } from '../checkers/step.js'
 import type { NetworkTraffic } from '../../../src/testing/link.js'
 import { mixedOptions } from './mixed.js'
@@ -14,6 +15,7 @@ export type Census = Record<string, number>
 export const wanted: readonly string[] = [
   ...['links', 'link', 'cut', 'partition', 'heal', 'core', 'crash', 'leave', 'restart', 'clock back', 'clock forward'],
   ...['pause', 'resume', 'step', 'drift', 'write', 'expiring write', 'delete'],
+  ...['large runs', 'throttled runs', 'runs with zones'],
   ...['lost', 'cut off', 'queued'],
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
   ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
@@ -50,7 +52,10 @@ export class Counter {
     if (fault.kind === 'restart' && Math.abs(fault.clockOffsetMs) > yearMs) this.#count('clock a year off')
   }
 
-  mixed({ own = {} }: FaultSimulation): void {
+  setup({ nodes, actions, own = {}, zones = {} }: FaultSimulation): void {
+    if (nodes.length > maxDirectPeers + 1) this.#count('large runs')
+    if (actions.some(({ kind }) => kind === 'throttle')) this.#count('throttled runs')
+    if (Object.keys(zones).length > 0) this.#count('runs with zones')
     for (const options of Object.values(own)) for (const option of Object.keys(options)) this.#count(`own ${option}`)
   }
 

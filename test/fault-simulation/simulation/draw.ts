@@ -28,8 +28,17 @@ const spareHosts = ['s0', 's1']
 /** Every second simulation has the faults of its family, but sets no option. */
 export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
 
-/** Every fifth simulation has more than 32 peers for each node, so that the nodes relay news. The first 40, which CI runs, are small. */
-const isLarge = (seed: number): boolean => seed > 40 && seed % 5 === 3
+/** CI runs the simulations up to this seed, so they are small. */
+const lastPlainSeed = 40
+
+/** Every fifth simulation has more than 32 peers for each node, so that the nodes relay news. */
+const isLarge = (seed: number): boolean => seed > lastPlainSeed && seed % 5 === 3
+
+/** Five consecutive simulations in 25 have throttled nodes, so one of those is large. */
+const isThrottled = (seed: number): boolean => seed > lastPlainSeed && Math.floor(seed / 5) % 5 === 1
+
+/** Zones shape only the trees of large clusters. Three in seven of those have zones. */
+const hasZones = (seed: number): boolean => isLarge(seed) && [2, 3, 4].includes(seed % 7)
 
 /**
  * Large simulations are expensive, so they are shorter and have fewer steady writers.
@@ -58,14 +67,17 @@ export const drawSimulation = (seed: number, config: SimulationConfig = defaultS
   for (let busy = Math.min(family.busy(dice, nodes.length), limits.maxWriters); busy > 0; busy--) {
     actions.push(...steadyWork(dice, family, hosts, endsMs))
   }
-  actions.sort((a, b) => a.atMs - b.atMs)
   const encode = seed % config.encodeEvery === 0
   const heartbeatIntervalMs = dice.one([1000, 1000, 1000, 100])
   const all = { ...options, heartbeatIntervalMs }
-  // Drawn last, so that it does not change the rest of the simulation.
+  // These are drawn last, so that they do not change the rest of the simulation.
   const own = drawMixed(dice, hosts, { nodes, options: all })
+  const zones = hasZones(seed) ? drawZones(dice, hosts) : {}
+  if (hasZones(seed)) actions.push(...lossOfZone(dice, zones, endsMs))
+  if (isThrottled(seed)) actions.push(...throttling(dice, nodes, endsMs))
+  actions.sort((a, b) => a.atMs - b.atMs)
   const configuration = hasDefaultOptions(seed) ? { options: {} } : { options: all, own }
-  return { seed, family: family.name, nodes, stableNames, ...configuration, encode, actions, endsMs }
+  return { seed, family: family.name, nodes, stableNames, ...configuration, zones, encode, actions, endsMs }
 }
 
 // Short grace times make collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds the
@@ -92,4 +104,26 @@ const steadyWork = (dice: Dice, family: Family, hosts: readonly string[], endsMs
   const fromMs = dice.between(0, endsMs)
   const times = Array.from({ length: dice.between(5, 150) }, (_, i) => fromMs + i * everyMs)
   return times.filter((atMs) => atMs < endsMs).map((atMs) => ({ atMs, ...dice.one(draws)(dice, [host]) }))
+}
+
+/** A few regions or many machines. Some hosts set no zone. */
+const drawZones = (dice: Dice, hosts: readonly string[]): Record<string, string> => {
+  const count = dice.one([2, 3, 12])
+  return Object.fromEntries(hosts.filter(() => dice.chance(0.9)).map((host) => [host, `z${dice.between(1, count)}`]))
+}
+
+/** All nodes of one zone are cut off, hang or crash at once. */
+const lossOfZone = (dice: Dice, zones: Record<string, string>, endsMs: number): Action[] => {
+  const lost = dice.one(Object.values(zones))
+  const hosts = Object.keys(zones).filter((host) => zones[host] === lost)
+  const atMs = dice.between(0, endsMs)
+  const kind = dice.one(['partition', 'pause', 'crash'] as const)
+  return kind === 'partition' ? [{ atMs, kind, groups: [hosts] }] : hosts.map((node) => ({ atMs, kind, node }))
+}
+
+/** One node, half of them or all get a quota. An input that needs 1 ms of CPU takes 10 ms at 100 millicores, and 100 ms at 10. */
+const throttling = (dice: Dice, nodes: readonly string[], endsMs: number): Action[] => {
+  const count = dice.one([1, Math.ceil(nodes.length / 2), nodes.length])
+  const atMs = dice.one([0, dice.between(0, Math.floor(endsMs / 2))])
+  return dice.some(nodes, count).map((node) => ({ atMs, kind: 'throttle', node, costMs: dice.one([10, 25, 25, 100]) }))
 }

@@ -69,7 +69,7 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     for (const node of injector.selfStopped()) {
       if (!yielded.has(node)) report('no node crashes', `${node.own.name} stopped without a name conflict`)
     }
-    counter.mixed(simulation)
+    counter.setup(simulation)
     counter.traffic(cluster.network.traffic)
     counter.refused(injector.refusedWrites)
     return { violations, census: counter.census, convergedMs }

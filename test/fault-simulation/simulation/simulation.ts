@@ -14,6 +14,8 @@ export type Fault =
   | { readonly kind: 'heal' }
   /** Sets the CPU time of each message and timer on the core that all nodes share. */
   | { readonly kind: 'core'; readonly costMs: number }
+  /** Gives a host a CPU quota of its own, with which each message and timer takes this time. It also applies after a restart. */
+  | { readonly kind: 'throttle'; readonly node: string; readonly costMs: number }
   | { readonly kind: 'crash'; readonly node: string }
   | { readonly kind: 'leave'; readonly node: string }
   /** Restarts the node with this wall clock offset. */
@@ -52,6 +54,8 @@ export interface FaultSimulation {
   readonly options: FlatOptions
   /** The options that differ on some hosts. */
   readonly own?: Readonly<Record<string, FlatOptions>>
+  /** The option `zone` of the hosts that set it. */
+  readonly zones?: Readonly<Record<string, string>>
   /** Whether messages go through the wire format. */
   readonly encode: boolean
   readonly actions: readonly Action[]
