@@ -34,10 +34,7 @@ export class SimulatedGossip implements SocketEvents {
         const frames = socket.owner.links.intercepted(written, socket.local, socket.remote)
         for (const frame of frames) this.#writeFrame(frame, Buffer.byteLength(frame))
       },
-      close: () => {
-        this.end()
-        socket.close()
-      },
+      close: () => this.destroy(),
     })
   }
 
@@ -57,6 +54,16 @@ export class SimulatedGossip implements SocketEvents {
   }
 
   readonly isOpen = (): boolean => !this.#hasEnded
+
+  get isDrained(): boolean {
+    return this.#waiting === undefined && this.#session.waitingBytes === 0
+  }
+
+  /** Receives nothing more. The kernel still sends what has been written. */
+  destroy(): void {
+    this.end()
+    this.socket.close()
+  }
 
   /** The transport closes. The messages that wait for the connection or for its handshake still leave. */
   stop(): void {

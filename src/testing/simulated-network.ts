@@ -1,11 +1,13 @@
+import { isRight } from 'fp-ts/lib/Either.js'
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
-import { BoundedMap } from '../core/lib/bounded-map.js'
 import { pickOne } from '../core/lib/random.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
 import { attempt$, type Connections, type FrameConnection, ignored } from '../network/channels/channel.js'
-import { maxIdle } from '../network/transport/tcp/transport.js'
+import { ConnectionPool, type Pooled } from '../network/transport/tcp/connection-pool.js'
+import { InboundLimits } from '../network/transport/tcp/inbound-limits.js'
+import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import type { Received, Route, Sessions, Transport, TransportProblem } from '../network/transport/transport.js'
 import { Links } from './link.js'
 import { NodeTime } from './node-time.js'
@@ -28,6 +30,8 @@ const firstFreePort = 10_000
  * A transport that listens on `0.0.0.0` or `::` receives the connections for its port on every host.
  */
 export class SimulatedNetwork extends Links {
+  /** @internal The limits of each transport. The stall timeout is off, because it needs a real timer. */
+  readonly connectionLimits = { ...nssocketDefaults, stallTimeoutMs: Infinity }
   readonly #transports = new Map<string, SimulatedTransport>()
   readonly #names = new Map<string, readonly string[]>()
 
@@ -88,8 +92,9 @@ export class SimulatedNetwork extends Links {
 }
 
 type Port = { readonly sessions: Sessions; readonly bound: Address }
+type Outbound = Pooled & { gossip?: SimulatedGossip }
 
-/** One process's port on a simulated network. It opens, keeps and closes connections as the TCP transport does. */
+/** One process's port on a simulated network. It opens, limits and closes connections as the TCP transport does by default. */
 export class SimulatedTransport implements Transport {
   readonly isProtected = true
   readonly #received = new Subject<Received>()
@@ -102,8 +107,7 @@ export class SimulatedTransport implements Transport {
   readonly listeners: { gossip?: Listener; channel?: Listener | undefined } = {}
   readonly #owner: SocketOwner
   readonly #gossips = new Set<SimulatedGossip>()
-  /** The connection for each dialled address. In order of use, the longest unused first. */
-  readonly #pool = new BoundedMap<string, SimulatedGossip>(Infinity)
+  readonly #pool: ConnectionPool<Outbound>
   #port: Port | undefined
   #stage: 'open' | 'closed' | 'crashed' = 'open'
 
@@ -113,6 +117,7 @@ export class SimulatedTransport implements Transport {
     time: NodeTime,
   ) {
     this.#owner = { links: network, time, sockets: new Set() }
+    this.#pool = new ConnectionPool(network.connectionLimits)
   }
 
   /** Binds synchronously, because virtual time cannot wait for a promise. Throws a `BindError` on failure. */
@@ -122,11 +127,14 @@ export class SimulatedTransport implements Transport {
     if (this.#port !== undefined) throw refuse('this transport listens already; make another one')
     if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
     const bound = this.network.bind(address, this)
-    this.listeners.gossip = { ...this.#owner, accept: (socket) => this.#gossipOn(socket, sessions).connected() }
+    const limits = new InboundLimits(this.network.connectionLimits, (address, kind, detail) =>
+      this.#reportSoon(kind, address, detail, false),
+    )
+    this.listeners.gossip = { ...this.#owner, limits, accept: (socket) => this.#gossipOn(socket, sessions).connected() }
     this.#port = { sessions, bound }
     this.connections = {
       listen: (take) => {
-        this.listeners.channel = { ...this.#owner, accept: (socket) => channelOn(socket, take) }
+        this.listeners.channel = { ...this.#owner, limits, accept: (socket) => channelOn(socket, take) }
         return Promise.resolve(() => {
           this.listeners.channel = undefined
           return Promise.resolve()
@@ -150,13 +158,15 @@ export class SimulatedTransport implements Transport {
     const address = formatAddress(to)
     if (this.#port === undefined || !isDialable(to)) {
       const detail = this.#port === undefined ? 'sent before listening' : 'not an address that can be dialled'
-      this.#owner.time.schedule(() => this.#report('unreachable', address, detail))
-      return
+      return this.#reportSoon('unreachable', address, detail)
     }
-    const pooled = route === 'any' ? this.#pool.get(address) : undefined
-    const gossip = pooled ?? this.#dialGossip(this.#port, to, route)
-    if (route === 'any') this.#pool.set(address, gossip)
-    gossip.send(message)
+    const pooled = this.#pool.use(address, route)?.gossip
+    if (pooled !== undefined) return pooled.send(message)
+    const outbound: Outbound = { address, route }
+    const { refusal } = this.#pool.add(outbound, this.#owner.time.now())
+    if (refusal !== undefined) return this.#reportSoon('not-sent', address, refusal)
+    outbound.gossip = this.#dialGossip(this.#port, to, outbound)
+    outbound.gossip.send(message)
   }
 
   readonly resolve = (host: string): Observable<readonly string[]> => of(this.network.resolve(host))
@@ -196,11 +206,14 @@ export class SimulatedTransport implements Transport {
     else socket.dial(() => this.network.transportAt(socket.remote)?.listeners[protocol], events)
   }
 
-  #dialGossip({ bound, sessions }: Port, to: Address, route: Route): SimulatedGossip {
+  #dialGossip({ bound, sessions }: Port, to: Address, outbound: Outbound): SimulatedGossip {
     const socket = new SimulatedSocket(this.#owner, bound, this.network.pickAddress(to))
-    const gossip = this.#gossipOn(socket, sessions, to, route)
+    const gossip = this.#gossipOn(socket, sessions, to, outbound)
     this.#dial(socket, 'gossip', {
-      connected: () => gossip.connected(),
+      connected: () => {
+        this.#pool.reached(outbound.address)
+        return gossip.connected()
+      },
       failed: (detail, refused) => {
         gossip.closed(undefined)
         this.#report('unreachable', formatAddress(to), detail, refused)
@@ -209,26 +222,31 @@ export class SimulatedTransport implements Transport {
     return gossip
   }
 
-  /** An inbound connection has neither `dialled` nor `route`. */
-  #gossipOn(socket: SimulatedSocket, sessions: Sessions, dialled?: Address, route?: Route): SimulatedGossip {
+  /** An inbound connection has neither `dialled` nor `outbound`. */
+  #gossipOn(socket: SimulatedSocket, sessions: Sessions, dialled?: Address, outbound?: Outbound): SimulatedGossip {
     const from = formatAddress(dialled ?? socket.remote)
     const remote = formatAddress(socket.remote)
     const gossip: SimulatedGossip = new SimulatedGossip(socket, sessions, {
       dialled,
-      isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),
+      isKept: () => outbound !== undefined && this.#pool.isKept(outbound),
       received: (content) => {
         this.#received.next({ from, remote, content, reply: gossip.send, isOpen: gossip.isOpen })
+        if (isRight(content)) socket.prove()
         // A new route serves one exchange.
-        if (route === 'new') this.network.later(() => gossip.end(), 0)
+        if (outbound?.route === 'new') this.network.later(() => gossip.end(), 0)
       },
       ended: (lost) => {
         this.#gossips.delete(gossip)
-        if (this.#pool.get(from) === gossip) this.#pool.delete(from)
+        if (outbound !== undefined) this.#pool.remove(outbound)
         if (dialled !== undefined && lost !== undefined) this.#report('disconnected', from, lost)
       },
     })
     this.#gossips.add(gossip)
     return gossip
+  }
+
+  #reportSoon(kind: TransportProblem['kind'], address: string, detail: string, outbound = true): void {
+    this.#owner.time.schedule(() => this.#problems.next({ kind, address, outbound, refused: false, detail }))
   }
 
   #report(kind: TransportProblem['kind'], address: string, detail: string, refused = false): void {
@@ -245,7 +263,7 @@ const channelOn = (socket: SimulatedSocket, take: (connection: FrameConnection) 
       const frame = Buffer.concat(parts)
       return socket.write(frame, frame.length)
     },
-    prove: () => undefined,
+    prove: () => socket.prove(),
     setPaused: (isPaused) => socket.setPaused(isPaused),
     end: () => socket.close(),
     destroy: () => socket.destroy(),

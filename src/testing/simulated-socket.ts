@@ -2,6 +2,7 @@ import type { Subscription } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { Encoded } from '../core/state/messages/codec.js'
 import type { Message } from '../core/state/messages/message.js'
+import type { InboundLimits } from '../network/transport/tcp/inbound-limits.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import { ReliableStream } from './reliable-stream.js'
@@ -36,6 +37,7 @@ export interface SocketOwner {
 }
 
 export interface Listener extends SocketOwner {
+  readonly limits: InboundLimits
   readonly accept: (socket: SimulatedSocket) => SocketEvents
 }
 
@@ -59,6 +61,8 @@ export class SimulatedSocket {
   /** Written here, and not yet read at the other end. */
   #unreadBytes = 0
   #isPaused = false
+  #onProof: (() => void) | undefined
+  #onClose: (() => void) | undefined
 
   constructor(
     readonly owner: SocketOwner,
@@ -89,15 +93,21 @@ export class SimulatedSocket {
     this.#outgoing.send(0, () => {
       const listener = this.owner.links.blocks.get(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
-      // This end may be kept for long, and `accept` would keep the other process in memory.
-      const { accept, ...owner } = listener
+      // This end may be kept for long, and `accept` and `limits` would keep the other process in memory.
+      const { accept, limits, ...owner } = listener
       const other = new SimulatedSocket(owner, this.remote, this.local, false)
       this.#other = other
       other.#other = this
       other.#stage = 'open'
       other.#outgoing.send(0, established)
       other.#events = accept(other)
+      other.#limitBy(limits)
     })
+  }
+
+  /** Tells the limits of an inbound connection that it has sent a valid message. */
+  prove(): void {
+    this.#onProof?.()
   }
 
   /** Sends a frame, unless the connection is closing. Returns whether there is room for more. */
@@ -164,6 +174,20 @@ export class SimulatedSocket {
     }
   }
 
+  #limitBy(limits: InboundLimits): void {
+    const inbound = {
+      remoteAddress: this.remote.host,
+      remotePort: this.remote.port,
+      writable: true,
+      on: (_event: 'close', listener: () => void): void => {
+        this.#onClose = listener
+      },
+      destroy: () => this.#lose('too many connections are open'),
+    }
+    this.#onProof = () => limits.prove(inbound)
+    if (this.#stage === 'open') limits.add(inbound)
+  }
+
   #refusedBy(refused: () => void): void {
     const answer = new ReliableStream(this.owner.links, this.remote.host, this.local.host, () => undefined)
     answer.isOrphan = true
@@ -180,6 +204,9 @@ export class SimulatedSocket {
     this.#stage = 'closed'
     this.#events = undefined
     this.#dialTimer = undefined
+    this.#onClose?.()
+    this.#onClose = undefined
+    this.#onProof = undefined
   }
 
   #stopWriting(): void {

@@ -434,3 +434,48 @@ describe('the counters', () => {
     expect(seen).toEqual(['a>b'])
   })
 })
+
+describe('the limits of the TCP transport', () => {
+  const many = (length: number): string[] => Array.from({ length }, (_, i) => `n${i}`)
+
+  it('close the oldest of 257 connections that have sent no message yet', () => {
+    const { scheduler, told, problems, send } = make({ latencyMs: 1 }, ['seed', ...many(257)])
+    for (const host of many(257)) send(host, 'seed')
+    scheduler.advanceTo(100)
+    expect(told).toHaveLength(256)
+    expect(problems).toMatchObject([
+      { kind: 'too-many-connections', address: 'n0:7000', outbound: false },
+      { kind: 'disconnected', address: 'seed:7000' },
+    ])
+  })
+
+  it('close the oldest proven connection, and do not count one that has ended', () => {
+    const { scheduler, network, problems, ends, send } = make({ latencyMs: 1 }, ['a', 'b', 'c', 'd'])
+    network.connectionLimits.maxInboundConnections = 1
+    for (const host of ['b', 'c', 'd']) {
+      send(host, 'a')
+      scheduler.advanceBy(100)
+      ends.get('b')!.crash()
+    }
+    expect(problems).toMatchObject([{ kind: 'too-many-connections', address: 'c:7000' }, { kind: 'disconnected' }])
+  })
+
+  it('lose a message while all outbound connections are busy, and later replace an idle one', () => {
+    const { scheduler, network, told, problems, send } = make({ latencyMs: 1 })
+    network.connectionLimits.maxOutboundConnections = 1
+    send('a', 'b')
+    send('a', 'c')
+    scheduler.advanceTo(100)
+    send('a', 'c')
+    scheduler.advanceTo(200)
+    expect(told).toEqual(['3 a>b 1', '103 a>c 3'])
+    expect(problems).toMatchObject([{ kind: 'not-sent', address: 'c:7000' }])
+  })
+
+  it('let a node dial 64 unknown addresses at once', () => {
+    const { scheduler, problems, send } = make({}, ['a', ...many(65)])
+    for (const host of many(65)) send('a', host)
+    scheduler.advanceTo(100)
+    expect(problems).toMatchObject([{ kind: 'not-sent', address: 'n64:7000' }])
+  })
+})

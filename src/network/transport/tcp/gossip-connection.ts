@@ -91,6 +91,8 @@ export class GossipConnection {
     }
   }
 
+  readonly destroy = (): void => this.connection.destroy()
+
   readonly #isOpen = (): boolean => this.connection.isOpen
 
   #pauseForThisTurn(): void {

@@ -1,4 +1,5 @@
-import type { Socket } from 'node:net'
+import type { Socket as TcpSocket } from 'node:net'
+import { noop } from 'rxjs'
 import { formatAddress, hostOf } from '../../../core/lib/address.js'
 import { setIoTimeout } from './timeouts.js'
 import { withoutMapping } from '../../../lib/hosts.js'
@@ -18,6 +19,12 @@ type InboundLimitOptions = Pick<
   NssocketTransportOptions,
   'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'
 >
+
+/** What the limits need of a real or a simulated socket. */
+interface Socket extends Pick<TcpSocket, 'remoteAddress' | 'remotePort' | 'writable'> {
+  on(event: 'close', listener: () => void): void
+  destroy(): void
+}
 
 interface Inbound {
   readonly socket: Socket
@@ -59,7 +66,8 @@ export class InboundLimits {
   add(socket: Socket): void {
     const { maxUnprovenConnections, stallTimeoutMs } = this.limits
     const expire = (): void => this.#drop(socket, `connected, and no valid message for ${stallTimeoutMs} ms`, 'stalled')
-    const cancelTimeout = setIoTimeout(stallTimeoutMs, expire, { keepsAlive: false })
+    const cancelTimeout =
+      stallTimeoutMs === Infinity ? noop : setIoTimeout(stallTimeoutMs, expire, { keepsAlive: false })
     this.#unproven.sockets.set(socket, { socket, host: hostOf(remoteOf(socket)), cancelTimeout, bytes: 0 })
     socket.on('close', () => this.#remove(socket))
     if (this.#unproven.sockets.size <= maxUnprovenConnections) return
