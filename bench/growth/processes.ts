@@ -1,5 +1,4 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
-import { constants, setPriority } from 'node:os'
 import { setTimeout as delay } from 'node:timers/promises'
 import { generateKey } from '../../src/network/security/keyring.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
@@ -11,8 +10,6 @@ import { type Platform, type Result, Scenario } from './scenario.js'
 const host = '127.0.0.1'
 /** The processes share the cores of one machine, so their total load does not grow with their number. */
 const clusterRequestIntervalMs = 500
-/** Each start and each leave causes work in all processes. Without a delay before the next start, that work accumulates. */
-const startDelayPerProcessMs = 100
 const call = callerOf<Commands>()
 
 /** Runs the scenario with real processes on loopback, which encrypt and share one PostgreSQL. */
@@ -36,16 +33,10 @@ const realPlatform = (connectionString: string, size: number): Platform => {
   const startMs = performance.now()
   return {
     pollIntervalMs: 1000,
-    startsInTurn: true,
-    // On two cores, exchanges between the other processes timed out when 8 of 40 stopped at once.
-    maxProcessesPerMachine: 2,
     nowMs: () => performance.now() - startMs,
     wait: delay,
     settle: (work) => work,
     start: async (name, machine) => {
-      await delay(children.size * startDelayPerProcessMs)
-      // A starting process talks to all peers, so it needs more than an even share of the CPU. Its first query would time out otherwise.
-      for (const { child } of children.values()) setPriority(child.child.pid!, constants.priority.PRIORITY_BELOW_NORMAL)
       const child = forkNode(new URL('node.js', import.meta.url))
       children.set(name, { child, machine })
       const options = { cluster: 'bench', name, zone: machine, host, port: 0, seeds, encryptionKeys }

@@ -8,9 +8,6 @@ export type Process = Pick<Application, keyof Application>
 export interface Platform {
   /** How often the scenario asks all processes for their status. */
   readonly pollIntervalMs: number
-  /** Whether each process starts only when the previous one is ready. By default, all start at once. */
-  readonly startsInTurn?: boolean
-  readonly maxProcessesPerMachine: number
   nowMs(): number
   wait(ms: number): Promise<void>
   /** Lets time pass until the work has ended. */
@@ -55,6 +52,7 @@ interface Member {
 
 const replacements = 10
 const minMachines = 5
+const maxProcessesPerMachine = 10
 const machineToLose = 'machine-1'
 const phaseTimeoutMs = 120_000
 const progressIntervalMs = 10_000
@@ -114,14 +112,10 @@ export class Scenario {
   }
 
   async #startAll(): Promise<void> {
-    const machines = Math.max(minMachines, Math.ceil(this.size / this.platform.maxProcessesPerMachine))
+    const machines = Math.max(minMachines, Math.ceil(this.size / maxProcessesPerMachine))
     await this.#start('machine-0')
-    while (this.#started < this.size) {
-      const length = this.platform.startsInTurn ? 1 : this.size - this.#started
-      const batch = Array.from({ length }, (_, i) => `machine-${(this.#started + i) % machines}`)
-      await Promise.all(batch.map((machine) => this.#start(machine)))
-      await this.#untilMembersAgree()
-    }
+    await Promise.all(Array.from({ length: this.size - 1 }, (_, i) => this.#start(`machine-${(i + 1) % machines}`)))
+    await this.#untilMembersAgree()
   }
 
   async #start(machine: string): Promise<void> {
