@@ -136,12 +136,16 @@ export const help = (
     ),
     ignoreElements(),
   )
-  const answer$ = ({ peer, origin }: ProbeMessage): Observable<Outgoing> =>
+  const answer$ = ({ peer, sender, origin }: ProbeMessage): Observable<Outgoing> =>
     outcomes$.pipe(
       filter(({ request }) => request.peer === peer),
       map(resultOf),
       filter((result) => result === 'ack' || result === 'unreachable'),
       take(1),
+      tap((result) => {
+        const asker = state.peers.get(sender)
+        if (result === 'ack' && asker !== undefined) for (const end of [peer, asker]) end.brokenLinkMs = scheduler.now()
+      }),
       mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
       takeUntil(timer(state.roundTrips.indirectTimeoutMs, scheduler)),
     )

@@ -30,7 +30,7 @@ export interface Rumor {
   /**
    * - `urgent`: a departure, a recovery, a refutation of this node, or a join in a small cluster.
    * - `join`: a join in a large cluster, and the first writes of that peer. The rumor also follows the ring, so one push is usually enough.
-   * - `bridge`: writes in a small cluster. Their owner pushes them to all nodes, so the rumor only goes to peers with a broken link.
+   * - `bridge`: writes in a small cluster. Their owner pushes them to all nodes, so the rumor only connects the ends of a broken link.
    * - `status`: a suspicion, a refutation or a failure. If these concern many peers, they are collected for longer.
    */
   readonly topic: 'urgent' | 'join' | 'bridge' | 'status'
@@ -42,9 +42,8 @@ export interface Rumor {
 /** Whether the cluster is so small that each writer pushes to all of its peers. */
 export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
-/** Whether another node has lately asked for an indirect probe of the peer. The peer may then miss the pushes of that node. */
 const hasBrokenLink = ({ now, settings }: State<'peers'>, peer: Replica): boolean =>
-  now.awakeMs - peer.helpedMs < bridgeRounds * settings.roundIntervalMs
+  now.awakeMs - peer.brokenLinkMs < bridgeRounds * settings.roundIntervalMs
 
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
@@ -62,13 +61,13 @@ const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined =
 }
 
 const topicOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor['topic'] | undefined => {
-  const { peers, now, settings } = state
+  const { now, settings } = state
   if (kind === 'refuted') return 'status'
   // A node spreads only the failures that it has declared itself.
   if (settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
   if (reachesAllPeers(state)) {
     if (kind !== 'written') return 'urgent'
-    return [...peers.live].some((other) => hasBrokenLink(state, other)) ? 'bridge' : undefined
+    return hasBrokenLink(state, peer) ? 'bridge' : undefined
   }
   if (peer.status === 'left' || kind === 'recovered') return 'urgent'
   // `broadcast` spreads writes, but the tree of a new peer has gaps until all nodes know that peer.

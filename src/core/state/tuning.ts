@@ -143,8 +143,8 @@ export const maxStatusPauses = 10
  */
 export const repairPauses = 12
 
-/** A helper announces writes to the peer that it has probed for this many rounds. By then a broken link has caused further probes. */
-export const bridgeRounds = 128
+/** A helper announces writes across a broken link for this many rounds. By then a link that is still broken has usually caused further probes. */
+export const bridgeRounds = 256
 
 /** A peer counts as new for this multiple of `rumorDelayMs`. By then, the rumor of its join has reached all nodes. */
 export const newPeerPauses = 12

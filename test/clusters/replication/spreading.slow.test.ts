@@ -78,8 +78,8 @@ test('a write gets around a link that has just broken within a round', () => {
   expect(write(3, 1000)).toBeLessThan(1000)
 })
 
-test('a write gets around a link that is known to be broken within 50 ms', () => {
-  const { cluster, write } = start(3, { latencyMs: 1 })
+test.each([3, 10])('among %i nodes, a write gets around a link that stays broken within 50 ms', (size) => {
+  const { cluster, write } = start(size, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
   cluster.advanceBy(30_000)
   expect(write(30, 10_000)).toBeLessThan(50)

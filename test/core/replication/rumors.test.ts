@@ -79,16 +79,16 @@ describe('a rumor', () => {
       const heard = ' a---a---a---a--------------'
       const pushed = '--b-----------------------b'
       const { state, spread$ } = node(time, { rumorFanout: 3 }, 5)
-      for (const name of ['a', 'b']) state.peers.get(name)!.helpedMs = 0
+      for (const name of ['a', 'b']) state.peers.get(name)!.brokenLinkMs = 0
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
 
-  it('about writes in a small cluster goes to `rumorFanout` peers at most, and to none 128 rounds after their indirect probes', () =>
+  it('about writes in a small cluster goes to `rumorFanout` peers at most, and to none 256 rounds after their indirect probes', () =>
     inVirtualTime((time) => {
-      const heard = ' a----- 120ms a--'
-      const pushed = '--(aa) 120ms ---'
+      const heard = ' a----- 248ms a--'
+      const pushed = '--(aa) 248ms ---'
       const { state, spread$ } = node(time, { rumorFanout: 2, roundIntervalMs: 1 }, 5)
-      for (const peer of state.peers.all()) peer.helpedMs = 0
+      for (const peer of state.peers.all()) peer.brokenLinkMs = 0
       time.expectObservable(spread$(heard, { topic: 'bridge', pushes: 1 }).pipe(names)).toBe(pushed)
     }))
 

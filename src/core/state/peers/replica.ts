@@ -54,6 +54,8 @@ export class Replica implements PeerState {
   slowestRefutationMs = 0
   /** When another node last asked this one to probe the peer, in awake time. */
   helpedMs = -Infinity
+  /** When an indirect probe by this node last showed a broken link between the peer and another one, in awake time. */
+  brokenLinkMs = -Infinity
   /** The last failure of the peer. It outlasts a recovery and a restart. */
   lastFailure: Failure | undefined
   /** The shortest exchange with the peer. Longer ones have waited for a connection, or behind writes. */
