@@ -26,7 +26,7 @@ import type { StoreClient } from '../storage/store-client.js'
 import { BucketRows, type SaveOutcome } from './bucket-rows.js'
 import type { MapContext } from './context.js'
 import { type DurableStorage, saveDelayMs } from './durable-storage.js'
-import { bucketOf } from './entry-table.js'
+import { bucketOf, buckets as allBuckets } from './entry-table.js'
 import type { StoreGuard } from './store-guard.js'
 
 /** The context of those parts of a replica that depend on its store. */
@@ -37,7 +37,8 @@ export interface MapStoreContext extends MapContext {
 }
 
 const pollIntervalMs = 5000
-/** In a map of 128 MiB, this many rows hold about 8 MiB. */
+const maxBatchBytes = 8 * 2 ** 20
+/** In a map of 128 MiB, this many rows hold about `maxBatchBytes`. */
 const rowsPerBatch = 64
 const outageBackoff = { firstMs: 100, maxMs: 1000 }
 /** The wait after a conflict stays short, because a writer that waits longer than its rivals keeps losing. */
@@ -186,7 +187,7 @@ export class StoreSync implements DurableStorage {
    * would leave its rivals no time between their load and their save.
    */
   #syncNextBatch$(): Observable<readonly number[]> {
-    const batch = [...this.#queue].slice(0, rowsPerBatch)
+    const batch = [...this.#queue].slice(0, this.#batchSize)
     for (const bucket of batch) this.#queue.delete(bucket)
     return this.#rows.load$(batch).pipe(
       map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
@@ -194,6 +195,13 @@ export class StoreSync implements DurableStorage {
       switchMap((loaded) => this.#save$(loaded)),
       tap({ error: () => this.#enqueue(batch) }),
     )
+  }
+
+  /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
+  get #batchSize(): number {
+    if (!this.isLoaded || !this.isSaved || this.#failure !== undefined) return rowsPerBatch
+    const rowBytes = this.context.table.bytes / allBuckets.length
+    return Math.max(rowsPerBatch, Math.floor(maxBatchBytes / rowBytes))
   }
 
   #save$(loaded: readonly number[]): Observable<readonly number[]> {
