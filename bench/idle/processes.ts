@@ -36,6 +36,7 @@ export const nodeGroup = (setup: NodeSetup): Group => {
  * affects them alike. It reads `/proc`, which works for any program, but only on Linux.
  */
 export const measureIdle = async (groups: readonly Group[], { quick, runs }: RunOptions) => {
+  // V8's compiler still takes 30 to 40 % of an idle node's CPU in these first minutes, and the figures include it.
   const [settleS, idleS] = quick ? [2, 3] : [30, 90 * runs]
   const running = groups.map((group) => ({ ...group, children: [] as RunningProcess[] }))
   for (let i = 0; i < size; i++) for (const { start, children } of running) children.push(await start(i))

@@ -11,6 +11,7 @@ import type { Overrides } from '../lib/arguments.js'
 import { ConfigError, LifecycleError } from '../lib/errors.js'
 import { NodeChannels } from './channels.js'
 import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
+import { tickMs } from './internals.js'
 import { Lifecycle } from './lifecycle.js'
 import { memberLists, ownership } from './members.js'
 import { keySpace, namespaces } from './namespace.js'
@@ -92,6 +93,8 @@ export class GossipInstance<V extends object> extends Lifecycle implements Gossi
   readonly phi$ = this.#phiSamples()
   /** The effects of each step, for `record`. */
   readonly steps$ = this.streams.steps$
+  /** One timer for the periodic checks of all features, because waking an idle process costs more than such a check. */
+  readonly ticks$: Observable<unknown> = interval(tickMs, this.environment.scheduler).pipe(share())
 
   get name(): PeerName {
     return this.config.name ?? this.node?.own.name ?? formatAddress(this.address)

@@ -1,7 +1,5 @@
 import { Subject } from 'rxjs'
 
-/** The owner of a `PauseDetector` must call `check` at least this often. */
-export const pauseCheckIntervalMs = 1000
 /** A longer time between two checks means that this process was paused. Peers need a longer pause to declare it failed. */
 const minPauseMs = 2500
 
@@ -22,7 +20,7 @@ export class PauseDetector {
     this.#lastCheck = clock()
   }
 
-  /** Also call this before each decision that needs current knowledge, because after a pause any timer may run first. */
+  /** Call this at each tick, and before each decision that needs current knowledge, because after a pause any timer may run first. */
   check(): void {
     const before = this.#lastCheck
     const now = this.clock()

@@ -9,7 +9,6 @@ import {
   exhaustMap,
   filter,
   from,
-  interval,
   map,
   merge,
   mergeMap,
@@ -20,18 +19,18 @@ import {
   tap,
   toArray,
 } from 'rxjs'
+import { internalsOf } from '../api/internals.js'
 import { exhaustMapBy, filterMap, perform } from '../core/lib/operators.js'
 import type { PeerName } from '../index.js'
-import { pauseCheckIntervalMs, PauseDetector } from '../lib/pause-detector.js'
+import { PauseDetector } from '../lib/pause-detector.js'
 import type { MapRpc } from './rpc.js'
 import type { RemoteReplica, MapReplicaSet } from './replica-set.js'
 import type { MapStoreContext } from './store-sync.js'
 
 const parallelExchanges = 4
-/**
- * A replica is at rest after this many ticks without a change of the entries or the replica set, and then compares once in as many.
- * The number is even, so it always has the same partner, and their connection stays open.
- */
+/** After each change or difference, a replica compares at this many ticks: once with each partner. Then it is at rest. */
+const activeTicks = 2
+/** At rest it compares once in this many ticks. The number is even, so the partner stays the same and their connection stays open. */
 const restingTicks = 8
 
 /**
@@ -144,17 +143,19 @@ export class CatchUp {
   /**
    * Compares with one partner at each tick. A failed comparison needs no retry, because the same partner comes up again.
    *
-   * A replica at rest skips most ticks. A replica that shows it another hash ends the rest, so a repair does not wait at each hop.
+   * A replica at rest skips most ticks. It pulls at once from a replica that shows it another hash, so a repair does not wait at each hop.
    */
   #antiEntropy$(): Observable<unknown> {
     const { replicaSet, rpc, context } = this
     let quietTicks = 0
-    const isAtRest = (): boolean => quietTicks > restingTicks
+    const isAtRest = (): boolean => quietTicks > activeTicks
     const endRest = (): void => {
       quietTicks = 0
     }
     const changes$ = merge(replicaSet.changed$, context.table.changes$).pipe(perform(endRest))
-    const partners$ = interval(pauseCheckIntervalMs, context.namespace.scheduler).pipe(
+    const differing$ = rpc.differingReplicas$.pipe(filter(isAtRest), tap(endRest))
+    const partners$ = internalsOf(context.gossip).ticks$.pipe(
+      map((_, tick) => tick),
       tap(() => {
         quietTicks += 1
         this.#pauseDetector.check()
@@ -162,12 +163,14 @@ export class CatchUp {
       filter((tick) => !isAtRest() || tick % restingTicks === 0),
       filterMap((tick) => replicaSet.partner(tick)),
     )
-    return merge(changes$, partners$, rpc.differingReplicas$.pipe(filter(isAtRest), tap(endRest))).pipe(
+    return merge(changes$, partners$, differing$).pipe(
       filter(() => this.#hasCaughtUp.value),
       exhaustMapBy(
         (partner) => partner,
         (partner) => rpc.compare$(partner).pipe(catchError(() => EMPTY)),
       ),
+      filter(({ hasDiffered }) => hasDiffered),
+      tap(endRest),
     )
   }
 }

@@ -1,4 +1,4 @@
-import { distinctUntilChanged, interval, map, type Observable, Subject, switchMap } from 'rxjs'
+import { distinctUntilChanged, map, type Observable, Subject, switchMap } from 'rxjs'
 import { deepFreeze } from '../core/lib/json.js'
 import { perform } from '../core/lib/operators.js'
 import type { Namespace } from '../index.js'
@@ -121,14 +121,17 @@ export class EntryTable {
    * Moves the horizon with the wall clock, also backwards, and purges tombstones. That needs no coordination, because the hashes no
    * longer cover them.
    */
-  garbageCollection$({ clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
+  garbageCollection$(
+    ticks$: Observable<unknown>,
+    { clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>,
+  ): Observable<never> {
     const sweep$ = (horizonMs: number): Observable<never> =>
       slices$(buckets, scheduler, bucketsPerTurn).pipe(
         perform((slice) => {
           for (const bucket of slice) this.#moveHorizon(bucket, horizonMs)
         }),
       )
-    return interval(1000, scheduler).pipe(
+    return ticks$.pipe(
       map(() => horizonAt(clock().wallMs)),
       distinctUntilChanged(),
       switchMap(sweep$),

@@ -32,7 +32,7 @@ import { type MapRequests, requestSchemaOf, type Responder } from './requests.js
 import { buckets } from './entry-table.js'
 import type { MapStoreContext } from './store-sync.js'
 
-/** With 1,024 buckets, a full copy has 8 pulls in flight. */
+/** With 1,024 buckets, a full copy has up to 8 pulls in flight. */
 const bucketsPerPull = 128
 /** A joiner needs a probe of its own, because the failure detector does not cover a peer that gossip has never shown. */
 const probeTimeoutMs = 2000
@@ -49,6 +49,7 @@ export interface Comparison {
   /** Whether the remote replica has a full copy and has caught up. It reports that only if the comparison registers this node. */
   readonly isCurrent: boolean
   readonly hasStore: boolean
+  readonly hasDiffered: boolean
 }
 
 /**
@@ -169,6 +170,7 @@ export class MapRpc {
         const comparison: Comparison = {
           isCurrent: response.purgedUntilMs !== undefined && response.isCatchingUp !== true,
           hasStore: response.storeId !== undefined,
+          hasDiffered: response.hashes !== undefined,
         }
         const complete = (): void => {
           if (response.hasStoredEntries === true) storeSync?.markLoaded()
@@ -196,14 +198,15 @@ export class MapRpc {
     { hashes, purgedUntilMs }: MapRequests['compare']['response'],
   ): Observable<unknown> {
     const { table } = this.context
-    if (purgedUntilMs === undefined || this.hasFullCopy) {
-      return hashes === undefined ? EMPTY : this.#pull$(replica, table.bucketsDifferingFrom(hashes))
-    }
+    const differing = hashes === undefined ? [] : table.bucketsDifferingFrom(hashes)
+    if (purgedUntilMs === undefined || this.hasFullCopy) return this.#pull$(replica, differing)
     table.purgedUntilMs = Math.max(table.purgedUntilMs, purgedUntilMs)
     const noteFullCopy = (): void => {
       this.hasFullCopy = true
     }
-    return this.#pull$(replica, buckets, this.#uncopied).pipe(tap({ complete: noteFullCopy }))
+    // The other buckets bring only old tombstones, so they need no pulls of their own.
+    const groupSize = Math.max(bucketsPerPull, Math.ceil(buckets.length / Math.max(1, differing.length)))
+    return this.#pull$(replica, buckets, groupSize, this.#uncopied).pipe(tap({ complete: noteFullCopy }))
   }
 
   /**
@@ -211,7 +214,12 @@ export class MapRpc {
    *
    * @param uncopied These buckets come even if their hashes are equal. The stream removes each one that has arrived.
    */
-  #pull$(replica: RemoteReplica, wanted: readonly number[], uncopied = new Set<number>()): Observable<unknown> {
+  #pull$(
+    replica: RemoteReplica,
+    wanted: readonly number[],
+    groupSize = bucketsPerPull,
+    uncopied = new Set<number>(),
+  ): Observable<unknown> {
     const page$ = (remainder: Remainder) =>
       this.#messages
         .request(replica.name, 'pull', pageRequestOf(this.context.table, remainder, uncopied), transferOptions)
@@ -226,7 +234,7 @@ export class MapRpc {
       page$({ buckets: group, from: '' }).pipe(
         expand(({ next }) => (next === undefined ? EMPTY : page$(remainderAt(group, next)))),
       )
-    const pulls$ = from(wanted).pipe(bufferCount(bucketsPerPull), mergeMap(pages$))
+    const pulls$ = from(wanted).pipe(bufferCount(groupSize), mergeMap(pages$))
     if (wanted.length <= bucketsPerPull) return pulls$
     this.#hasLargePull.next(true)
     return pulls$.pipe(finalize(() => this.#hasLargePull.next(false)))

@@ -46,7 +46,7 @@ test('new replicas become ready although one of them has heard of a replica that
 })
 
 describe('a replica at rest', () => {
-  test('compares every 8 s, and each second again after a write', () => {
+  test('compares every 8 s, and with both partners after a write', () => {
     const deployment = new MapDeployment()
     const [a] = deployment.joinAll('a', 'b')
     deployment.cluster.advanceBy(10_000)
@@ -55,8 +55,8 @@ describe('a replica at rest', () => {
     expect(compare$).toHaveBeenCalledTimes(2 * 2)
     compare$.mockClear()
     a.set('x', 1)
-    deployment.cluster.advanceBy(5000)
-    expect(compare$).toHaveBeenCalledTimes(2 * 5)
+    deployment.cluster.advanceBy(2000)
+    expect(compare$).toHaveBeenCalledTimes(2 * 2)
   })
 
   test('pulls a write that it has missed as soon as another replica shows it a different hash', () => {
@@ -70,6 +70,18 @@ describe('a replica at rest', () => {
       expect(b.get('x')).toBe(value)
     }
   })
+})
+
+test('replicas do not rest while their entries differ', () => {
+  const deployment = new MapDeployment()
+  const [a] = deployment.joinAll('a', 'b')
+  jest.spyOn(MapRpc.prototype, 'push$').mockReturnValue(EMPTY)
+  jest.spyOn(EntryTable.prototype, 'bucketsDifferingFrom').mockReturnValue([])
+  a.set('x', 1)
+  deployment.cluster.advanceBy(5000)
+  const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
+  deployment.cluster.advanceBy(8000)
+  expect(compare$).toHaveBeenCalledTimes(2 * 8)
 })
 
 describe('on a link that needs longer than the usual timeout of a request', () => {

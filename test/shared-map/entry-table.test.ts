@@ -1,4 +1,5 @@
 import fc from 'fast-check'
+import { interval } from 'rxjs'
 import type { MapEntry } from '../../src/shared-map/entries.js'
 import { EntryTable } from '../../src/shared-map/entry-table.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
@@ -10,7 +11,9 @@ const ageingStore = (startMs: number) => {
   const cluster = new SimulatedCluster()
   const table = new EntryTable(startMs)
   const time = { wallMs: startMs, monotonicMs: 0 }
-  table.garbageCollection$({ scheduler: cluster.scheduler, clock: () => time }).subscribe()
+  table
+    .garbageCollection$(interval(1000, cluster.scheduler), { scheduler: cluster.scheduler, clock: () => time })
+    .subscribe()
   const moveTo = (wallMs: number): void => {
     time.wallMs = wallMs
     cluster.advanceBy(1000)

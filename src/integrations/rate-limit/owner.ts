@@ -5,7 +5,6 @@ import {
   expand,
   from,
   ignoreElements,
-  interval,
   mergeMap,
   type Observable,
   repeat,
@@ -14,8 +13,9 @@ import {
   tap,
   timeout,
 } from 'rxjs'
+import { internalsOf } from '../../api/internals.js'
 import type { PeerName } from '../../index.js'
-import { pauseCheckIntervalMs, PauseDetector } from '../../lib/pause-detector.js'
+import { PauseDetector } from '../../lib/pause-detector.js'
 import type { Cluster } from './cluster.js'
 import { type Algorithm, extendExpiry, type Writer } from './counter.js'
 import { type Answer, decodeGroups, encode, type Released, slotIndexOf, type Update } from './protocol.js'
@@ -71,7 +71,7 @@ export class Owner {
     // The peers may have replaced this process during a pause, without asking it.
     this.#pauseDetector = new PauseDetector(node.clock)
     subscriptions.add(this.#pauseDetector.pauses$.subscribe(() => this.#claims.clear()))
-    subscriptions.add(interval(pauseCheckIntervalMs, node.scheduler).subscribe(() => this.#pauseDetector.check()))
+    subscriptions.add(internalsOf(cluster.gossip).ticks$.subscribe(() => this.#pauseDetector.check()))
   }
 
   answer({ key, admitted, command }: Update): Answer {

@@ -1,8 +1,8 @@
-import { endWith, interval, merge, type Observable, switchMap, tap } from 'rxjs'
+import { endWith, merge, type Observable, switchMap, tap } from 'rxjs'
 import { internalsOf } from '../../api/internals.js'
 import { prefixOf } from '../../api/namespace.js'
 import { perform } from '../../core/lib/operators.js'
-import { pauseCheckIntervalMs, PauseDetector } from '../../lib/pause-detector.js'
+import { PauseDetector } from '../../lib/pause-detector.js'
 import { endpointKey } from '../../messages/delivery/registration.js'
 import { introduce$ } from '../../messages/introduction.js'
 import type { Gossip, Namespace } from '../../index.js'
@@ -34,9 +34,7 @@ export class PauseCatchUp {
   }
 
   work$(): Observable<never> {
-    const checks$ = interval(pauseCheckIntervalMs, this.gossipNamespace.scheduler).pipe(
-      perform(() => this.#detector.check()),
-    )
+    const checks$ = internalsOf(this.gossip).ticks$.pipe(perform(() => this.#detector.check()))
     const catchUps$ = this.#detector.pauses$.pipe(
       tap((sinceMs) => {
         this.#staleSinceMs = Math.min(this.#staleSinceMs, sinceMs)

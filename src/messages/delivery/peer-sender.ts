@@ -1,4 +1,5 @@
 import { Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
+import { tickMs } from '../../api/internals.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { backoffMs } from '../../core/lib/backoff.js'
 import type { PeerName } from '../../index.js'
@@ -27,14 +28,10 @@ export interface SenderContext {
   /** The size of all queues. */
   bytes: number
   readonly events: Subject<DeliveryEvent>
-  /** Emits every `tickMs`, from one timer for all senders. */
-  readonly ticks$: Observable<unknown>
   /** Emits when a queue has shrunk, or its peer has changed. */
   readonly shrunk: Subject<void>
 }
 
-/** Timeouts count ticks, so a pause of this process counts as one tick at most. */
-export const tickMs = 1000
 /** Gossip spreads the endpoint of a new peer well within this time. */
 const endpointTimeoutMs = 3000
 const warnAfterMs = 10_000
@@ -119,7 +116,7 @@ export class PeerSender {
   flush(toFrame = frameOf): void {
     if (this.queue.isFullyAcked || this.isSuspended) return
     if (this.#ticks === undefined) {
-      this.#ticks = this.senders.ticks$.subscribe(() => this.#tick())
+      this.#ticks = this.context.gossip.ticks$.subscribe(() => this.#tick())
       return this.#dial()
     }
     const connection = this.#connection
@@ -258,6 +255,7 @@ export class PeerSender {
     this.senders.shrunk.next()
   }
 
+  /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
   #tick(): void {
     const elapsedMs = Math.min(tickMs, Math.ceil(this.#sinceTickMs?.() ?? tickMs))
     this.#sinceTickMs = this.context.gossip.channels?.clock.stopwatch()

@@ -1,15 +1,4 @@
-import {
-  filter,
-  firstValueFrom,
-  interval,
-  type Observable,
-  share,
-  startWith,
-  Subject,
-  type Subscription,
-  switchMap,
-  take,
-} from 'rxjs'
+import { filter, firstValueFrom, type Observable, startWith, Subject, type Subscription, switchMap, take } from 'rxjs'
 import { type PeerName, ValueError } from '../../index.js'
 import { show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
@@ -18,7 +7,7 @@ import type { Connector } from './connector.js'
 import { type CallEnvelope, isMessage, type MessageEnvelope } from './envelope.js'
 import { type Binaries, encode, type EncodedEnvelope, frameOf } from './frame.js'
 import { type LossCause, causes } from './losses.js'
-import { type DeliveryEvent, PeerSender, type SenderContext, tickMs } from './peer-sender.js'
+import { type DeliveryEvent, PeerSender, type SenderContext } from './peer-sender.js'
 import type { QueueEntry, OutgoingEnvelope } from './queue.js'
 
 /** The target of a broadcast. */
@@ -66,8 +55,7 @@ export class SendQueues {
     private readonly context: MessagesContext,
     connector: Connector,
   ) {
-    const ticks$ = interval(tickMs, context.scheduler).pipe(share())
-    this.#senders = { connector, ticks$, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
+    this.#senders = { connector, byPeer: new Map(), bytes: 0, shrunk: new Subject(), events: new Subject() }
     this.events$ = this.#senders.events.asObservable()
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
     context.phase.subscribe((phase) => {
