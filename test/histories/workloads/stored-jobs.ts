@@ -78,11 +78,14 @@ class StoredJobsRun implements Run {
     history.count('kills of all processes')
     for (const process of history.running) platform.kill(process)
     await history.sleep(history.dice.between(1000, 15_000))
-    const deadlineMs = history.nowMs + restartLoopWithinMs[this.#faults.kind]
+    const loopStartMs = history.nowMs
     const restart = () => platform.restartUntil(() => upgrades().some(({ isCompleted }) => isCompleted))
     // Over a slow link, two processes would spend most of each life on joining.
     const replicas = history.plan.latencyMs === 1 ? 2 : 1
     await Promise.all(Array.from({ length: replicas }, restart))
+    // The loop may kill the second attempt too, and the third and last one then waits for another lease.
+    const killedInLoop = upgrades().filter(({ startMs, isCompleted }) => startMs > loopStartMs && !isCompleted)
+    const deadlineMs = loopStartMs + (1 + killedInLoop.length) * restartLoopWithinMs[this.#faults.kind]
     if (history.nowMs > deadlineMs)
       history.violate('a restart loop completes killed work in time', `not by ${seconds(deadlineMs)}`)
   }
