@@ -83,9 +83,9 @@ class StoredJobsRun implements Run {
     // Over a slow link, two processes would spend most of each life on joining.
     const replicas = history.plan.latencyMs === 1 ? 2 : 1
     await Promise.all(Array.from({ length: replicas }, restart))
-    // The loop may kill the second attempt too, and the third and last one then waits for another lease.
+    // An attempt that starts late in a life is killed too, and the next one waits for another lease. That may happen twice.
     const killedInLoop = upgrades().filter(({ startMs, isCompleted }) => startMs > loopStartMs && !isCompleted)
-    const deadlineMs = loopStartMs + (1 + killedInLoop.length) * restartLoopWithinMs[this.#faults.kind]
+    const deadlineMs = loopStartMs + (1 + Math.min(killedInLoop.length, 2)) * restartLoopWithinMs[this.#faults.kind]
     if (history.nowMs > deadlineMs)
       history.violate('a restart loop completes killed work in time', `not by ${seconds(deadlineMs)}`)
   }
