@@ -9,6 +9,8 @@ const sweepIntervalMs = 100
 const firstRequestMs = 1000
 /** How long a response counts as running after its client has gone. Many handlers never end such a response. */
 const abandonedGraceMs = 10_000
+/** Each one holds its request and the parsed body, and costs its client nothing. */
+const maxAbandonedResponses = 1000
 const maxNamedRequests = 5
 
 /** `instanceof` would load `node:http` into every process. */
@@ -22,8 +24,8 @@ export const isHttpServer = (value: unknown): value is HttpServer => hasMethod(v
 export class HttpConnections {
   /** Each open connection, and its latest response. */
   readonly #open = new Map<Socket, ServerResponse | undefined>()
-  /** The responses that lost their connection before they ended. */
-  readonly #abandoned = new Set<ServerResponse>()
+  /** The responses that lost their connection before they ended, and the timers of their grace periods. */
+  readonly #abandoned = new Map<ServerResponse, NodeJS.Timeout>()
   /** The abandoned responses whose grace period has ended during the shutdown. */
   readonly #overdue: ServerResponse[] = []
   #keepsAlive = true
@@ -98,19 +100,22 @@ export class HttpConnections {
   }
 
   get #responses(): (ServerResponse | undefined)[] {
-    return [...this.#open.values(), ...this.#abandoned]
+    return [...this.#open.values(), ...this.#abandoned.keys()]
   }
 
   #forget(socket: Socket): void {
     const response = this.#open.get(socket)
     this.#open.delete(socket)
     if (!isRunning(response)) return
-    this.#abandoned.add(response)
-    setTimeout(() => this.#endGrace(response), abandonedGraceMs).unref()
+    const [oldest] = this.#abandoned.keys()
+    if (oldest !== undefined && this.#abandoned.size >= maxAbandonedResponses) this.#endGrace(oldest)
+    const timer = setTimeout(() => this.#endGrace(response), abandonedGraceMs).unref()
+    this.#abandoned.set(response, timer)
   }
 
   /** A GET changes nothing, and each cancelled download leaves one that never ends, so it is not reported. */
   #endGrace(response: ServerResponse): void {
+    clearTimeout(this.#abandoned.get(response))
     this.#abandoned.delete(response)
     if (!this.#keepsAlive && response.req.method !== 'GET') this.#overdue.push(response)
   }

@@ -62,9 +62,9 @@ export const sendEvents = (
   response.on('close', () => subscription.unsubscribe())
 }
 
-const printError = (error: unknown): void => {
-  process.stderr.write(`grapevine-rx: a stream of server-sent events has failed: ${stackOf(error)}\n`)
-}
+const printError = (error: unknown): void =>
+  // eslint-disable-next-line no-console -- unlike `process.stderr`, the console does not end the process if the pipe is closed
+  console.error(`grapevine-rx: a stream of server-sent events has failed: ${stackOf(error)}`)
 
 /** Only a page of a feed counts: the messages of an application may all have `hasMore`, which would lift the bound. */
 const isContinued = ({ kind, hasMore }: { readonly kind?: unknown; readonly hasMore?: unknown }): boolean =>

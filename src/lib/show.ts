@@ -49,8 +49,10 @@ const traceOf = (error: unknown): string => {
   const text = typeof message === 'string' ? message : `an object with the keys ${show(Object.keys(error))}`
   const heading = (isError(error) ? String(error) : text) + (code === undefined ? '' : ` (code ${show(code)})`)
   // The stack repeats the message, whose lines may look like frames.
-  const lines = typeof stack === 'string' ? stack.replace(`: ${text}`, '').split('\n') : []
-  return [heading, ...lines.filter((line) => line.startsWith('    at '))].map(printable).join('\n')
+  const quoted = new Set(text.split('\n'))
+  const lines = typeof stack === 'string' ? stack.split('\n') : []
+  const frames = lines.filter((line) => line.startsWith('    at ') && !quoted.has(line))
+  return [heading, ...frames].map(printable).join('\n')
 }
 
 /** `instanceof` alone would miss an error of another realm. */

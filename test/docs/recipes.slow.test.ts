@@ -70,7 +70,7 @@ test('the feed of the guide to browsers lists its user, ignores odd URLs, and le
     controller.feed({ url, user: { id: 'ada', rooms } }, response)
     return JSON.stringify(await message.finally(() => closed))
   }
-  const logError = jest.spyOn(process.stderr, 'write').mockReturnValue(true)
+  const logError = jest.spyOn(console, 'error').mockImplementation(() => undefined)
 
   try {
     expect(await firstMessage('/feed?topic=lobby')).toContain('["ada",[{"typing":false}]]')

@@ -27,6 +27,13 @@ test('a printed error ends at a cycle of causes, and after ten errors', () => {
   expect(withoutFrames(new AggregateError(Array(100).keys()))).toHaveLength(10)
 })
 
+test('a message adds no frame to a printed error, even if the application has put its own text before it', () => {
+  const error = new Error('no user x\n    at FORGED')
+  expect(error.stack).toContain('\n    at FORGED')
+  error.message = `cannot log in: ${error.message}`
+  expect(stackOf(error)).not.toContain('\n    at FORGED')
+})
+
 test.each([jsonText, valueText])('%p of the command line escapes control characters, and stays valid JSON', (print) => {
   const value = { '\u009b': '\n\u001b\u007f\u2028' }
   expect(print(value)).toMatch(/^[\n -~]+$/)

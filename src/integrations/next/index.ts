@@ -7,7 +7,7 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { createGossip, type GossipOptions } from '../../index.js'
-import { messageOf } from '../../lib/show.js'
+import { messageOf, printable } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'
 
 export type { Durations, TagHandler } from './shared-tags.js'
@@ -61,7 +61,7 @@ const readBuildTime = async (): Promise<number | undefined> => {
 
 const startNode = (options: GossipOptions): SharedTags => {
   const warnOf = (problem: string, cause: unknown): void =>
-    process.emitWarning(`${problem}: ${messageOf(cause)}`, 'GrapevineWarning')
+    process.emitWarning(printable(`${problem}: ${messageOf(cause)}`), 'GrapevineWarning')
   const gossip = createGossip(options)
   const sharedTags = new SharedTags(gossip, warnOf)
   gossip.start().catch((cause: unknown) => warnOf('revalidated tags are not shared', cause))

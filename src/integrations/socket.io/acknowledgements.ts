@@ -1,7 +1,5 @@
-import { Observable, takeUntil, timer } from 'rxjs'
+import { filter, map, Observable, takeUntil, timer } from 'rxjs'
 import type { BroadcastFlags } from 'socket.io-adapter'
-import { filterMap } from '../../core/lib/operators.js'
-import { payloadOf } from '../../messages/delivery/frame.js'
 import type { AckCallback, CountCallback, Namespaces, Selection } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, isGone, type Servers } from './servers.js'
@@ -28,7 +26,11 @@ export class Acknowledgements {
     private readonly namespaces: Namespaces,
   ) {
     this.#askClients$ = servers.defineStream('ask-clients', (event) =>
-      this.#askLocalClients$(event).pipe(filterMap((report) => this.#encode(report))),
+      this.#askLocalClients$(event).pipe(
+        // An invalid answer would end the stream, which also has the answers of other clients.
+        filter((report) => servers.canSend(report, 'the acknowledgement of a Socket.IO client')),
+        map((report) => asJson(report) as AckProgress),
+      ),
     )
   }
 
@@ -50,18 +52,6 @@ export class Acknowledgements {
       })
     }
     follow(this.#askLocalClients$(event))
-  }
-
-  /** Reports and drops an answer that is too deep to travel. It would end the stream, which also has the answers of other clients. */
-  #encode(report: AckProgress): AckProgress | undefined {
-    try {
-      const json = asJson(report)
-      payloadOf(json)
-      return json as AckProgress
-    } catch (cause) {
-      this.servers.reportLoss(cause)
-      return undefined
-    }
   }
 
   /** Passes on the reports of one server. */

@@ -69,7 +69,9 @@ export class Operations {
     messages
       .of$<ControlMessage>('control')
       .subscribe(({ peer, value }) => this.#read(peer, () => this.#receiveControlMessage(peer, value)))
-    this.#fetch$ = servers.defineRequest('fetch', async (selection) => (await this.#find(selection)).map(describe))
+    this.#fetch$ = servers.defineRequest('fetch', async (selection) =>
+      (await this.#find(selection)).map((socket) => describe(socket, servers)),
+    )
     this.#askServer$ = servers.defineRequest('ask-server', ({ namespace, data }) => {
       const local = namespaces.get(namespace).at(-1)
       if (local === undefined) return []
@@ -83,7 +85,7 @@ export class Operations {
   emit(selection: Selection, data: EventData, flags: BroadcastFlags): void {
     const isLocal = flags.local === true
     const event: ClientEvent = { id: this.servers.positions.nextId(isLocal), selection, data, flags }
-    if (isLocal) return this.#deliver(event)
+    if (isLocal) return this.#emitLocally(event)
     this.servers.start.whenOpen(() => {
       const isSent = this.#send(selection, 'event', pack(event))
       if (isSent) this.#deliver(event)
@@ -119,6 +121,11 @@ export class Operations {
     const [own, { error, answers }] = await Promise.all([this.#find(selection), remote])
     if (error !== undefined) throw error
     return [...own, ...answers]
+  }
+
+  /** With recovery, a session may take the event to another server later. */
+  #emitLocally(event: ClientEvent): void {
+    if (!this.sessions.isEnabled || this.servers.canSend(event, 'a local Socket.IO event')) this.#deliver(event)
   }
 
   /** An unreadable message may have been an event, so it ends all sessions. */
@@ -212,10 +219,11 @@ const wouldChange = (command: SocketCommand, rooms: ReadonlySet<Room>): boolean 
 }
 
 /** What Socket.IO needs for a `RemoteSocket`. The session store of express-session is circular. HTTP bounds all of a handshake but `auth`. */
-const describe = ({ id, handshake, rooms, data }: IoSocket): unknown =>
+const describe = ({ id, handshake, rooms, data }: IoSocket, servers: Servers): unknown =>
   asJson({
     id,
     handshake: { ...handshake, sessionStore: undefined, auth: isSmallEnough(handshake.auth) ? handshake.auth : {} },
     rooms: isSmallEnough([...rooms]) ? [...rooms] : [id],
-    data,
+    // The check nests the data as deeply as the response does.
+    data: servers.canSend([{ data }], '"socket.data" in an answer to fetchSockets') ? data : {},
   })

@@ -164,12 +164,24 @@ export class Servers {
   }
 
   /** Reports a packet that is too long or is not JSON. Socket.IO has no way to tell the caller. */
-  reportLoss(cause: unknown): void {
+  reportLoss(cause: unknown, subject = 'a Socket.IO packet'): void {
     this.gossipNamespace.report({
       kind: 'messages-lost',
       count: 1,
-      message: `a Socket.IO packet was lost: ${messageOf(cause)}`,
+      message: `${subject} was lost: ${messageOf(cause)}`,
     })
+  }
+
+  /** Whether a value fits into a response. If it is too large, too deep or not JSON, this reports it as lost. */
+  canSend(value: unknown, subject: string): boolean {
+    try {
+      // Without peers, `send` only checks the message. This topic takes more bytes than the id of a response.
+      this.messages.send([], 'payload-check', asJson(value))
+      return true
+    } catch (cause) {
+      this.reportLoss(cause, subject)
+      return false
+    }
   }
 
   get #syncState(): SyncState {

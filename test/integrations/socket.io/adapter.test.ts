@@ -163,9 +163,10 @@ describe('sockets of all servers', () => {
     expect(await ioOf(a).fetchSockets()).toHaveLength(3)
   })
 
-  test('fetchSockets rejects with the reason if the data of a socket cannot travel', async () => {
+  test('fetchSockets finds a socket whose data is not JSON, without that data', async () => {
     sockets[b]!.data = { id: 1n }
-    await expect(ioOf(a).fetchSockets()).rejects.toThrow('bigint')
+    const [found] = await ioOf(a).in(sockets[b]!.id).fetchSockets()
+    expect(found!.data).toEqual({})
   })
 
   test('fetchSockets finds all sockets, those of a room, or local ones', async () => {

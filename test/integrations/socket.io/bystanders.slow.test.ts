@@ -11,11 +11,12 @@ const start = (options: SiteOptions = {}) => {
 }
 
 const tooDeep: unknown = JSON.parse('['.repeat(1001) + ']'.repeat(1001))
-
-test.each([
+const excesses = [
   ['deep', tooDeep],
   ['large', 'x'.repeat(10_000)],
-])('an event that is too %s is reported, reaches no client, and ends no session', async (_, value) => {
+] as const
+
+test.each(excesses)('an event that is too %s is reported, reaches no client, and ends no session', async (_, value) => {
   const [a, b, c] = await start()
   const away = await site.connect(b, ['room'])
   const clients = [away, await site.connect(a, ['room']), await site.connect(b, ['room'])]
@@ -43,9 +44,35 @@ test('a server that leaves hands over a session, however many earlier ones canno
   expect(await site.reconnect(client, b)).toBe(true)
 })
 
-test('an acknowledgement that is too deep is reported, and those of the other clients arrive', async () => {
+test.each(excesses)('a local event that is too %s is reported, and its sessions can move', async (_, value) => {
   const [a, b] = await start()
-  for (const value of [tooDeep, 'yes']) {
+  const client = await site.connect(a)
+  a.local.emit('x', value)
+  await site.settle(site.shutDown(a))
+  expect([await site.reconnect(client, b), client.heard]).toEqual([true, []])
+  expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
+})
+
+test('without recovery, a local event has no limit', async () => {
+  site = new Site({ maxPayloadBytes: 8192 })
+  const a = site.start('a')
+  const client = await site.connect(a)
+  a.local.emit('x', 'x'.repeat(10_000))
+  await site.advance(20)
+  expect(client.heard).toHaveLength(1)
+})
+
+test.each(excesses)('fetchSockets leaves out data that is too %s, and reports that', async (_, value) => {
+  const [a, b] = await start()
+  for (const name of [value, 'bob']) (await site.connect(b)).onServer().data = { name }
+  const sockets = await site.settle(a.fetchSockets())
+  expect(sockets.map(({ data }): unknown => data)).toEqual([{}, { name: 'bob' }])
+  expect(site.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('"socket.data"')])
+})
+
+test.each(excesses)('an acknowledgement that is too %s is reported, and the others arrive', async (_, excess) => {
+  const [a, b] = await start()
+  for (const value of [excess, 'yes']) {
     const { socket } = await site.connect(b)
     socket.on('ask', (answer: (value: unknown) => void) => answer(value))
   }
