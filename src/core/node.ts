@@ -124,9 +124,9 @@ export class GossipNode implements WatchedNode {
     return this.#state.roundTrips.timeoutMs
   }
 
-  /** The median time that the recent exchanges took. */
+  /** How long the recent exchanges with busy or distant peers took. */
   get roundTripMs(): number {
-    return this.#state.roundTrips.medianMs
+    return this.#state.roundTrips.longMs
   }
 
   get stats(): Stats {

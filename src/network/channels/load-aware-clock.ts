@@ -9,7 +9,7 @@ const precisionMs = 100
 /** What the failure detector has measured. */
 interface Load {
   readonly awakeMs: () => number
-  readonly medianRoundTripMs: () => number
+  readonly roundTripMs: () => number
 }
 
 /**
@@ -44,6 +44,6 @@ export class LoadAwareClock {
   }
 
   get #slowdown(): number {
-    return Math.min(maxSlowdown, Math.max(1, this.load.medianRoundTripMs() / usualRoundTripMs))
+    return Math.min(maxSlowdown, Math.max(1, this.load.roundTripMs() / usualRoundTripMs))
   }
 }

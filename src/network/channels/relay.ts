@@ -17,8 +17,6 @@ import {
   take,
   takeUntil,
   tap,
-  timeout,
-  timer,
 } from 'rxjs'
 import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
@@ -82,7 +80,7 @@ export class Relay implements Service, Tunnels {
     const offers$ = (peer: PeerName): Observable<unknown> =>
       range(offersPerPeer).pipe(
         mergeMap(() =>
-          this.#offer$(peer).pipe(retry({ delay: () => timer(offerRetryMs, this.context.scheduler) }), repeat()),
+          this.#offer$(peer).pipe(retry({ delay: () => this.context.clock.timer$(offerRetryMs) }), repeat()),
         ),
         takeUntil(callers$.pipe(filter((callers) => !callers.includes(peer)))),
       )
@@ -192,7 +190,7 @@ export class Relay implements Service, Tunnels {
   #offer$(peer: PeerName): Observable<unknown> {
     return this.#dial$(peer).pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'offer' }))),
-      timeout({ first: offerMs, with: () => EMPTY, scheduler: this.context.scheduler }),
+      takeUntil(this.context.clock.timer$(offerMs)),
       tap(({ link: carrier, frame }) => this.#serve(carrier, frame)),
     )
   }

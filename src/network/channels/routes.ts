@@ -18,7 +18,6 @@ import {
   tap,
   throwError,
   throwIfEmpty,
-  timer,
 } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
@@ -146,7 +145,7 @@ export class Routes {
       .slice(0, maxRelaysPerAttempt)
     const firstMs = found !== undefined || via.value === peer ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
-      timer(firstMs + i * relayIntervalMs, context.scheduler).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
+      context.clock.timer$(firstMs + i * relayIntervalMs).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
     )
     const ways = [tunnels.calledBack$(peer), ...relayed].map((way$) => way$.pipe(catchError(() => EMPTY)))
     return merge(found === undefined ? [] : [found], ...ways)

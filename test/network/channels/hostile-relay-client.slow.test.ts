@@ -29,7 +29,7 @@ const startCluster = () => {
     name: mallory.name,
     keyring: undefined,
     scheduler: cluster.scheduler,
-    clock: new LoadAwareClock({ awakeMs: () => cluster.now(), medianRoundTripMs: () => 0 }, cluster.scheduler),
+    clock: new LoadAwareClock({ awakeMs: () => cluster.now(), roundTripMs: () => 0 }, cluster.scheduler),
     channels: new Set(),
     services: new Map(),
     admissionFault: () => undefined,

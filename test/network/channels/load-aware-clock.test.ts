@@ -11,7 +11,7 @@ test.each([
 ])('a timer of 2 s fires $when', ({ roundTripMs, lostMs = 0, after }) =>
   inVirtualTime(({ scheduler, expectObservable }) => {
     const awakeMs = (): number => Math.max(0, scheduler.now() - lostMs)
-    const clock = new LoadAwareClock({ awakeMs, medianRoundTripMs: () => roundTripMs(scheduler.now()) }, scheduler)
+    const clock = new LoadAwareClock({ awakeMs, roundTripMs: () => roundTripMs(scheduler.now()) }, scheduler)
     expectObservable(clock.timer$(2000)).toBe(`${after} (t|)`, { t: 0 })
   }),
 )

@@ -15,6 +15,8 @@ const timeoutFactor = 2
 const outliers = 3
 /** The ack timeout is at most this multiple of `exchangeTimeoutMs`. */
 const maxTimeouts = 8
+/** Load raises all round trips. Those beyond this multiple of the median have probably waited for the end of a fault. */
+const maxMedians = 4
 
 /**
  * The round-trip times of this node's exchanges. They determine the ack timeout and the suspicion timeout.
@@ -48,6 +50,11 @@ export class RoundTripTimes {
   /** How long indirect probes may take. One ack of several helpers is enough, so the longest round trips do not count. */
   get indirectTimeoutMs(): number {
     return indirectTimeouts * this.#timeoutFor(this.medianMs)
+  }
+
+  /** A round trip to a busy or distant peer. */
+  get longMs(): number {
+    return Math.min(this.timeoutMs / timeoutFactor, maxMedians * this.medianMs)
   }
 
   measured(ms: number): void {

@@ -33,6 +33,11 @@ test('a typical round trip is the median', () => {
   expect(after(10, 1000, 20, 30, 5000).medianMs).toBe(30)
 })
 
+test('a long round trip follows a few busy peers, but not the replies that a fault has delayed', () => {
+  expect(after(...many(20, 200), ...many(4, 700)).longMs).toBe(700)
+  expect(after(...many(20, 2), ...many(4, 9000)).longMs).toBe(8)
+})
+
 describe('after a slow network', () => {
   const afterRounds = (count: number, fastReplies = 0): RoundTripTimes => {
     const roundTrips = after(...many(24, 1500))
