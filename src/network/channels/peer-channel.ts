@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { type Observable, type SchedulerLike, Subscription } from 'rxjs'
+import { type Observable, Subscription } from 'rxjs'
 import type { CoreDiagnosticKind, CoreDiagnostic } from '../../core/state/events.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
@@ -29,7 +29,6 @@ export interface ChannelContext {
   readonly cluster: string
   readonly name: PeerName
   readonly keyring: Keyring | undefined
-  readonly scheduler: SchedulerLike
   readonly clock: LoadAwareClock
   /** The channels that have not closed yet. Each adds and removes itself. */
   readonly channels: Set<PeerChannel>

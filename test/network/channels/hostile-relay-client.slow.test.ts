@@ -28,7 +28,6 @@ const startCluster = () => {
     cluster: 'shop',
     name: mallory.name,
     keyring: undefined,
-    scheduler: cluster.scheduler,
     clock: new LoadAwareClock({ awakeMs: () => cluster.now(), roundTripMs: () => 0 }, cluster.scheduler),
     channels: new Set(),
     services: new Map(),
