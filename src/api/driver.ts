@@ -154,7 +154,7 @@ export const problemInput = ({ kind, address, outbound, refused, detail }: Trans
 const advice = {
   'slow-reader': 'that process or its network link is too slow',
   oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
-  stalled: 'check the network, and which programs connect to this port',
+  stalled: 'unless that process hangs or lacks CPU, check the network, and which programs connect to this port',
   'too-many-connections': 'find out which program connects to this port, or raise the limits of the transport',
   credentials: 'correct what the option "tls" emits',
   'socket-error': 'check the network',

@@ -2,6 +2,7 @@ import {
   distinctUntilChanged,
   filter,
   finalize,
+  interval,
   map,
   merge,
   mergeMap,
@@ -57,9 +58,7 @@ export const catchUps = (
       peer.catchUp = catchUp
     }),
     mergeMap(({ peer, catchUp }) => {
-      const intervalMs = (): number =>
-        Math.max(state.settings.heartbeatIntervalMs, repeatRoundTrips * state.roundTrips.medianMs)
-      const ticks$ = of(undefined).pipe(repeat({ delay: () => timer(intervalMs(), scheduler) }))
+      const ticks$ = attemptTimes(state, scheduler)
       const replies$ = ticks$.pipe(
         mergeMap(() => ask({ purpose: 'probe', to: peer.address, digest: digestOf(state, [peer]) })),
         ofKind('replied'),
@@ -100,6 +99,14 @@ export const catchUps = (
       return merge(reached$, requests$.pipe(takeUntil(version$))).pipe(takeUntil(obsolete$))
     }),
   )
+
+/** Emits now, and then after each pause. A pause follows the current round trips, so it ends soon after a slow network has recovered. */
+const attemptTimes = ({ settings, roundTrips }: State<'roundTrips'>, scheduler: SchedulerLike): Observable<unknown> => {
+  const pause$ = interval(settings.heartbeatIntervalMs, scheduler).pipe(
+    filter((i) => (i + 1) * settings.heartbeatIntervalMs >= repeatRoundTrips * roundTrips.medianMs),
+  )
+  return of(undefined).pipe(repeat({ delay: () => pause$ }))
+}
 
 /** Whether this is a digest with the version of the peer, which the peer has made after it heard of a later heartbeat of this node. */
 const isLaterDigest = (

@@ -64,6 +64,7 @@ export class PeerSender {
   #ticks: Subscription | undefined
   #dials: Subscription | undefined
   #connection: OutgoingConnection | undefined
+  /** The time since the last tick, on the load-aware clock. */
   #sinceTickMs: (() => number) | undefined
   /** These five describe the time since the last new acknowledgement. */
   #failedDials = 0

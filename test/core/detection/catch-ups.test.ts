@@ -18,3 +18,15 @@ test.each([
     see(counts(requests$), helpRequests, { n: 6 })
   }),
 )
+
+test('a catch-up asks again soon after the round trips have fallen', () =>
+  inFramesOf(500, ({ state, scheduler, peers, network, hot, act, see }) => {
+    const { ask, asked$ } = network()
+    const roundTrips = '-----f----'
+    const expected = '  p-----p-p-'
+
+    state.roundTrips.measured(5000)
+    act(roundTrips, { f: () => [1, 1].forEach((ms) => state.roundTrips.measured(ms)) })
+    see(catchUps(hot('p', peers('p')), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler), '----------')
+    see(asked$, expected)
+  }))
