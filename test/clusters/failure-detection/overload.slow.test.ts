@@ -72,3 +72,17 @@ test.each([1, 2, 3])('a throttled node reports a paused peer within 3 s after th
 
   expect(log.of('failed')).toEqual(Array(others.length + 1).fill('paused:7000'))
 })
+
+test('each node pushes a failure that it declares, so a throttled node need not wait for its rounds', () => {
+  const cluster = new SimulatedCluster()
+  cluster.startMany(['a', 'b', 'c', 'paused'])
+  cluster.advanceBy(5000)
+  const senders = new Set<string>()
+  cluster.network.tap((message) => {
+    const isDeclaration = message.type === 'rumor' && message.deltas.some(({ status }) => status === 'failed')
+    if (isDeclaration) senders.add(message.sender.name)
+  })
+  cluster.pause('paused')
+  cluster.advanceBy(10_000)
+  expect(senders.size).toBe(3)
+})
