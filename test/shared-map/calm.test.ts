@@ -2,6 +2,7 @@ import { EMPTY } from 'rxjs'
 import { createJobs } from '../../src/jobs/index.js'
 import { createMessages } from '../../src/messages/index.js'
 import { mapNamespaceOf } from '../../src/shared-map/context.js'
+import { createSharedMap } from '../../src/shared-map/index.js'
 import { MapRpc } from '../../src/shared-map/rpc.js'
 import { replicaKey, mapRegistrationOf } from '../../src/shared-map/format.js'
 import { EntryTable } from '../../src/shared-map/entry-table.js'
@@ -82,6 +83,36 @@ test('replicas do not rest while their entries differ', () => {
   const compare$ = jest.spyOn(MapRpc.prototype, 'compare$')
   deployment.cluster.advanceBy(8000)
   expect(compare$).toHaveBeenCalledTimes(2 * 8)
+})
+
+test('further idle maps of a node need no further timers', () => {
+  const timersOf = (names: readonly string[]): number => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.start('a')
+    for (const name of names) createSharedMap(gossip, name)
+    cluster.advanceBy(10_000)
+    const schedule = jest.spyOn(cluster.scheduler, 'schedule')
+    cluster.advanceBy(10_000)
+    return schedule.mock.calls.length
+  }
+  // The gossip rounds have jitter, so one more may fall into that time.
+  expect(timersOf(['a', 'b', 'c'])).toBeLessThanOrEqual(timersOf(['a']) + 1)
+})
+
+test.each([
+  ['one pull if no bucket differs', 0, 1],
+  ['eight parallel pulls if all buckets differ', 1, 8],
+])('a full copy takes %s', (_, hashByte, pulls) => {
+  const deployment = new MapDeployment()
+  const seed = deployment.cluster.start('seed')
+  const messages = createMessages(seed, { namespace: 'map:flags' })
+  const responder = { id: 1, wallMs: simulationEpochMs }
+  const pull = jest.fn(() => responder)
+  mapNamespaceOf(seed, 'flags').set(replicaKey, mapRegistrationOf(1))
+  messages.answer('compare', () => ({ ...responder, purgedUntilMs: 0, hashes: Buffer.alloc(4096, hashByte) }))
+  messages.answer('pull', pull)
+  deployment.join('new')
+  expect(pull).toHaveBeenCalledTimes(pulls)
 })
 
 describe('on a link that needs longer than the usual timeout of a request', () => {
