@@ -155,13 +155,12 @@ export class CatchUp {
     const changes$ = merge(replicaSet.changed$, context.table.changes$).pipe(perform(endRest))
     const differing$ = rpc.differingReplicas$.pipe(filter(isAtRest), tap(endRest))
     const partners$ = internalsOf(context.gossip).ticks$.pipe(
-      map((_, tick) => tick),
       tap(() => {
         quietTicks += 1
         this.#pauseDetector.check()
       }),
-      filter((tick) => !isAtRest() || tick % restingTicks === 0),
-      filterMap((tick) => replicaSet.partner(tick)),
+      map((_, tick) => tick),
+      filterMap((tick) => (isAtRest() && tick % restingTicks !== 0 ? undefined : replicaSet.partner(tick))),
     )
     return merge(changes$, partners$, differing$).pipe(
       filter(() => this.#hasCaughtUp.value),

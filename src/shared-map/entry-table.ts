@@ -121,18 +121,15 @@ export class EntryTable {
    * Moves the horizon with the wall clock, also backwards, and purges tombstones. That needs no coordination, because the hashes no
    * longer cover them.
    */
-  garbageCollection$(
-    ticks$: Observable<unknown>,
-    { clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>,
-  ): Observable<never> {
+  garbageCollection$(ticks$: Observable<unknown>, node: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (horizonMs: number): Observable<never> =>
-      slices$(buckets, scheduler, bucketsPerTurn).pipe(
+      slices$(buckets, node.scheduler, bucketsPerTurn).pipe(
         perform((slice) => {
           for (const bucket of slice) this.#moveHorizon(bucket, horizonMs)
         }),
       )
     return ticks$.pipe(
-      map(() => horizonAt(clock().wallMs)),
+      map(() => horizonAt(node.clock().wallMs)),
       distinctUntilChanged(),
       switchMap(sweep$),
     )
