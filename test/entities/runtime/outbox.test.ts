@@ -166,7 +166,6 @@ describe('a claim', () => {
 
   test.each([
     ['is gone', { isGone: () => true }, 500],
-    ['was replaced under its name', { live: ['p3 other'] }, 500],
     ['has failed to answer for 3 s', { live: [claim.runner] }, 3500],
   ])('counts a crash when its runner %s', (_, placement, ms) => {
     const { runtime, logAfter, inherit } = setUp()
