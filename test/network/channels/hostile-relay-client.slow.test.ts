@@ -108,6 +108,8 @@ test.each(['c:7000', 'nobody:7000', 'database:5432'])('a relay does not forward 
 test('a peer that takes each offer cannot make a node open connections without end', () => {
   const { cluster, c, mallory, context, connections, channel$, inside$ } = startCluster()
   openChannels(c as unknown as GossipInstance<object>, { service: 'orders', maxFrameBytes: 100, accept: () => ignored })
+  // A hostile port keeps all its connections open.
+  Object.assign(cluster.network.connectionLimits, { maxInboundConnections: Infinity })
   let taken = 0
   const take = (offer: PeerChannel): void => {
     offer.write(frameOf({ kind: 'open' }))
