@@ -48,8 +48,8 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
  * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
  * suspicions. When there are many, refutations spread more slowly.
  *
- * A confirmed suspect has had its time when other nodes have declared it failed. An overloaded node would wait much longer than they,
- * because its awake time runs slowly and its round trips are long.
+ * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Declarations of other nodes end
+ * only that extra time: they may come from the other side of a partition that has just healed.
  */
 const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer
@@ -57,19 +57,24 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number 
   const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters
   const { roundIntervalMs, pauseToleranceMs } = state.settings
   const declarations = failedProbes?.reportedFailedBy.size ?? 0
-  if (declarations >= declarationQuorum && suspicion.isConfirmed(live.size)) return suspicion.sinceMs
+  const isDeclared = declarations >= declarationQuorum && suspicion.isConfirmed(live.size)
+  const ageMs = state.now.monotonicMs - suspicion.sinceMonotonicMs
   if (suspicion.isCrash(live.size)) {
     const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
     // No probe measures the round trip to a peer whose port is blocked, and that peer may be much farther away than the others.
     const distanceMs = refutationMargin * slowestRefutationMs
-    return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time), distanceMs)
+    const crashMs = Math.max(time.rounds * roundIntervalMs, distanceMs)
+    if (isDeclared && ageMs >= crashMs) return suspicion.sinceMs
+    return suspicion.unreachableSinceMs + Math.max(crashMs, travelMs(state, time))
   }
+  const pauseMs = pauseToleranceMs - minProbingMs
+  if (isDeclared && ageMs >= pauseMs) return suspicion.sinceMs
   const reporters = suspicion.reporters.length
   const expected = Math.min(maxReporters, live.size)
   const confirmed = reporters >= expected ? 1 : Math.log(reporters) / Math.log(expected)
   const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
-  return suspicion.sinceMs + factor * Math.max(pauseToleranceMs - minProbingMs, travelMs(state, timeToRefute.pause))
+  return suspicion.sinceMs + factor * Math.max(pauseMs, travelMs(state, timeToRefute.pause))
 }
 
 /** The time that a suspicion and its refutation may need on this network. */

@@ -83,7 +83,7 @@ const recordSuspicion = (
   report: Omit<SuspicionReport, 'name' | 'generation'>,
 ): boolean => {
   peer.suspicion ??= new Suspicion()
-  return peer.suspicion.merge(report, now.awakeMs)
+  return peer.suspicion.merge(report, now)
 }
 
 /** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */

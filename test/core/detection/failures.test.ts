@@ -46,13 +46,24 @@ test.each([
                                                                  '---------------p-'],
   ['does not fail if it refutes the suspicion in time',          '3-------------r--------------------',
                                                                  '-----------------------------------'],
-  ['fails when two other nodes have declared it failed',         '3-a-ab-',
-                                                                 '-----p-'],
-  ['fails by their declarations only after a confirmation',      '2ab----3-',
-                                                                 '-------p-'],
+  ['keeps its time although others have declared it failed',     '3ab-----------r--',
+                                                                 '-----------------'],
+  ['keeps its time although others have declared its crash',     'Uab--',
+                                                                 '---p-'],
   ['does not fail if it leaves',                                 'U-l--',
                                                                  '-----'],
 ])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
+
+test.each([
+  ['two declarations end a suspicion', '3---aab-', '------p-'],
+  ['two declarations end a suspected crash', 'U-ab----', '---p----'],
+  ['declarations count only after a confirmation', '2ab---3-', '------p-'],
+])('when round trips are long, %s', (_, reports, expected) =>
+  inFramesOf(1000, (scene) => {
+    scene.state.roundTrips.measured(2000)
+    scene.see(failuresAfter(scene, reports), expected)
+  }),
+)
 
 test.each([
   ['6 s with one reporter', '1', 6000],

@@ -77,7 +77,7 @@ describe('peers in doubt', () => {
       const { p } = peers('p', 'a', 'b', 'c')
       const suspect = (reporters: string) => () => {
         p.suspicion ??= new Suspicion()
-        p.suspicion.merge(suspicion(reporters), 0)
+        p.suspicion.merge(suspicion(reporters), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
       }
       failedProbesOf(state, p)
       const events = '     --h-s-c--'

@@ -35,7 +35,10 @@ const names = map(({ deltas, suspicions = [] }: RumorMessage) =>
 
 const suspect = (peer: Replica): void => {
   peer.suspicion = new Suspicion()
-  peer.suspicion.merge({ heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] }, 0)
+  peer.suspicion.merge(
+    { heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] },
+    { awakeMs: 0, monotonicMs: 0, wallMs: 0 },
+  )
 }
 
 describe('a rumor', () => {

@@ -1,3 +1,4 @@
+import type { NodeInstant } from '../../lib/clock.js'
 import type { PeerName, SuspicionReport } from '../messages/message.js'
 import { maxReporters, unreachableQuorum } from '../tuning.js'
 
@@ -11,6 +12,8 @@ export class Suspicion {
   unreachableFrom: readonly PeerName[] = []
   /** When this node heard of the suspicion, in awake time. */
   sinceMs = -Infinity
+  /** The same moment on the monotonic clock, which also runs while this node is overloaded. */
+  sinceMonotonicMs = -Infinity
   /** When this node learned that a second node cannot connect to the peer, or else that the first one cannot. */
   unreachableSinceMs = -Infinity
   /** When this node last passed the suspicion on. */
@@ -35,15 +38,18 @@ export class Suspicion {
   }
 
   /** Returns whether the report is news. A higher heartbeat restarts the time, as the peer may have refuted the lower one. */
-  merge(report: Omit<SuspicionReport, 'name' | 'generation'>, nowMs: number): boolean {
+  merge(report: Omit<SuspicionReport, 'name' | 'generation'>, now: NodeInstant): boolean {
     const { heartbeat, unansweredBy, unreachableFrom } = this
     this.heartbeat = Math.max(heartbeat, report.heartbeat)
     this.unansweredBy = union(unansweredBy, report.unansweredBy).slice(0, maxReporters)
     this.unreachableFrom = union(unreachableFrom, report.unreachableFrom).slice(0, maxReporters)
     const isHigher = this.heartbeat > heartbeat
     const isUnreachable = this.unreachableFrom.length > unreachableFrom.length
-    if (isHigher) this.sinceMs = nowMs
-    if (isHigher || (isUnreachable && unreachableFrom.length < unreachableQuorum)) this.unreachableSinceMs = nowMs
+    if (isHigher) {
+      this.sinceMs = now.awakeMs
+      this.sinceMonotonicMs = now.monotonicMs
+    }
+    if (isHigher || (isUnreachable && unreachableFrom.length < unreachableQuorum)) this.unreachableSinceMs = now.awakeMs
     return isHigher || isUnreachable || this.unansweredBy.length > unansweredBy.length
   }
 }

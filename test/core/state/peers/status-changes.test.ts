@@ -12,7 +12,10 @@ const takeEvents = ({ journal }: NodeState) =>
 
 const suspicionOf = (reporter: string): Suspicion => {
   const suspicion = new Suspicion()
-  suspicion.merge({ heartbeat: 100, unansweredBy: [reporter], unreachableFrom: [] }, 0)
+  suspicion.merge(
+    { heartbeat: 100, unansweredBy: [reporter], unreachableFrom: [] },
+    { awakeMs: 0, monotonicMs: 0, wallMs: 0 },
+  )
   return suspicion
 }
 
