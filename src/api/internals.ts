@@ -14,9 +14,6 @@ type InternalMember =
   | 'trafficCounter'
   | 'visibleValue'
 
-/** The interval of `ticks$`. The first tick of a subscriber may come earlier. */
-export const tickMs = 1000
-
 /** A node with the members that its public type leaves out. */
 export type NodeInternals = Gossip<AnyValues> & Pick<GossipInstance<AnyValues>, InternalMember>
 

@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
-import { printable } from '../lib/show.js'
+import { printable } from '../lib/printable.js'
 import { generateKey } from '../network/security/keyring.js'
 import { type AddCommand, type CliEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'

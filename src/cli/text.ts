@@ -1,5 +1,5 @@
 import type { MembershipEvent, UnknownValues, Update } from '../index.js'
-import { printable } from '../lib/show.js'
+import { printable } from '../lib/printable.js'
 
 /** Formats rows as lines with aligned columns. `rightAligned` lists the indexes of the columns that hold numbers. */
 export const columns = (

@@ -1,16 +1,9 @@
 // Turns the application's values and errors into text. No function here throws, because the callers are handling a failure already.
 import { types } from 'node:util'
+import { printable } from './printable.js'
 
 const maxLength = 80
 const maxErrorsPerStack = 10
-
-/** Escapes control characters as in JSON, so that outside text can neither add a line to a log nor control a terminal. */
-export const printable = (text: string): string =>
-  text.replace(/[\p{Control}\u2028\u2029]/gu, (character) =>
-    character < ' '
-      ? JSON.stringify(character).slice(1, -1)
-      : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  )
 
 export const show = (value: unknown): string => {
   const text = orTypeOf(value, () => textOf(value))
@@ -35,13 +28,6 @@ export const stackOf = (thrown: unknown): string =>
     }
     return [...chain].map(traceOf).join('\n    caused by ')
   })
-
-/** Like `printable`, but it keeps the line breaks that `stackOf` writes. */
-export const printableStack = (text: string): string =>
-  text
-    .split(/\n(?= {4}(?:at|caused by) )/)
-    .map(printable)
-    .join('\n')
 
 const traceOf = (error: unknown): string => {
   if (typeof error !== 'object' || error === null) return printable(String(error))

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { map, tap } from 'rxjs'
 import { record } from '../../index.js'
-import { printable } from '../../lib/show.js'
+import { printable } from '../../lib/printable.js'
 import { marblesOf } from '../../testing/index.js'
 import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
 import { type AddCommand, integerIn } from '../command.js'

@@ -19,6 +19,9 @@ export interface NodeInstant extends Instant {
 /** Reads both clocks. */
 export type Clock = () => Instant
 
+/** The interval of the timer that all features of a node share. The first tick of a subscriber may come earlier. */
+export const tickMs = 1000
+
 /** The latest time that a `Date` can hold (ECMAScript, "Time Values and Time Range"). */
 const latestDateMs = 8.64e15
 

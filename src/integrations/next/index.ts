@@ -7,7 +7,8 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { createGossip, type GossipOptions } from '../../index.js'
-import { messageOf, printable } from '../../lib/show.js'
+import { printable } from '../../lib/printable.js'
+import { messageOf } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'
 
 export type { Durations, TagHandler } from './shared-tags.js'

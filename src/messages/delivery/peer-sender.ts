@@ -1,5 +1,5 @@
 import { Observable, repeat, type Subject, type Subscription, timer } from 'rxjs'
-import { tickMs } from '../../api/internals.js'
+import { tickMs } from '../../core/lib/clock.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { backoffMs } from '../../core/lib/backoff.js'
 import type { PeerName } from '../../index.js'

@@ -82,7 +82,7 @@ test.each([
 )
 
 test('publish refuses a trigger that is not a string, which no receiver could read', async () => {
-  await expect(startTwo().a.publish(7 as never, 1 as never)).rejects.toThrow(ValueError)
+  await expect(startTwo().a.publish(7 as never, 1)).rejects.toThrow(ValueError)
 })
 
 test('an iterator that falls 16 MiB behind drops its events and fails, and the others go on [slow]', async () => {
