@@ -148,6 +148,7 @@ class RateLimitRun implements Run {
     const { history } = this
     const firstMs = Math.min(...bursts.map(({ sentMs }) => sentMs))
     const spent = new Map<string, number>()
+    const mixedBudgets = new Set<string>()
     for (const burst of bursts) {
       const budget = this.#budgetOf(burst)
       spent.set(budget, (spent.get(budget) ?? 0) + burst.allowed)
@@ -157,8 +158,8 @@ class RateLimitRun implements Run {
       const starts = history.processes.filter(
         ({ startMs, readyMs }) => readyMs + transitMs(history) >= firstMs && startMs <= burst.answeredMs,
       )
-      // On a slow core, the answers of an owner also arrive after `timeoutMs`, and look like timeouts.
-      const limits = isCpuFault(history.plan.fault.kind) && this.#hasTimedOut(burst) ? 2 : 1
+      if (this.#mayBeFromOwner(burst, budget)) mixedBudgets.add(budget)
+      const limits = mixedBudgets.has(budget) ? 2 : 1
       const bound = limit * (limits + this.#tolerance * (1 + starts.length / history.plan.size))
       if (allowed > bound * Math.max(1, pooled.length))
         return history.violate(
@@ -168,6 +169,13 @@ class RateLimitRun implements Run {
     }
     const total = [...spent.values()].reduce((sum, allowed) => sum + allowed)
     history.count(`clients with up to ${Math.ceil(total / (limit * (1 + this.#tolerance)))} times their limit`)
+  }
+
+  /** A late answer of an owner looks like a decision of the process itself. Such a budget covers one limit of each. */
+  #mayBeFromOwner(burst: Burst, budget: string): boolean {
+    if (burst.allowed === 0 || !budget.includes(burst.process.id)) return false
+    // On a slow core, the answers of an owner also arrive after `timeoutMs`.
+    return this.#hasTimedOut(burst) ? isCpuFault(this.history.plan.fault.kind) : burst.answeredMs > burst.sentMs
   }
 
   #budgetOf(burst: Burst): string {
