@@ -188,7 +188,7 @@ export default defineConfig(
       // These operators subscribe to nothing that could outlive `takeUntil`.
       'rxjs-x/no-unsafe-takeuntil': [
         'error',
-        { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map', 'tap', 'throwIfEmpty'] },
+        { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map', 'throwIfEmpty'] },
       ],
     },
   },

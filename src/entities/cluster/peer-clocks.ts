@@ -65,12 +65,12 @@ export class PeerClocks {
 
   #round$(peers: readonly PeerName[]): Observable<never> {
     for (const peer of this.#offsetsMs.keys()) if (!peers.includes(peer)) this.#offsetsMs.delete(peer)
-    return from(peers).pipe(
+    const answers$ = from(peers).pipe(
       filter((peer) => this.#clusterClock.isOwnWrong || !this.#offsetsMs.has(peer)),
       mergeMap((peer) => this.#ask$(peer)),
       takeUntil(timer(timeoutMs, this.namespace.scheduler)),
-      tap({ complete: () => this.#endComparison() }),
     )
+    return answers$.pipe(tap({ complete: () => this.#endComparison() }))
   }
 
   #ask$(peer: PeerName): Observable<never> {

@@ -190,8 +190,8 @@ export class Relay implements Service, Tunnels {
   #offer$(peer: PeerName): Observable<unknown> {
     return this.#dial$(peer).pipe(
       mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'offer' }))),
-      takeUntil(this.context.clock.timer$(offerMs)),
       tap(({ link: carrier, frame }) => this.#serve(carrier, frame)),
+      takeUntil(this.context.clock.timer$(offerMs)),
     )
   }
 
