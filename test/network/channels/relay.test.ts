@@ -190,9 +190,11 @@ test('a relay limits its tunnels, and has room again when one closes [slow]', ()
   const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
   cut(network)
   const first = reach(5000)
+  // All handshakes are under way at once.
+  network.connectionLimits.maxUnprovenConnections = Infinity
   const others = Array.from({ length: maxForwarded - 1 }, dial)
   cluster.advanceBy(100)
-  expect(others.filter(({ events }) => events[0] !== 'opened')).toEqual([])
+  expect(new Set(others.map(({ events }) => events[0]))).toEqual(new Set(['opened']))
   expect(attempt().events[0]).toMatch(/^closed/)
   first.channel.end()
   reach(100)
