@@ -45,17 +45,17 @@ export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.liv
 const hasBrokenLink = ({ now, settings }: State<'peers'>, peer: Replica): boolean =>
   now.awakeMs - peer.brokenLinkMs < bridgeRounds * settings.roundIntervalMs
 
-export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
+export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers' | 'budget'>): Observable<Rumor> =>
   merged$.pipe(
     mapToMany(({ news }) => news),
     filterMap((change) => rumorOf(state, change)),
   )
 
-const rumorOf = (state: State<'peers'>, change: PeerChange): Rumor | undefined => {
+const rumorOf = (state: State<'peers' | 'budget'>, change: PeerChange): Rumor | undefined => {
   const topic = topicOf(state, change)
   if (topic === undefined) return undefined
   // Only a digest that is larger than at rest asks for unknown peers in a large cluster, and so repairs a missed join.
-  const canRepairJoins = state.settings.maxDigestBytes > restingDigestBytes
+  const canRepairJoins = state.budget.digestBytes > restingDigestBytes
   const isPushedOnce = topic === 'bridge' || (topic === 'join' && canRepairJoins)
   return { kind: 'rumor', topic, peer: change.peer, pushes: isPushedOnce ? 1 : undefined }
 }

@@ -37,7 +37,8 @@ test.each([1, 2, 3])('one push that is stuck on one link is reported within 30 s
   cluster.network.setLink('n0', 'n1', { mtuBytes: 1400 })
   cluster.gossip('n0').set('k', 'x'.repeat(4000))
   cluster.advanceBy(30_000)
-  expect(reports[0]).toMatchObject({ peer: 'n1:7000', message: expect.stringMatching(/check the MTU/) as unknown })
+  // The receiver may report its stuck pull first.
+  expect(reports.find(({ peer }) => peer === 'n1:7000')?.message).toMatch(/check the MTU/)
   expect([settlesWithin(0), of('failed')]).toEqual([0, []])
 })
 
