@@ -54,7 +54,7 @@ export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers' |
 const rumorOf = (state: State<'peers' | 'budget'>, change: PeerChange): Rumor | undefined => {
   const topic = topicOf(state, change)
   if (topic === undefined) return undefined
-  // Only a digest that is larger than at rest asks for unknown peers in a large cluster, and so repairs a missed join.
+  // A small digest asks for few of the unknown peers in a large cluster, so it needs many rounds to repair a missed join.
   const canRepairJoins = state.budget.digestBytes > restingDigestBytes
   const isPushedOnce = topic === 'bridge' || (topic === 'join' && canRepairJoins)
   return { kind: 'rumor', topic, peer: change.peer, pushes: isPushedOnce ? 1 : undefined }

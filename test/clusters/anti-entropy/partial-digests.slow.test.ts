@@ -31,7 +31,7 @@ test('a newcomer learns of more peers than a digest has rows for, with their map
   const { cluster, of, settlesWithin } = observed(options, { checked: false })
   const nodes = cluster.startMany(hosts(largeSize))
   nodes.forEach((node, i) => node.set('i', i))
-  expect(settlesWithin(60_000)).toBeDefined()
+  expect(settlesWithin(12_000)).toBeDefined()
   const complete: boolean[] = []
   cluster.network.tap((message) => message.type === 'digest' && complete.push(message.complete))
   const newcomer = cluster.start('newcomer')

@@ -24,7 +24,7 @@ export const roundDigest = (state: DigestState): Digest => {
  * 1. this node,
  * 2. in half of the bytes: requests for peers that this node knows by name only, the peers that changed lately, and the live peers
  *    whose heartbeats are oldest. The reply renews those heartbeats, which saves the probes of silent peers.
- * 3. a random subset of the others, so that each peer is listed before long. A digest that is larger than at rest lists
+ * 3. a random subset of the others, so that each peer is listed before long. A digest of the full size lists
  *    the next range of names instead, and so asks for the unknown peers in that range.
  *
  * If names are so long that only one row may fit, every other digest leaves out this node.
@@ -52,12 +52,16 @@ export const takeLargestDigest = (state: DigestState, maxBytes = Infinity): Dige
   for (const i of shuffled(random, gossiped.length)) {
     const peer = gossiped[i] as Replica
     if (listed.has(peer) || add(peer, bytes)) continue
-    if (bytes <= restingDigestBytes) return { complete: false, rows: list.rows, declined: declined.names }
+    const isAtRest = bytes === maxBytes
+    if (isAtRest || list.rows.length - priorityRows < minRangeRows) return { complete: false, rows: list.rows, declined: declined.names }
     const others = gossiped.filter((other) => !listed.has(other))
     return { ...takeNextRange(state, list.rows.slice(0, priorityRows), others, bytes), declined: declined.names }
   }
   return { complete: hasOwn, rows: list.rows, declined: declined.names }
 }
+
+/** Ranges overlap by one row, so a shorter one would hardly advance. */
+const minRangeRows = 4
 
 /** An upper bound of the encoded bytes of `rangeRows`. */
 const rangeRowsBytes = 16
