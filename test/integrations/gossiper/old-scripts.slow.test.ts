@@ -5,6 +5,9 @@ import { oldPackage, runOld } from './old-script.js'
 /** How many lines match. */
 const count = (output: string, line: RegExp): number => output.split('\n').filter((text) => line.test(text)).length
 
+/** A hundred peers in one process need about 30 s of CPU to meet, and other tests share the cores. */
+const hundredPeersMs = 240_000
+
 const simulation = (name: string): string => join(oldPackage, 'simulation', name)
 
 test('the example in the README: each of the 20 peers sees the update of the one that joins later', async () => {
@@ -24,22 +27,22 @@ test('simulation/example.js: all 21 write the same key', async () => {
 }, 100_000)
 
 test('simulation/s1.js: a value reaches 100 peers', async () => {
-  const { code, output } = await runOld([simulation('s1.js')], 60_000)
+  const { code, output } = await runOld([simulation('s1.js')], hundredPeersMs)
   expect(output).toMatch(/^fully propogated$/m)
   expect(code).toBe(0)
-}, 100_000)
+}, 250_000)
 
 test('simulation/s3.js: 100 peers with two seeds meet', async () => {
-  const { code, output } = await runOld([simulation('s3.js')], 60_000)
+  const { code, output } = await runOld([simulation('s3.js')], hundredPeersMs)
   expect(output).toMatch(/^all peers know about each other$/m)
   expect(code).toBe(0)
-}, 100_000)
+}, 250_000)
 
 test('simulation/s2.js: a peer stops, and is back 30 seconds later', async () => {
   const dead = /thinks 127\.0\.0\.1:9020 is dead$/
   const alive = /thinks 127\.0\.0\.1:9020 is alive$/
   const args = [join(__dirname, 'fixtures/timers-after-join.cjs'), simulation('s2.js')]
-  const { output } = await runOld(args, 120_000, (said) => count(said, alive) >= 99)
+  const { output } = await runOld(args, hundredPeersMs, (said) => count(said, alive) >= 99)
   expect(count(output, dead)).toBe(99)
   expect(count(output, alive)).toBe(99)
-}, 130_000)
+}, 250_000)
