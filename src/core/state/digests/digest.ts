@@ -53,7 +53,8 @@ export const takeLargestDigest = (state: DigestState, maxBytes = Infinity): Dige
     const peer = gossiped[i] as Replica
     if (listed.has(peer) || add(peer, bytes)) continue
     const isAtRest = bytes === maxBytes
-    if (isAtRest || list.rows.length - priorityRows < minRangeRows) return { complete: false, rows: list.rows, declined: declined.names }
+    if (isAtRest || list.rows.length - priorityRows < minRangeRows)
+      return { complete: false, rows: list.rows, declined: declined.names }
     const others = gossiped.filter((other) => !listed.has(other))
     return { ...takeNextRange(state, list.rows.slice(0, priorityRows), others, bytes), declined: declined.names }
   }
