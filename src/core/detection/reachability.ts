@@ -74,12 +74,15 @@ export const stuckConnections = (
   // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
   const isPrompt = ({ elapsedMs }: Outcome): boolean =>
     elapsedMs <= Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
+  // While round trips take seconds, the transport may have closed a connection that only waited for a busy peer.
+  const isOverloaded = (): boolean => roundTrips.timeoutMs >= settings.exchangeTimeoutMs
   const watch$ = ({ request }: Outcome): Observable<CoreDiagnostic> => {
     const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
     const isBypassed$ = later$.pipe(
       filter(({ kind, request: { route } }) => kind === 'replied' || route === 'new'),
       take(1),
-      map((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack' && isPrompt(outcome)),
+      filter((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack'),
+      map((ack) => isPrompt(ack) && !isOverloaded()),
     )
     return later$.pipe(
       filter((outcome) => outcome.request === request && !isOpen(outcome)),

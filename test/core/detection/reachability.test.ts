@@ -37,3 +37,17 @@ test.each([
     })
   }),
 )
+
+test('a stuck exchange is not reported while round trips take seconds, because a busy peer explains it', () =>
+  inFramesOf(1000, ({ state, peers, act, network, see }) => {
+    const { p } = peers('p')
+    for (let i = 0; i < 8; i++) state.roundTrips.measured(1500)
+    const answers = { p: '-' }
+    const { requests, outcomes$ } = network(answers)
+    const probe = (): void => {
+      answers.p = '--r'
+      requests.next(probeOf(state, p, 'new'))
+    }
+    act('x----p', { x: () => requests.next(requestTo(p)), p: probe })
+    see(stuckConnections(outcomes$, state), '------------------')
+  }))
