@@ -54,7 +54,7 @@ export class CatchUp {
     loaded$: Observable<unknown>,
   ) {
     const { namespace, storeSync, closed$ } = context
-    this.#pauseDetector = new PauseDetector(namespace.clock)
+    this.#pauseDetector = new PauseDetector(internalsOf(context.gossip), namespace.clock)
     this.isCurrent$ = merge(this.#hasCaughtUp, storeSync?.loaded$ ?? EMPTY).pipe(
       map(() => this.isCurrent()),
       distinctUntilChanged(),
@@ -62,7 +62,6 @@ export class CatchUp {
     )
     const running$ = defer(() => {
       rpc.answerComparisons(() => this.isCurrent())
-      this.#pauseDetector.check() // the time of the load is not a pause
       return merge(this.#catchUps$(), this.#antiEntropy$())
     })
     const steps$ = concat(loaded$, namespace.membersKnown$, running$)
@@ -157,7 +156,6 @@ export class CatchUp {
     const partners$ = internalsOf(context.gossip).ticks$.pipe(
       tap(() => {
         quietTicks += 1
-        this.#pauseDetector.check()
       }),
       map((_, tick) => tick),
       filterMap((tick) => (isAtRest() && tick % restingTicks !== 0 ? undefined : replicaSet.partner(tick))),

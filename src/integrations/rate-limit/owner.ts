@@ -69,9 +69,8 @@ export class Owner {
       }),
     )
     // The peers may have replaced this process during a pause, without asking it.
-    this.#pauseDetector = new PauseDetector(node.clock)
+    this.#pauseDetector = new PauseDetector(internalsOf(cluster.gossip), node.clock)
     subscriptions.add(this.#pauseDetector.pauses$.subscribe(() => this.#claims.clear()))
-    subscriptions.add(internalsOf(cluster.gossip).ticks$.subscribe(() => this.#pauseDetector.check()))
   }
 
   answer({ key, admitted, command }: Update): Answer {

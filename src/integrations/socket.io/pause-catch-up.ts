@@ -1,4 +1,4 @@
-import { endWith, merge, type Observable, switchMap, tap } from 'rxjs'
+import { endWith, type Observable, switchMap, tap } from 'rxjs'
 import { internalsOf } from '../../api/internals.js'
 import { prefixOf } from '../../api/namespace.js'
 import { perform } from '../../core/lib/operators.js'
@@ -24,7 +24,7 @@ export class PauseCatchUp {
     private readonly messagesNamespace: string,
     private readonly tracker: ServerTracker,
   ) {
-    this.#detector = new PauseDetector(gossipNamespace.clock)
+    this.#detector = new PauseDetector(internalsOf(gossip), gossipNamespace.clock)
   }
 
   /** Whether this server has caught up since its last pause. */
@@ -34,8 +34,7 @@ export class PauseCatchUp {
   }
 
   work$(): Observable<never> {
-    const checks$ = internalsOf(this.gossip).ticks$.pipe(perform(() => this.#detector.check()))
-    const catchUps$ = this.#detector.pauses$.pipe(
+    return this.#detector.pauses$.pipe(
       tap((sinceMs) => {
         this.#staleSinceMs = Math.min(this.#staleSinceMs, sinceMs)
       }),
@@ -45,7 +44,6 @@ export class PauseCatchUp {
         this.#staleSinceMs = Infinity
       }),
     )
-    return merge(catchUps$, checks$)
   }
 
   /** Reads the core, because `gossip.peers` hides a peer that had failed or left when this node first heard of it. */
