@@ -1,4 +1,5 @@
 import { filter, take, toArray } from 'rxjs'
+import { ConnectionPool } from '../../../src/network/transport/tcp/connection-pool.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
 
@@ -24,4 +25,15 @@ test('a node does not flood a host at which somebody invents peers', async () =>
   const again = next(peer.transport.received$)
   node.transport.send(peer.address, message(3))
   await again
+})
+
+test('only an answer makes room for a further unknown address, and only once', () => {
+  const pool = new ConnectionPool({ maxOutboundConnections: 256 })
+  const mayDial = (port: number): boolean => pool.add({ address: `a:${port}`, route: 'any' }, 0).refusal === undefined
+  for (let port = 1; port <= 64; port++) mayDial(port)
+  pool.reached('a:1')
+  expect(mayDial(65)).toBe(false)
+  pool.answered('a:1')
+  pool.answered('a:1')
+  expect([mayDial(65), mayDial(66)]).toEqual([true, false])
 })

@@ -47,6 +47,11 @@ export class ConnectionPool<Connection extends Pooled> {
     this.#unknown.reached(address)
   }
 
+  /** A valid message has arrived from the address, so a node runs there. */
+  answered(address: string): void {
+    this.#unknown.refund(address)
+  }
+
   /** Whether the connection stays open while it is idle. */
   isKept(connection: Connection): boolean {
     return [...this.#byAddress.values()].slice(-maxIdle).includes(connection)
@@ -74,7 +79,7 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 }
 
-/** How many unknown addresses a node may contact at once, and how many more each second. Joining a large cluster takes about 20. */
+/** How many unknown addresses a node may contact at once, and how many more each second. Those at which a node answers do not count. */
 const burst = 64
 const perSecond = 16
 
@@ -89,6 +94,7 @@ const maxRemembered = 4096
  */
 class UnknownAddresses {
   readonly #allowedUntilMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #charged = new BoundedMap<string, true>(burst)
   #tokens = burst
   #refilledMs = -Infinity
 
@@ -98,11 +104,16 @@ class UnknownAddresses {
     this.#refilledMs = nowMs
     if (this.#tokens < 1) return false
     this.#tokens -= 1
+    this.#charged.set(address, true)
     this.#allowedUntilMs.set(address, nowMs + allowedForMs)
     return true
   }
 
   reached(address: string): void {
     this.#allowedUntilMs.set(address, Infinity)
+  }
+
+  refund(address: string): void {
+    if (this.#charged.delete(address)) this.#tokens += 1
   }
 }
