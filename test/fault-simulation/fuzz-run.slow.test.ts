@@ -24,3 +24,7 @@ test.each([454, 770])('fault simulation %i, whose clocks are years apart, conver
 test('fault simulation 57, whose nodes are throttled, breaks no rule', () => {
   expect(runSimulation(drawSimulation(57))).toMatchObject({ violations: [], census: { 'throttled runs': 1 } })
 })
+
+test('fault simulation 861118, in which most nodes are too full to pass writes on, converges in time', () => {
+  expect(runSimulation(drawSimulation(861_118)).violations).toEqual([])
+})

@@ -2,13 +2,19 @@ import { concat, defer, merge, mergeMap, type Observable, repeat, type Scheduler
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
 import { type Emit, handle, perform } from '../lib/operators.js'
 import { pickSome, randomBelow } from '../lib/random.js'
-import { type Digest, type DigestState, roundDigest } from '../state/digests/digest.js'
+import { type Digest, digestOf, type DigestState, roundDigest } from '../state/digests/digest.js'
 import type { Contact } from '../state/events.js'
 import { hasLostSeeds, mayBootstrap } from '../state/join-progress.js'
 import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { contactsPerReplacement, longFailedContacts, lostSeedContacts, roundsUntilRest } from '../state/tuning.js'
+import {
+  contactsPerReplacement,
+  longFailedContacts,
+  lostSeedContacts,
+  maxLagRounds,
+  roundsUntilRest,
+} from '../state/tuning.js'
 import { PeerSample } from '../state/peers/peer-sample.js'
 import type { Exchange, Outcome, Request } from './exchange.js'
 
@@ -64,9 +70,24 @@ const beginRound = (state: RoundState, view: ActiveView): Request[] => {
   const contacts = selectContacts(state, view)
   const digest = contacts.length === 0 ? { complete: false, rows: [] } : roundDigest(state)
   state.journal.emit({ kind: 'round', round: { contacts, digestPeers: digest.rows.length } })
-  return contacts.map(({ address: to, peer }) =>
+  const requests = contacts.map(({ address: to, peer }): Request =>
     peer === undefined ? seedRequest(state, to, digest) : { purpose: 'peer', to, peer: state.peers.get(peer), digest },
   )
+  return [...requests, ...writerRequests(state)]
+}
+
+/** Asks one writer directly for writes that are long overdue. The partners may lack them, because a node at its limits stores no more. */
+const writerRequests = (state: RoundState): Request[] => {
+  const { peers, offers, now, settings, random } = state
+  const overdueMs = (maxLagRounds / 2) * settings.roundIntervalMs
+  const writers = peers
+    .behind()
+    .filter((peer) => peer.lagMs(now.monotonicMs) >= overdueMs && !peer.isDeclined && !offers.has(peer.name))
+  return pickSome(random, writers, 1).map((peer) => ({
+    purpose: 'probe',
+    to: peer.address,
+    digest: digestOf(state, [peer]),
+  }))
 }
 
 /**
