@@ -72,17 +72,16 @@ export const stuckConnections = (
   { settings, roundTrips }: State<'roundTrips'>,
 ): Observable<CoreDiagnostic> => {
   // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
-  const isPrompt = ({ elapsedMs }: Outcome): boolean =>
-    elapsedMs <= Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
-  // While round trips take seconds, the transport may have closed a connection that only waited for a busy peer.
-  const isOverloaded = (): boolean => roundTrips.timeoutMs >= settings.exchangeTimeoutMs
+  const promptMs = (): number => Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
+  // While answers take seconds, the transport may have closed a connection that only waited for a busy peer.
+  const isOverloaded = (): boolean => Math.max(promptMs(), roundTrips.timeoutMs) >= settings.exchangeTimeoutMs
   const watch$ = ({ request }: Outcome): Observable<CoreDiagnostic> => {
     const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
     const isBypassed$ = later$.pipe(
       filter(({ kind, request: { route } }) => kind === 'replied' || route === 'new'),
       take(1),
       filter((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack'),
-      map((ack) => isPrompt(ack) && !isOverloaded()),
+      map(({ elapsedMs }) => elapsedMs <= promptMs() && !isOverloaded()),
     )
     return later$.pipe(
       filter((outcome) => outcome.request === request && !isOpen(outcome)),

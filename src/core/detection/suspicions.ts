@@ -12,6 +12,7 @@ import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
 import { confirmPhi, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
+import { expiresMs } from './failures.js'
 import { InboundConnections } from './inbound-connections.js'
 import type { Unreached } from './indirect-probes.js'
 import type { Evaluation } from './phi-evaluations.js'
@@ -86,18 +87,28 @@ const recordSuspicion = (
   return peer.suspicion.merge(report, now)
 }
 
-/** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
+/**
+ * Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it.
+ *
+ * Only a suspicion that may expire within a round is urgent. The others get few pushes, which leaves a busy cluster the CPU to refute them.
+ */
 export const suspicionRumors = (
   suspects$: Observable<Replica>,
   evaluations$: Observable<Evaluation>,
-  { roundTrips, settings, now }: State<'roundTrips'>,
+  state: State<'peers' | 'roundTrips'>,
 ): Observable<Rumor> => {
-  const intervalMs = (): number => Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
+  const { roundTrips, settings, now } = state
+  const { evaluationIntervalMs, roundIntervalMs } = settings
+  const isUrgent = (peer: Replica): boolean =>
+    peer.suspicion?.unreachableFrom.length !== 0 || expiresMs(state, peer) - now.awakeMs <= roundIntervalMs
+  const intervalMs = (peer: Replica): number =>
+    Math.max(isUrgent(peer) ? evaluationIntervalMs : roundIntervalMs, repeatRoundTrips * roundTrips.medianMs)
+  const news$ = suspects$.pipe(map((peer) => ({ peer, pushes: isUrgent(peer) ? undefined : 1 })))
   const repetitions$ = evaluations$.pipe(
-    filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
+    filter(({ peer }) => peer.suspicion !== undefined && now.awakeMs - peer.suspicion.spreadMs >= intervalMs(peer)),
     map(({ peer }) => ({ peer, pushes: 1 })),
   )
-  return merge(suspects$.pipe(map((peer) => ({ peer, pushes: undefined }))), repetitions$).pipe(
+  return merge(news$, repetitions$).pipe(
     tap(({ peer: { suspicion } }) => {
       if (suspicion !== undefined) suspicion.spreadMs = now.awakeMs
     }),
