@@ -230,7 +230,6 @@ export class SimulatedTransport implements Transport {
       dialled,
       isKept: () => outbound !== undefined && this.#pool.isKept(outbound),
       received: (content) => {
-        if (isRight(content) && outbound !== undefined) this.#pool.answered(outbound.address)
         this.#received.next({ from, remote, content, reply: gossip.send, isOpen: gossip.isOpen })
         if (isRight(content)) socket.prove()
         // A new route serves one exchange.

@@ -21,9 +21,11 @@ export class ConnectionPool<Connection extends Pooled> {
   readonly #byAddress = new BoundedMap<string, Connection>(Infinity)
   /** Those that take no further messages: used for one exchange with a seed, or closing. */
   readonly #others = new Set<Connection>()
-  readonly #unknown = new UnknownAddresses()
+  readonly #unknown: UnknownAddresses
 
-  constructor(private readonly limits: Pick<NssocketTransportOptions, 'maxOutboundConnections'>) {}
+  constructor(private readonly limits: Pick<NssocketTransportOptions, 'maxOutboundConnections'>) {
+    this.#unknown = new UnknownAddresses(limits.maxOutboundConnections)
+  }
 
   /** The connection for a message, unless that needs a new one. */
   use(address: string, route: Route): Connection | undefined {
@@ -45,11 +47,6 @@ export class ConnectionPool<Connection extends Pooled> {
 
   reached(address: string): void {
     this.#unknown.reached(address)
-  }
-
-  /** A valid message has arrived from the address, so a node runs there. */
-  answered(address: string): void {
-    this.#unknown.refund(address)
   }
 
   /** Whether the connection stays open while it is idle. */
@@ -79,8 +76,7 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 }
 
-/** How many unknown addresses a node may contact at once, and how many more each second. Those at which a node answers do not count. */
-const burst = 64
+/** How many further unknown addresses a node may contact in each second after a burst. */
 const perSecond = 16
 
 /** An unknown address counts once in this time. */
@@ -94,26 +90,23 @@ const maxRemembered = 4096
  */
 class UnknownAddresses {
   readonly #allowedUntilMs = new BoundedMap<string, number>(maxRemembered)
-  readonly #charged = new BoundedMap<string, true>(burst)
-  #tokens = burst
+  #tokens = 0
   #refilledMs = -Infinity
+
+  /** @param burst How many it may contact at once. The features of a new node greet all its peers. */
+  constructor(private readonly burst: number) {}
 
   tryAcquire(address: string, nowMs: number): boolean {
     if (nowMs < (this.#allowedUntilMs.get(address) ?? -Infinity)) return true
-    this.#tokens = Math.min(burst, this.#tokens + ((nowMs - this.#refilledMs) / 1000) * perSecond)
+    this.#tokens = Math.min(this.burst, this.#tokens + ((nowMs - this.#refilledMs) / 1000) * perSecond)
     this.#refilledMs = nowMs
     if (this.#tokens < 1) return false
     this.#tokens -= 1
-    this.#charged.set(address, true)
     this.#allowedUntilMs.set(address, nowMs + allowedForMs)
     return true
   }
 
   reached(address: string): void {
     this.#allowedUntilMs.set(address, Infinity)
-  }
-
-  refund(address: string): void {
-    if (this.#charged.delete(address)) this.#tokens += 1
   }
 }

@@ -1,5 +1,5 @@
 import { type Observable, Subject } from 'rxjs'
-import { isRight, left } from 'fp-ts/lib/Either.js'
+import { left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress, isAddress, isDialable } from '../../../core/lib/address.js'
 import { BindError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/arguments.js'
@@ -132,7 +132,6 @@ class GossipSender {
 
   #connected(outbound: Outbound, connection: TcpConnection, to: Address): void {
     const emit = (received: Received): void => {
-      if (isRight(received.content)) this.#pool.answered(outbound.address)
       this.emit(received)
       // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
       if (outbound.route === 'new') setImmediate(() => connection.end('listening'))
