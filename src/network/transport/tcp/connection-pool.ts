@@ -24,7 +24,7 @@ export class ConnectionPool<Connection extends Pooled> {
   readonly #unknown: UnknownAddresses
 
   constructor(private readonly limits: Pick<NssocketTransportOptions, 'maxOutboundConnections'>) {
-    this.#unknown = new UnknownAddresses(limits.maxOutboundConnections)
+    this.#unknown = new UnknownAddresses(Math.max(minBurst, limits.maxOutboundConnections))
   }
 
   /** The connection for a message, unless that needs a new one. */
@@ -76,6 +76,8 @@ export class ConnectionPool<Connection extends Pooled> {
   }
 }
 
+/** A node without features contacts about 20 unknown addresses when it joins a large cluster. */
+const minBurst = 64
 /** How many further unknown addresses a node may contact in each second after a burst. */
 const perSecond = 16
 
