@@ -85,18 +85,21 @@ export const largePushTargets = (
 /**
  * The peers in doubt that this node probes again, at most `maxProbesAtOnce` in each `evaluationIntervalMs`. It waits during indirect
  * probes. About `probers` nodes probe a suspect until the suspicion is confirmed.
+ *
+ * A node at `maxPeers` probes each suspect itself. Its peers may have no room for the suspect, and then pass on no refutation.
  */
 export const doubtedPeers = (
   evaluations$: Observable<Evaluation>,
-  { peers: { live }, random, settings }: State<'peers'>,
+  { peers, random, settings }: State<'peers'>,
   scheduler: SchedulerLike,
 ): Observable<Replica> =>
   defer(() => {
     const due = new Set<Replica>()
-    const isProbed = ({ suspicion, failedProbes }: Replica): boolean =>
-      suspicion === undefined
-        ? failedProbes?.areHelpersAsked === false
-        : !suspicion.isConfirmed(live.size) && random() < settings.probers / live.size
+    const isProbed = ({ suspicion, failedProbes }: Replica): boolean => {
+      if (suspicion === undefined) return failedProbes?.areHelpersAsked === false
+      if (peers.isFull) return true
+      return !suspicion.isConfirmed(peers.live.size) && random() < settings.probers / peers.live.size
+    }
     return evaluations$.pipe(
       tap(({ peer }) => due.add(peer)),
       paced({ delayMs: 0, pauseMs: () => settings.evaluationIntervalMs, hasWork: () => due.size > 0 }, scheduler),
