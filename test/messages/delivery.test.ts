@@ -96,10 +96,10 @@ test.each([
   },
 )
 
-test('a connection closes after 75 s without traffic, and the next message opens another', () => {
+test('a connection closes after 10 s without traffic, and the next message opens another', () => {
   const { cluster, a, b } = startThree()
   const suspect = jest.spyOn(cluster.gossip('a'), 'suspect')
-  cluster.advanceBy(76_000)
+  cluster.advanceBy(11_000)
   cluster.resetConnections('b') // a sender would notice this on an open connection
   cluster.advanceBy(100)
   a.send(b.name, 'x', 1)

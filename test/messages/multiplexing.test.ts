@@ -66,10 +66,10 @@ test('namespaces replace a stalled connection with one new connection, and lose 
 test('an idle namespace returns to the same connection, which closes when all are idle', () => {
   const { cluster, dials, one, other } = startTwoNamespaces()
   for (const { send } of [other, one]) {
-    cluster.advanceBy(60_000)
+    cluster.advanceBy(6000)
     send(1)
   }
-  cluster.advanceBy(77_000)
+  cluster.advanceBy(12_000)
   expect(dials).toHaveLength(1)
   one.send(2)
   cluster.advanceBy(100)

@@ -140,7 +140,7 @@ describe('messages and timers', () => {
 
   test('a further connection costs its handshake and its end, and no timer while it is idle [slow]', () => {
     const sends = (peers: number): number =>
-      costOf(5, 77_000, ({ first, members }) =>
+      costOf(5, 12_000, ({ first, members }) =>
         first.send(
           members.slice(1, 1 + peers).map(({ name }) => name),
           'x',

@@ -208,7 +208,7 @@ test('streamAny ends like requestAny if all nodes refuse the call', () => {
   b.answer('request', () => NEVER)
   cluster.advanceBy(3000)
   silenceDials(cluster, 'a', () => () => true)
-  cluster.advanceBy(80_000) // the idle connection closes
+  cluster.advanceBy(15_000) // the idle connection closes
   a.send(b.name, 'x', 'x'.repeat(5000))
   const outcomes = [a.stream(b.name, 'stream'), a.streamAny('stream'), a.requestAny('request')].map(outcomeOf)
   cluster.advanceBy(10_200)

@@ -37,8 +37,7 @@ const endpointTimeoutMs = 3000
 const warnAfterMs = 10_000
 /** An interruption of 30 s, and time to connect again after it. */
 const giveUpAfterMs = 45_000
-/** A handshake costs more than several messages, so a connection outlasts the pauses of work that repeats each minute. */
-const idleTimeoutMs = 75_000
+const idleTimeoutMs = 10_000
 /** A connection without acknowledgements is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
 const stallTimeoutMs = 2000
 const redialBackoff = { firstMs: 25, maxMs: 1000 }
@@ -259,17 +258,16 @@ export class PeerSender {
 
   /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
   #tick(): void {
-    if (this.queue.isFullyAcked) return this.#countIdleTick()
     const elapsedMs = Math.min(tickMs, Math.ceil(this.#sinceTickMs?.() ?? tickMs))
     this.#sinceTickMs = this.context.gossip.channels?.clock.stopwatch()
     const connection = this.#connection
-    if (connection?.isArriving === true) connection.isArriving = false
+    if (this.queue.isFullyAcked) this.#countIdleTick(elapsedMs)
+    else if (connection?.isArriving === true) connection.isArriving = false
     else this.#countSilentTick(elapsedMs)
   }
 
-  #countIdleTick(): void {
-    this.#sinceTickMs = undefined
-    this.#idleMs += tickMs
+  #countIdleTick(elapsedMs: number): void {
+    this.#idleMs += elapsedMs
     if (this.#idleMs < idleTimeoutMs) return
     // Unlike `destroy`, this lets later channels use the same connection.
     if (this.#connection?.isMultiplexed === true) this.#connection.channel.end()

@@ -73,7 +73,7 @@ const start = (history: History, process: Process, all: Call[]): Application => 
 const makeCall = (history: History, caller: Process, messages: Messages, id: number): Call => {
   const { dice } = history
   const kind = dice.chance(0.85) ? 'request' : 'stream'
-  // A stream with a value every 12 s is silent for longer than a request may take.
+  // A stream with a value every 12 s outlasts an idle connection.
   const [length, periodMs] =
     kind === 'request'
       ? [1, dice.one([0, 0, 100, 1500])]
