@@ -1,24 +1,17 @@
-import { tap } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 import { PauseDetector } from '../../src/lib/pause-detector.js'
 
-// m: a step after a received message, w: a step that a local write causes. The first tick is 5 s late.
+// The columns: the steps of the node, its next tick, and the pauses.
 test.each([
-  ['are a pause if nothing else happens', '                ', '6s p'],
-  ['are no pause while the node receives messages', '      2s m 2s m', ''],
-  ['are a pause although the blocking code writes', '      w 2s w 2s w', '6s p'],
-  ['are a pause that the first message after it reveals', '5s m', '5s p'],
-])('late ticks %s', (_, steps, expected) => {
+  ['is a pause if nothing else has happened', '', '3500ms t', '3500ms p'],
+  ['is no pause if the process was only busy', '2s x', '3500ms t', ''],
+  ['is a pause although a step runs first after it', '3s x', '3500ms t', '3500ms p'],
+  ['is a pause if the process was busy for longer than peers tolerate', '2s x 2s x', '4500ms t', '4500ms p'],
+])('a late tick %s', (_, steps, ticks, expected) => {
   const scheduler = new TestScheduler((actual, wanted) => expect(actual).toEqual(wanted))
   scheduler.run(({ hot, expectObservable }) => {
-    const received = { messages: 0 }
-    const steps$ = hot(steps).pipe(
-      tap((step) => {
-        if (step === 'm') received.messages += 1
-      }),
-    )
+    const node = { ticks$: hot(ticks), steps$: hot(steps), config: { settings: { pauseToleranceMs: 4000 } } }
     const clock = () => ({ monotonicMs: scheduler.now(), wallMs: scheduler.now() })
-    const { pauses$ } = new PauseDetector({ ticks$: hot('6s t'), steps$, trafficCounter: { received } }, clock)
-    expectObservable(pauses$).toBe(expected, { p: 0 })
+    expectObservable(new PauseDetector(node, clock).pauses$).toBe(expected, { p: 0 })
   })
 })
