@@ -1,6 +1,6 @@
 import type { Settings } from '../../../src/core/state/settings.js'
 import type { Entry } from '../../../src/core/state/maps/entry.js'
-import { drainingKey } from '../../../src/core/state/maps/peer-state.js'
+import { drainingKey, zoneKey } from '../../../src/core/state/maps/peer-state.js'
 import { type Checker, peersOf } from './step.js'
 
 /** The memory limits hold, and the byte counts are correct. */
@@ -8,11 +8,12 @@ export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateByt
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return (step) => {
     const { peers, own } = step.node
-    // A full node must still be able to drain.
-    const keyCount = own.entries.valueCount - Number(own.entries.get(drainingKey) !== undefined)
+    // These two keys take the room of tombstones, so that a full node still has its zone and can drain.
+    const keyCount = own.entries.valueCount - [zoneKey, drainingKey].filter((key) => own.entries.get(key)).length
     if (keyCount > maxKeysPerPeer) return `${own.name} publishes ${keyCount} keys, more than ${maxKeysPerPeer}`
     if (own.entries.tombstoneCount > maxKeysPerPeer)
       return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`
+    if (own.entries.size > 2 * maxKeysPerPeer) return `${own.name} has more entries than its peers accept`
     if (peers.size > maxPeers) return `${own.name} holds ${peers.size} peers, more than ${maxPeers}`
     if (peers.bytes > maxStateBytes) return `${own.name} holds ${peers.bytes} bytes, more than ${maxStateBytes}`
     let bytes = 0
