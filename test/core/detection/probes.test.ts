@@ -94,3 +94,12 @@ describe('peers in doubt', () => {
       see(doubtedPeers(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
     }))
 })
+
+test('a node at maxPeers probes a confirmed suspect itself', () =>
+  inFramesOf(250, ({ state, scheduler, peers, hot, see }) => {
+    const { p } = peers('p')
+    peers(...Array.from({ length: state.settings.maxPeers - 1 }, (_, i) => `n${i}`))
+    p.suspicion = new Suspicion()
+    p.suspicion.merge(suspicion('abc'), { awakeMs: 0, monotonicMs: 0, wallMs: 0 })
+    see(doubtedPeers(hot('pp-', { p: { peer: p, phi: 9 } }), state, scheduler), 'pp-')
+  }))
