@@ -51,7 +51,7 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
  * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Declarations of other nodes end
  * only that extra time: they may come from the other side of a partition that has just healed.
  */
-export const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
+const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number => {
   const { suspicion, failedProbes, slowestRefutationMs } = peer
   if (suspicion === undefined) return Infinity
   const { live, refutedMs } = state.peers // `live` has the suspect and not this node, so its size counts the possible reporters

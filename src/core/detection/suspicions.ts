@@ -12,7 +12,6 @@ import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
 import { confirmPhi, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
-import { expiresMs } from './failures.js'
 import { InboundConnections } from './inbound-connections.js'
 import type { Unreached } from './indirect-probes.js'
 import type { Evaluation } from './phi-evaluations.js'
@@ -87,28 +86,18 @@ const recordSuspicion = (
   return peer.suspicion.merge(report, now)
 }
 
-/**
- * Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it.
- *
- * Only a suspicion that may expire within a round is urgent. The others get few pushes, which leaves a busy cluster the CPU to refute them.
- */
+/** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
 export const suspicionRumors = (
   suspects$: Observable<Replica>,
   evaluations$: Observable<Evaluation>,
-  state: State<'peers' | 'roundTrips'>,
+  { roundTrips, settings, now }: State<'roundTrips'>,
 ): Observable<Rumor> => {
-  const { roundTrips, settings, now } = state
-  const { evaluationIntervalMs, roundIntervalMs } = settings
-  const isUrgent = (peer: Replica): boolean =>
-    peer.suspicion?.unreachableFrom.length !== 0 || expiresMs(state, peer) - now.awakeMs <= roundIntervalMs
-  const intervalMs = (peer: Replica): number =>
-    Math.max(isUrgent(peer) ? evaluationIntervalMs : roundIntervalMs, repeatRoundTrips * roundTrips.medianMs)
-  const news$ = suspects$.pipe(map((peer) => ({ peer, pushes: isUrgent(peer) ? undefined : 1 })))
+  const intervalMs = (): number => Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
   const repetitions$ = evaluations$.pipe(
-    filter(({ peer }) => peer.suspicion !== undefined && now.awakeMs - peer.suspicion.spreadMs >= intervalMs(peer)),
+    filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
     map(({ peer }) => ({ peer, pushes: 1 })),
   )
-  return merge(news$, repetitions$).pipe(
+  return merge(suspects$.pipe(map((peer) => ({ peer, pushes: undefined }))), repetitions$).pipe(
     tap(({ peer: { suspicion } }) => {
       if (suspicion !== undefined) suspicion.spreadMs = now.awakeMs
     }),

@@ -38,36 +38,25 @@ const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicio
   return { merged$, heard$, suspects$: suspectedByOthers(heard$, state).pipe(share()) }
 }
 
-const crash = { ...suspicion('a'), unansweredBy: [], unreachableFrom: ['a'] }
-
-const rumorsOf = (scene: Scene, marbles: string, first?: SuspicionReport) => {
-  const { suspects$ } = hearing(scene, marbles, first)
+const rumorsOf = (scene: Scene, marbles: string) => {
+  const { suspects$ } = hearing(scene, marbles)
   return suspicionRumors(suspects$, phiEvaluations(suspects$, scene.state, scene.scheduler), scene.state)
 }
 
 describe('the suspicion of a peer', () => {
-  test('gets one push for each report and round, and one every 250 ms in its last round', () =>
-    inFramesOf(250, (scene) => {
-      const messages = 'sc---------------'
-      const expected = 'pp---p---p---pppp'
-
-      const rumors$ = rumorsOf(scene, messages)
-      scene.see(rumors$.pipe(map(({ pushes }) => pushes)), expected, { p: 1 })
-    }))
-
-  test('that may have crashed gets all pushes for each report, and one every 250 ms until a higher heartbeat refutes it', () =>
+  test('is spread with each new report, and repeated every 250 ms until a higher heartbeat refutes it', () =>
     inFramesOf(50, (scene) => {
       const messages = 's-s----c----o----r--s-----'
       const expected = 'n----r-n-------r----------'
 
-      const rumors$ = rumorsOf(scene, messages, crash)
+      const rumors$ = rumorsOf(scene, messages)
       scene.see(rumors$.pipe(map(({ pushes }) => pushes ?? 'all')), expected, { n: 'all', r: 1 })
     }))
 
   test('is repeated only every 8 round trips on a slow network', () =>
     inFramesOf(250, (scene) => {
       scene.state.roundTrips.measured(125)
-      const rumors$ = rumorsOf(scene, 's', crash)
+      const rumors$ = rumorsOf(scene, 's')
       scene.see(rumors$.pipe(map(({ peer }) => peer)), 'p---p---p-')
     }))
 
