@@ -472,12 +472,12 @@ describe('the limits of the TCP transport', () => {
     expect(problems).toMatchObject([{ kind: 'not-sent', address: 'c:7000' }])
   })
 
-  it('let a node dial 256 unknown addresses at once', () => {
-    const { scheduler, problems, send } = make({}, ['a', ...many(257)])
-    for (const host of many(257)) send('a', host)
+  it('let a node dial 128 unknown addresses at once', () => {
+    const { scheduler, problems, send } = make({}, ['a', ...many(129)])
+    for (const host of many(129)) send('a', host)
     scheduler.advanceTo(100)
     expect(problems).toMatchObject([
-      { kind: 'not-sent', address: 'n256:7000', detail: expect.stringContaining('unknown addresses') as string },
+      { kind: 'not-sent', address: 'n128:7000', detail: expect.stringContaining('unknown addresses') as string },
     ])
   })
 })

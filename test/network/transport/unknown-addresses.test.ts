@@ -1,4 +1,6 @@
 import { filter, take, toArray } from 'rxjs'
+import { ConnectionPool } from '../../../src/network/transport/tcp/connection-pool.js'
+import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
 
@@ -14,14 +16,25 @@ test('a node does not flood a host at which somebody invents peers', async () =>
 
   const notSent = new Promise<unknown[]>((resolve) => {
     const lost$ = node.transport.problems$.pipe(filter(({ detail }) => detail.includes('unknown addresses')))
-    lost$.pipe(take(1000 - 256), toArray()).subscribe(resolve)
+    lost$.pipe(take(1000 - 128), toArray()).subscribe(resolve)
   })
   const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // no refill during the burst
   for (let port = 10_000; port < 11_000; port++) node.transport.send({ host: '127.0.0.9', port }, message(1))
   clock.mockRestore()
-  expect(await notSent).toHaveLength(1000 - 256)
+  expect(await notSent).toHaveLength(1000 - 128)
 
   const again = next(peer.transport.received$)
   node.transport.send(peer.address, message(3))
   await again
+})
+
+test('a burst of dials that never connect leaves the connections to peers open', () => {
+  const pool = new ConnectionPool(nssocketDefaults)
+  const gossip = { isDrained: true, destroy: jest.fn() }
+  pool.add({ address: 'connected:1', route: 'any', gossip }, 0)
+  pool.reached('known:1')
+  for (let port = 1; port <= 1000; port++) pool.add({ address: `silent:${port}`, route: 'any' }, 60_000)
+
+  expect(gossip.destroy).not.toHaveBeenCalled()
+  expect(pool.add({ address: 'known:1', route: 'any' }, 60_000)).toEqual({})
 })

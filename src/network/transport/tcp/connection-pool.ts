@@ -24,7 +24,8 @@ export class ConnectionPool<Connection extends Pooled> {
   readonly #unknown: UnknownAddresses
 
   constructor(private readonly limits: Pick<NssocketTransportOptions, 'maxOutboundConnections'>) {
-    this.#unknown = new UnknownAddresses(Math.max(minBurst, limits.maxOutboundConnections))
+    // Dials that never connect must leave room for the connections to peers.
+    this.#unknown = new UnknownAddresses(Math.max(minBurst, limits.maxOutboundConnections / 2))
   }
 
   /** The connection for a message, unless that needs a new one. */

@@ -41,7 +41,8 @@ export interface NssocketTransportOptions {
   readonly maxUnprovenConnections: number
   /**
    * How many outbound connections for gossip may exist at once. At the limit the least recently used one closes. If all are busy, the
-   * message is lost. It also limits a burst of connections to new addresses. With features, keep it above the number of nodes. Default 256.
+   * message is lost. A burst of connections to new addresses may use half of them. With features, keep it above twice the number of
+   * nodes. Default 256.
    */
   readonly maxOutboundConnections: number
   /**
