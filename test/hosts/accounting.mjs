@@ -61,6 +61,9 @@ export const startAccounting = async (gossip, print) => {
         },
         error: ({ message }) => losses.push(message),
       }),
-    report: () => print({ state: { accounts: { ...accounts, relayedPeers: gossip.traffic.relayedPeers.length } } }),
+    report: () => {
+      const counts = { relayedPeers: gossip.traffic.relayedPeers.length, roundTrips: gossip.stats.exchanges.answered }
+      print({ state: { accounts: { ...accounts, ...counts } } })
+    },
   }
 }

@@ -121,6 +121,17 @@ const randomFaults = (cluster) =>
 
 export const messageScenarios = [natTimeout, resetPort, newAddresses(1, 50), newAddresses(5, 60), randomFaults]
 
+/** A node adapts its timeouts to this many round trips. */
+const rememberedRoundTrips = 24
+
+/** All suites start at once and overload the machine. While a node remembers that, it takes a silent peer for a busy one. */
+const recoverFromStart = async (cluster) => {
+  const before = await fetchAccounts(cluster, 'at the start')
+  const hasRecovered = ({ roundTrips }, i) => roundTrips >= before[i].roundTrips + rememberedRoundTrips
+  const haveAllRecovered = async () => (await fetchAccounts(cluster, 'at the start')).every(hasRecovered)
+  await cluster.until('all nodes forget the round trips of the start', haveAllRecovered, 60_000)
+}
+
 /** The first node must reach the second one within 10 s of the fault, and no other node may read what it sends. */
 const relayedThrough = (what, fault, isRelayed) => async (cluster) => {
   const { network, hosts, nodes, until } = cluster
@@ -164,6 +175,7 @@ const cutBothWays = (network, [first, second]) => {
 
 export const relayScenarios = [
   (cluster) => start(cluster),
+  recoverFromStart,
   relayedThrough('a cut', cutBothWays, true),
   relayedThrough('a one-way cut', (network, [first, second]) => network.cut(second, [first]), true),
   relayedThrough('a blocked port', (network, [, second]) => network.blockPort(second, 7000), false),
