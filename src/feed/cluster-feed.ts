@@ -4,8 +4,9 @@ import type { Gossip } from '../api/types.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../lib/arguments.js'
 import { inContextOfSubscriber } from '../lib/async-context.js'
 import { isFamily } from '../lib/key-family.js'
+import { stackOf } from '../lib/show.js'
 import { Backlog } from './backlog.js'
-import { allOr, checkMaps, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
+import { allOr, checkMaps, type FilterGuard, followMap$, isSynchronous, type MapFeedOptions } from './maps.js'
 import { followMembers$ } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
 import { allowedTopics$, followTopic$, type PresenceFeedOptions } from './presence.js'
@@ -58,12 +59,13 @@ export function clusterFeed<V extends object, M = unknown>(
   const end$ = gossip.status$.pipe(filter((status) => status === endsAt || status === 'stopped'))
   const feed$ = defer(() => {
     const backlog = new Backlog()
+    const guard = filterGuardOf(gossip)
     return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
       map((topics) => {
         const changes$ = merge(
           ...(keys === undefined ? [] : [followMembers$(internalsOf(gossip), keys, backlog)]),
-          ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog)),
-          ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog))),
+          ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog, guard)),
+          ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog, guard))),
         )
         return messagesOf$(backlog, changes$, gossip)
       }),
@@ -71,6 +73,22 @@ export function clusterFeed<V extends object, M = unknown>(
     )
   })
   return feed$.pipe(takeUntil(end$)).pipe(inContextOfSubscriber())
+}
+
+/** One user's entry must not end the feeds of others. A filter may throw for each entry, so a feed reports only its first error. */
+const filterGuardOf = (gossip: Gossip): FilterGuard => {
+  let hasReported = false
+  return (runFilter) => {
+    try {
+      return runFilter()
+    } catch (cause) {
+      if (hasReported) return false
+      hasReported = true
+      const message = `a feed hides the entries for which its "select" or "keys" throws: ${stackOf(cause)}`
+      gossip.namespace('feed').report({ kind: 'handler-failed', message })
+      return false
+    }
+  }
 }
 
 /** The snapshot, and then the backlog after each emission of `changes$`. A message with several pages ends before the next begins. */

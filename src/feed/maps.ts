@@ -17,29 +17,36 @@ export interface MapFeedOptions {
   }
   /**
    * The keys that this browser may see: a list, `'all'`, or a synchronous test that returns `true` for them. It learns nothing about
-   * other keys.
+   * other keys, including those for which the test throws.
    */
   readonly keys: readonly string[] | 'all' | ((key: string) => boolean)
 }
+
+/** Runs a filter of the application. If the filter throws, the result is `false`, which hides the entry. */
+export type FilterGuard = <T>(runFilter: () => T) => T | false
 
 /** Only `true` from a test permits a key: JavaScript may return anything, such as a promise. */
 export const permits = (keys: MapFeedOptions['keys'], key: string): boolean =>
   keys === 'all' || (typeof keys === 'function' ? (keys(key) as unknown) === true : keys.includes(key))
 
 /** Adds the visible entries of a shared map to the backlog, and then emits whenever it adds a change. */
-export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backlog): Observable<unknown> => {
+export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backlog, guard: FilterGuard) => {
   const { from, keys } = options
+  const isVisible = (key: string): boolean => typeof keys === 'object' || guard(() => permits(keys, key))
   const visible: FeedMap = {
     list: 'maps',
     name,
     keys: () => (typeof keys === 'object' ? keys : from.keys()),
-    get: (key) => (typeof keys === 'object' || permits(keys, key) ? from.get(key as never) : undefined),
+    get: (key) => (isVisible(key) ? from.get(key as never) : undefined),
   }
   backlog.addMap(visible)
   // `changes$` does not emit the initial entries of a map, so the whole map is sent again when it is ready.
   const ready$ = defer(() => (from.isReady ? EMPTY : from.ready())).pipe(catchError(() => EMPTY))
   return merge(
-    changedKeys$(options).pipe(tap((key) => backlog.addKey(visible, key))),
+    changedKeys$(options).pipe(
+      filter(isVisible),
+      tap((key) => backlog.addKey(visible, key)),
+    ),
     ready$.pipe(tap(() => backlog.addMap(visible))),
   )
 }
@@ -51,7 +58,6 @@ const changedKeys$ = ({ from, keys }: MapFeedOptions): Observable<string> =>
     : from.changes$.pipe(
         inContextOfSubscriber(),
         map(({ key }) => key),
-        filter((key) => permits(keys, key)),
       )
 
 export const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)

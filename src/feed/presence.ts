@@ -3,6 +3,7 @@ import type { PresenceList } from '../lib/presence-list.js'
 import { isThenable } from '../lib/arguments.js'
 import { inContextOfSubscriber } from '../lib/async-context.js'
 import { type Backlog, type FeedMap, serializable } from './backlog.js'
+import type { FilterGuard } from './maps.js'
 import { topicParameter } from './message.js'
 
 /** The part of a change of presence that a feed reads. */
@@ -26,7 +27,7 @@ export interface PresenceFeedOptions<M> {
   /** Whether this browser may see a topic. Called once for each requested topic. If it throws or rejects, the feed errors. */
   readonly allow: (topic: string) => boolean | PromiseLike<boolean>
   /**
-   * The JSON that this browser sees of an entry's metadata, or `'all'` for the whole metadata. The function hides the entry if it
+   * The JSON that this browser sees of an entry's metadata, or `'all'` for the whole metadata. The function hides the entry if it throws or
    * returns `undefined`, `null` or `false`. It must be synchronous, and the same arguments must always give the same result.
    */
   readonly select: 'all' | ((meta: M, entry: { readonly topic: string; readonly id: string }) => unknown)
@@ -55,11 +56,16 @@ export const allowedTopics$ = <M>(options: PresenceFeedOptions<M>, backlog: Back
 }
 
 /** Adds the visible entries of a topic to the backlog, and then emits whenever it adds a change. */
-export const followTopic$ = <M>(topic: string, options: PresenceFeedOptions<M>, backlog: Backlog) => {
+export const followTopic$ = <M>(
+  topic: string,
+  options: PresenceFeedOptions<M>,
+  backlog: Backlog,
+  guard: FilterGuard,
+) => {
   const { from } = options
   const select = (meta: M, id: string): unknown => {
     if (options.select === 'all') return meta
-    const selected = options.select(meta, { topic, id })
+    const selected = guard(options.select.bind(options, meta, { topic, id }))
     return selected === null || selected === false || isThenable(selected) ? undefined : selected
   }
   const get = (id: string): readonly unknown[] | undefined => {

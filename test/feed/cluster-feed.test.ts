@@ -264,6 +264,27 @@ describe('the feed of presence', () => {
     ])
   })
 
+  it('hides only the entries on which a filter throws, and reports the first error', () => {
+    const { cluster, a, from, options } = withPresence()
+    const kinds: string[] = []
+    a.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+    const links = createSharedMap(a, 'links')
+    links.set('no URL', 1)
+    const eve = from.track('lobby', 'eve', { typing: true })
+    cluster.advanceBy(1000)
+    const maps = { links: { from: links, keys: (key: string) => new URL(key).host === 'a' } }
+    const { messages } = follow(a, { maps, ...options({ select: ({ typing }) => ({ typing }) }) })
+    eve.update(null as never)
+    from.track('lobby', 'ada', {})
+    for (const key of ['no URL', 'http://a']) links.set(key, 2)
+    cluster.advanceBy(1000)
+    expect(messages).toMatchObject([
+      { maps: [whole('links', {})] },
+      { maps: [changed('links', { 'http://a': 2 })], presence: [changed('lobby', { ada: [{}] }, 'eve')] },
+    ])
+    expect(kinds).toEqual(['handler-failed'])
+  })
+
   it('waits for a promise of allow, and takes only true as permission', async () => {
     const { a, options } = withPresence()
     const allow = (topic: string) => Promise.resolve(topic === 'lobby' || ({ isBanned: true } as never))
