@@ -6,7 +6,7 @@ import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import { type Gossip, type Namespace, type PeerName, ValueError } from '../../index.js'
 import { aFunction, checkNode, checkOptions, stringLike } from '../../lib/arguments.js'
 import { Format, versionOf } from '../../lib/format.js'
-import { messageOf, show } from '../../lib/show.js'
+import { show, stackOf } from '../../lib/show.js'
 import { createAdapterMessages } from '../../messages/create-messages.js'
 import type { TypedMessages } from '../../messages/index.js'
 import { EventIterator, MissedEventsError, type ReceivedEvent } from './event-iterator.js'
@@ -92,9 +92,17 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     })
   }
 
-  /** Calls a function for each event. Unlike an iterator, it does not learn of missed events. Resolves with the id for `unsubscribe`. */
-  subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => void): Promise<number> {
-    const subscription = this.#events.of$(trigger).subscribe(({ payload }) => onMessage(payload as E[K]))
+  /**
+   * Calls a function for each event, and reports its errors as `handler-failed`. Unlike an iterator, it does not learn of missed events.
+   * Resolves with the id for `unsubscribe`.
+   */
+  subscribe<K extends keyof E & string>(trigger: K, onMessage: (payload: E[K]) => unknown): Promise<number> {
+    const subscription = this.#events.of$(trigger).subscribe(({ payload }) => {
+      new Promise((resolve) => resolve(onMessage(payload as E[K]))).catch((cause: unknown) => {
+        const message = `a subscriber of the GraphQL trigger ${show(trigger)} failed: ${stackOf(cause)}`
+        this.#namespace.report({ kind: 'handler-failed', message })
+      })
+    })
     this.#lastId += 1
     this.#subscriptions.set(this.#lastId, subscription)
     return Promise.resolve(this.#lastId)
@@ -144,7 +152,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
       this.#namespace.report({
         kind: 'handler-failed',
         peer,
-        message: `cannot read a GraphQL event: ${messageOf(cause)}`,
+        message: `cannot read a GraphQL event: ${stackOf(cause)}`,
       })
       if (this.#options.failsOn !== 'never') this.#lossesByTrigger.next(event.trigger, undefined)
     }

@@ -187,3 +187,19 @@ test('a second PubSub and an unknown option are refused', () => {
   expect(() => createPubSub(gossip, { failOn: 'never' } as never)).toThrow(ConfigError)
   expect(() => createPubSub(gossip, { failsOn: false } as never)).toThrow(ConfigError)
 })
+
+test.each([
+  ['throws', (text: unknown) => new URL(String(text))],
+  ['rejects', (text: unknown) => Promise.resolve().then(() => new URL(String(text)))],
+])('a function of subscribe that %s is reported, and gets the next event', async (_, parse) => {
+  const cluster = new SimulatedCluster()
+  const [gossip] = cluster.startMany(['a'])
+  const kinds: string[] = []
+  gossip.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+  const pubsub = createPubSub(gossip)
+  const onMessage = jest.fn<unknown, [unknown]>(parse)
+  await pubsub.subscribe('link', onMessage)
+  for (const text of ['no URL', 'http://a']) await pubsub.publish('link', text)
+  await cluster.advanceByAsync(5000)
+  expect([onMessage.mock.calls.length, kinds]).toEqual([2, ['handler-failed']])
+})
