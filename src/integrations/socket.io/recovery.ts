@@ -1,7 +1,7 @@
-import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, of } from 'rxjs'
+import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge } from 'rxjs'
 import type { PeerName } from '../../index.js'
 import type { Namespaces } from './namespaces.js'
-import type { ServerRpc, Servers } from './servers.js'
+import { codeOf, type ServerRpc, type Servers } from './servers.js'
 import type { RecoverySession, RecoverySessions } from './sessions.js'
 import { canMove, type SessionOffer, offerOf, type Transfers, transferTimeoutMs } from './transfers.js'
 
@@ -10,7 +10,7 @@ type RecoveryRequest = Pick<RecoverySession, 'namespace' | 'pid'> & { readonly o
 
 /** A third server may take a session first, for example from a server that leaves. The search then begins again. */
 const maxSearches = 5
-/** The offers of this many sessions fit into one message. */
+/** The offers of this many sessions fit into one message, unless the application lowers `maxPayloadBytes`. */
 const sessionsPerHandover = 250
 
 /** Decides when a session moves: to the server at which its client returns, and away from a server that leaves. */
@@ -111,12 +111,28 @@ export class Recovery {
     while (remaining.length > 0) {
       const batch = remaining.splice(0, sessionsPerHandover).filter((session) => this.sessions.has(session))
       if (batch.length === 0) continue
-      const sent$ = this.transfers.sent$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
-      const done$ = this.#handOver$(peer, batch.map(offerOf), transferTimeoutMs).pipe(catchError(() => of(false)))
-      await firstValueFrom(merge(sent$, done$), { defaultValue: undefined })
+      await this.#offer(peer, batch)
       const untaken = batch.filter((session) => this.sessions.has(session))
       if (untaken.length === batch.length) return
       remaining.push(...untaken) // a session that cannot be encoded ends the transfer of its batch
+    }
+  }
+
+  /** Resolves when the other server has taken the sessions, or has failed to. A batch that is too large for one message is split. */
+  async #offer(peer: PeerName, batch: readonly RecoverySession[]): Promise<void> {
+    const sent$ = this.transfers.sent$.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
+    const done$ = this.#handOver$(peer, batch.map(offerOf), transferTimeoutMs)
+    try {
+      await firstValueFrom(merge(sent$, done$), { defaultValue: undefined })
+    } catch (cause) {
+      if (codeOf(cause) !== 'INVALID_INPUT') return
+      if (batch.length > 1) {
+        const half = Math.floor(batch.length / 2)
+        await Promise.all([this.#offer(peer, batch.slice(0, half)), this.#offer(peer, batch.slice(half))])
+      } else {
+        for (const session of batch) this.sessions.remove(session)
+        this.servers.reportLoss(cause, 'a Socket.IO session')
+      }
     }
   }
 }

@@ -3,7 +3,7 @@ import { internalsOf } from '../../api/internals.js'
 import type { Gossip, Namespace, PeerName } from '../../index.js'
 import { Format, type Unreadable, versionOf } from '../../lib/format.js'
 import { fnv, mixed } from '../../core/lib/hash.js'
-import { messageOf } from '../../lib/show.js'
+import { messageOf, stackOf } from '../../lib/show.js'
 import {
   type Caller,
   type Messages,
@@ -158,7 +158,7 @@ export class Servers {
     try {
       work()
     } catch (cause) {
-      const message = `Socket.IO or one of its listeners threw: ${messageOf(cause)}`
+      const message = `Socket.IO or one of its listeners threw: ${stackOf(cause)}`
       this.gossipNamespace.report({ kind: 'handler-failed', message })
     }
   }

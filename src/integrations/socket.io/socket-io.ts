@@ -1,8 +1,8 @@
 /** The objects and values of Socket.IO 4. `socket.io-adapter` declares the objects as `any`, and `socket.io` is not a dependency. */
 import { createHash } from 'node:crypto'
-import { inspect } from 'node:util'
 import type { Adapter, Room } from 'socket.io-adapter'
 import { isWithinDepth } from '../../core/lib/json.js'
+import { randomId } from '../../lib/random.js'
 
 /** The name of an event, and its arguments. */
 export type EventData = readonly unknown[]
@@ -81,11 +81,21 @@ export const isHash = (name: unknown): boolean => typeof name === 'string' && na
  */
 export const shorten = (name: string): string => {
   if (typeof name === 'string' ? name.length <= 128 && !isHash(name) : Number.isFinite(name)) return name
+  return hashPrefix + createHash('sha256').update(uniqueTextOf(name)).digest('base64url')
+}
+
+/** Socket.IO compares rooms by identity, so two objects are different rooms even if they look equal. */
+const objectIds = new WeakMap<object, string>()
+
+const uniqueTextOf = (name: unknown): string => {
   // JSON escapes lone surrogates, which are all equal in UTF-8.
-  const text = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
-  return hashPrefix + createHash('sha256').update(text).digest('base64url')
+  if (typeof name === 'string') return JSON.stringify(name)
+  if (typeof name !== 'object' || name === null) return String(name)
+  const id = objectIds.get(name) ?? randomId()
+  objectIds.set(name, id)
+  return id
 }
 
 /** Whether a value that a client may have chosen is small enough to send to other servers. */
 export const isSmallEnough = (value: object): boolean =>
-  isWithinDepth(value, 20) && JSON.stringify(value).length <= 32_000
+  isWithinDepth(value, 20) && Buffer.byteLength(JSON.stringify(value)) <= 32_000

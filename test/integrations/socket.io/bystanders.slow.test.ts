@@ -44,6 +44,21 @@ test('a server that leaves hands over a session, however many earlier ones canno
   expect(await site.reconnect(client, b)).toBe(true)
 })
 
+test('a server that leaves hands over a session, although the rooms of the others do not fit into one message', async () => {
+  const [a, b] = await start()
+  for (const length of [3000, 3000, 3000, 10_000]) await site.connect(a, ['r'.repeat(length)])
+  const client = await site.connect(a)
+  await site.settle(site.shutDown(a))
+  expect(await site.reconnect(client, b)).toBe(true)
+  expect(site.diagnostics.map(({ kind }) => kind)).toEqual(['messages-lost'])
+})
+
+test('fetchSockets leaves out rooms of more than 32,000 bytes, however few characters they have', async () => {
+  const [a, b] = await start()
+  const { socket } = await site.connect(b, ['語'.repeat(11_000)])
+  expect(await site.settle(a.fetchSockets())).toMatchObject([{ rooms: new Set([socket.id]) }])
+})
+
 test.each(excesses)('a local event that is too %s is reported, and its sessions can move', async (_, value) => {
   const [a, b] = await start()
   const client = await site.connect(a)
@@ -97,4 +112,13 @@ test.each([
   a.except([room]).emit('x', 'others')
   await site.advance(20)
   expect(clients.map(({ heard }) => heard.join())).toEqual(['room', 'similar,others', 'similar,others'])
+})
+
+test('objects that look equal are different rooms, as without an adapter', async () => {
+  const [a] = await start()
+  const room = {} as never
+  const clients = [await site.connect(a, [room]), await site.connect(a, [{} as never])]
+  a.to([room]).emit('x', 'room')
+  await site.advance(20)
+  expect(clients.map(({ heard }) => heard)).toEqual([['room'], []])
 })
