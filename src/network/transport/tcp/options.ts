@@ -41,8 +41,8 @@ export interface NssocketTransportOptions {
   readonly maxUnprovenConnections: number
   /**
    * How many outbound connections for gossip may exist at once. At the limit the least recently used one closes. If all are busy, the
-   * message is lost. A burst of connections to new addresses may use half of them. With features, keep it above twice the number of
-   * nodes. Default 256.
+   * message is lost. A burst of connections to new addresses may use half of them, or 64 if that is more. With features, keep it above
+   * twice the number of nodes. Default 256.
    */
   readonly maxOutboundConnections: number
   /**
