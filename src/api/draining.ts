@@ -21,7 +21,7 @@ import {
 } from 'rxjs'
 import { hasMethod, isThenable, maxTimerMs } from '../lib/arguments.js'
 import { ValueError } from '../lib/errors.js'
-import { messageOf, show } from '../lib/show.js'
+import { show, stackOf } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
 
@@ -61,7 +61,7 @@ export class Draining {
     const withdrawn = new Subject<void>()
     const end$ = endOf$('delayLeave', name, work).pipe(
       catchError((cause: unknown) => {
-        const message = `the work ${show(name)} of delayLeave failed: ${messageOf(cause)}`
+        const message = `the work ${show(name)} of delayLeave failed: ${stackOf(cause)}`
         this.driver.report({ kind: 'handler-failed', message })
         this.#delays.delete(delay)
         return EMPTY

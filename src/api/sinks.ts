@@ -1,6 +1,7 @@
 // RxJS ends the process when an observer throws. So a sink reports each refusal, and an error of its stream, as a diagnostic.
 import { GossipError, ValueError } from '../lib/errors.js'
-import { messageOf, show } from '../lib/show.js'
+import { printable } from '../lib/printable.js'
+import { show, stackOf } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import type { Command, Expiry, Gossip, Sink, UnknownValues } from './types.js'
 
@@ -11,7 +12,7 @@ export const valueSink = (writer: Writer, key: string, expiry: Expiry | undefine
   sinkOf({
     write: (value) => writer.set(key, value, expiry),
     report: (message) => writer.report({ kind: 'handler-failed', message, key }),
-    streamFailure: `the stream that writes "${key}" ended with an error, and the key keeps its last value`,
+    streamFailure: `the stream that writes ${show(key)} ended with an error, and the key keeps its last value`,
   })
 
 /** Carries out each command of a stream. */
@@ -52,9 +53,9 @@ const sinkOf = ({ write, report, streamFailure }: SinkParts): Sink<unknown> => (
     try {
       write(item)
     } catch (cause) {
-      report(cause instanceof GossipError ? cause.message : messageOf(cause))
+      report(cause instanceof GossipError ? printable(cause.message) : stackOf(cause))
     }
   },
-  error: (cause: unknown) => report(`${streamFailure}: ${messageOf(cause)}`),
+  error: (cause: unknown) => report(`${streamFailure}: ${stackOf(cause)}`),
   complete: () => undefined,
 })

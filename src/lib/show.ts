@@ -12,7 +12,10 @@ export const show = (value: unknown): string => {
 
 /** The name and message of a thrown value of any type, for example `RangeError: Invalid time value`. */
 export const messageOf = (cause: unknown): string =>
-  orTypeOf(cause, () => (isError(cause) ? String(cause) : show(cause)))
+  orTypeOf(cause, () => {
+    if (isError(cause)) return String(cause)
+    return typeof cause === 'object' && cause !== null ? messageOrKeysOf(cause) : show(cause)
+  })
 
 /** Like `messageOf`, without the name of a plain `Error`, for use inside a sentence. */
 export const reasonOf = (cause: unknown): string => messageOf(cause).replace(/^Error: /, '')
@@ -31,15 +34,17 @@ export const stackOf = (thrown: unknown): string =>
 
 const traceOf = (error: unknown): string => {
   if (typeof error !== 'object' || error === null) return printable(String(error))
-  const { message, code, stack } = error as Record<string, unknown>
-  const text = typeof message === 'string' ? message : `an object with the keys ${show(Object.keys(error))}`
-  const heading = (isError(error) ? String(error) : text) + (code === undefined ? '' : ` (code ${show(code)})`)
+  const { code, stack } = error as Record<string, unknown>
+  const heading = messageOf(error) + (code === undefined ? '' : ` (code ${show(code)})`)
   // The stack repeats the message, whose lines may look like frames.
-  const quoted = new Set(text.split('\n'))
+  const quoted = new Set(messageOrKeysOf(error).split('\n'))
   const lines = typeof stack === 'string' ? stack.split('\n') : []
   const frames = lines.filter((line) => line.startsWith('    at ') && !quoted.has(line))
   return [heading, ...frames].map(printable).join('\n')
 }
+
+const messageOrKeysOf = (error: { readonly message?: unknown }): string =>
+  typeof error.message === 'string' ? error.message : `an object with the keys ${show(Object.keys(error))}`
 
 /** `instanceof` alone would miss an error of another realm. */
 const isError = (cause: unknown): cause is Error => types.isNativeError(cause) || cause instanceof Error

@@ -86,8 +86,9 @@ describe('sink', () => {
     load.subscribe(a.sink('load'))
     load.next(3)
     load.error(new Error('sensor gone'))
-    const message =
-      'the stream that writes "load" ended with an error, and the key keeps its last value: Error: sensor gone'
+    const message: unknown = expect.stringContaining(
+      'the stream that writes "load" ended with an error, and the key keeps its last value: Error: sensor gone\n    at ',
+    )
     expect(diagnostics).toMatchObject([{ kind: 'handler-failed', key: 'load', message }])
     expect(a.get('load')).toBe(3)
   })

@@ -1,5 +1,6 @@
 import { jsonText, valueText } from '../../src/cli/text.js'
-import { stackOf } from '../../src/lib/show.js'
+import { messageOf, stackOf } from '../../src/lib/show.js'
+import { remoteErrorOf } from '../../src/messages/calls/request-error.js'
 
 const withoutFrames = (cause: unknown): string[] =>
   stackOf(cause)
@@ -18,6 +19,13 @@ test('a printed error has its message, code, frames and causes, but no other pro
     '    caused by an object with the keys ["headers"]',
     '    caused by text',
   ])
+})
+
+test('the message of a thrown object shows none of its other properties', () => {
+  const headers = { authorization: 'secret' }
+  expect(messageOf({ message: 'refused', headers })).toBe('refused')
+  expect(stackOf(remoteErrorOf({ headers }))).not.toContain('secret')
+  expect(messageOf({ headers })).toBe('an object with the keys ["headers"]')
 })
 
 test('a printed error ends at a cycle of causes, and after ten errors', () => {

@@ -46,7 +46,11 @@ test('requests and responses arrive whole, whether the handler returns a value o
 test.each<[string, () => unknown, string]>([
   ['throws', () => BigInt('many'), 'Cannot convert many'],
   ['rejects', () => Promise.reject(new Error('out of stock')), 'out of stock'],
-  ['rejects with an object without a prototype', () => Promise.reject(Object.create(null) as Error), '{}'],
+  [
+    'rejects with an object without a prototype',
+    () => Promise.reject(Object.create(null) as Error),
+    'an object with the keys []',
+  ],
   ['returns an empty Observable', () => EMPTY, 'without a value'],
 ])('a request fails with HANDLER_FAILED and the reason if its handler %s', async (_, handler, reason) => {
   const { cluster, a, b } = startThree()

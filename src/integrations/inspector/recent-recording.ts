@@ -16,7 +16,7 @@ import {
 } from 'rxjs'
 import { type Gossip, record, type RecordOptions } from '../../index.js'
 import { aFunction, anything, checkOptions } from '../../lib/arguments.js'
-import { messageOf } from '../../lib/show.js'
+import { stackOf } from '../../lib/show.js'
 
 /** A period ends after this time, or after this many bytes of changes. */
 const periodMs = 300_000
@@ -35,7 +35,7 @@ export class RecentRecording {
     const namespace = gossip.namespace('inspector')
     const lines$ = record(gossip, { ...options, maxBytes: Infinity }).pipe(
       catchError((cause: unknown) => {
-        const message = `a recording of the inspector ends early, because "record.redact" threw: ${messageOf(cause)}`
+        const message = `a recording of the inspector ends early, because "record.redact" threw: ${stackOf(cause)}`
         namespace.report({ kind: 'handler-failed', message })
         return EMPTY
       }),

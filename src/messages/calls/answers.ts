@@ -3,7 +3,7 @@ import { LifecycleError, type PeerName } from '../../index.js'
 import { isThenable } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import type { RunningCount } from '../../lib/running-count.js'
-import { messageOf, reasonOf, show } from '../../lib/show.js'
+import { messageOf, reasonOf, show, stackOf } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
 import type { CallKind, ErrorReply, CallStart } from '../delivery/envelope.js'
 import { payloadOf } from '../delivery/frame.js'
@@ -248,7 +248,7 @@ export class Answers {
     try {
       await inEmptyContext(dispose)
     } catch (cause) {
-      const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
+      const message = `the handler of ${show(topic)} threw while it cleaned up: ${stackOf(cause)}`
       this.context.namespace.report({ kind: 'handler-failed', peer, message })
     }
   }

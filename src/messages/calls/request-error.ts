@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 import type { PeerName } from '../../index.js'
 import { CallError, type RemoteError, type RequestErrorCode } from '../../lib/call-error.js'
-import { show } from '../../lib/show.js'
+import { messageOf } from '../../lib/show.js'
 
 /** Why a request has no response, or why a stream has ended early. {@link CallError} explains the codes. */
 export class RequestError extends CallError<RequestErrorCode> {
@@ -24,7 +24,7 @@ export const remoteErrorOf = (thrown: unknown): RemoteError => {
   const { name, message, code, data } = Object(thrown) as Partial<Record<keyof RemoteError, unknown>>
   return {
     name: typeof name === 'string' ? name : 'Error',
-    message: typeof message === 'string' ? message : show(thrown),
+    message: typeof message === 'string' ? message : messageOf(thrown),
     code: typeof code === 'string' || typeof code === 'number' ? code : undefined,
     data: types.isNativeError(thrown) || thrown instanceof Error ? data : thrown,
   }
