@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
-import { EntitiesModule, GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
+import { EntitiesModule, GossipModule, JobsModule, SharedMapModule } from 'grapevine-rx/nestjs'
 import { z } from 'zod'
 import { HealthController } from './health.controller.js'
 import { store } from './store.js'
@@ -26,6 +26,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 7820, GOSSIP_SEEDS, 
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
     EntitiesModule.forRoot('likes', { store, initial: 0, commands: likeCommands }),
+    JobsModule.forRoot(), // the web servers remember the runs while no worker is up
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

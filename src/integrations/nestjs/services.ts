@@ -53,5 +53,5 @@ export const PresenceService: abstract new () => Presence = tokenFor('PresenceSe
  * @example constructor(private readonly jobs: JobsService) {}
  */
 export type JobsService = Jobs
-/** The injection token of the jobs. */
+/** The injection token of the jobs, which `JobsModule` provides. */
 export const JobsService: abstract new () => Jobs = tokenFor('JobsService')

@@ -164,10 +164,17 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('scheduledJob')).toEqual({ imports: ['web'], nodes: ['a', 'b'], gapsMs: [1000] })
   })
 
-  it('does not start with an invalid shutdown option or cron expression, and names it', async () => {
+  it('does not wait for a hung peer when it starts or leaves, if it uses only the streams', async () => {
+    const { readyMs, leftMs } = (await observe('besideHungPeers')) as Record<string, number>
+    expect(readyMs).toBeLessThan(1000)
+    expect(leftMs).toBeLessThan(1000)
+  })
+
+  it('does not start with an invalid shutdown option or cron expression, or a job without JobsModule, and says why', async () => {
     expect(await observe('invalidOptions')).toEqual([
       expect.stringMatching(/^ConfigError: option "shutdown.delayMs"/),
       expect.stringMatching(/^ConfigError: .*every day/),
+      'ConfigError: Report.send has @ScheduledJob: import JobsModule.forRoot()',
     ])
   })
 

@@ -2,7 +2,14 @@
 import 'reflect-metadata'
 import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
-import { GossipModule, GossipService, JobsService, MessagesService, PresenceService } from 'grapevine-rx/nestjs'
+import {
+  GossipModule,
+  GossipService,
+  JobsModule,
+  JobsService,
+  MessagesService,
+  PresenceService,
+} from 'grapevine-rx/nestjs'
 import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { NestHandlers, useGraphQl, useNest, useNext, useRateLimits, useSocketIo } from './adapters.js'
 import { useEntities } from './entities.js'
@@ -10,7 +17,7 @@ import { useJobs, useMaps, useMessages, usePresence, useValues } from './feature
 import { type Call, nodeOptions, note, type Setting, tell } from './setting.js'
 
 const start = async (setting: Setting) => {
-  const imports = [GossipModule.forRoot(nodeOptions(setting, 'gossip'))]
+  const imports = [GossipModule.forRoot(nodeOptions(setting, 'gossip')), JobsModule.forRoot()]
   @Module({ imports, controllers: [NestHandlers], providers: [GossipClient] })
   class AppModule {}
 
