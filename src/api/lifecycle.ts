@@ -279,7 +279,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     }
     this.streams.emit(effects)
     for (const effect of effects) {
-      if (effect.kind === 'joined') this.#tracker.reach({ status: 'starting' })
+      if (effect.kind === 'joined' || effect.kind === 'members-known') this.#tracker.reach({ status: 'starting' })
       else if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
     }
   }

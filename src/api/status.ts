@@ -33,6 +33,8 @@ export class StatusTracker {
   details: StatusDetails = { status: 'idle' }
   /** Unlike the status, this also shows that a node has joined while it drains. */
   hasJoined = false
+  /** Becomes true after the events that have brought the state of the cluster. */
+  knowsMembers = false
   /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
   isDraining = false
   readonly details$: Observable<StatusDetails>
@@ -40,6 +42,7 @@ export class StatusTracker {
   readonly stopped$: Observable<unknown>
   /** Emits once, also to later subscribers. */
   readonly joined$: Observable<unknown>
+  readonly membersKnown$: Observable<unknown>
   /** Work that has failed stays here. Several pieces may have the same name. */
   readonly #pending = new Set<{ readonly name: string }>()
   #failure: LifecycleError | undefined
@@ -55,6 +58,7 @@ export class StatusTracker {
     )
     this.stopped$ = this.status$.pipe(filter((status) => status === 'stopped'))
     this.joined$ = streams.state$([changes.status], () => this.hasJoined).pipe(filter(Boolean), take(1))
+    this.membersKnown$ = streams.state$([changes.status], () => this.knowsMembers).pipe(filter(Boolean), take(1))
   }
 
   get status(): NodeStatus {
@@ -69,6 +73,7 @@ export class StatusTracker {
     }
     if (this.status === 'starting' && waitsFor === undefined) this.details = { status: 'ready' }
     this.hasJoined ||= next.status === 'starting'
+    this.knowsMembers ||= next.status === 'starting' && this.driver.node?.knowsMembers === true
     this.streams.change(changes.status)
   }
 

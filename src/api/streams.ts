@@ -145,7 +145,6 @@ export class Streams {
     else if (effect.kind === 'own-update') this.change(isMemberKey(effect.key) ? changes.self : effect.key)
     else if (effect.kind === 'peers' || effect.kind === 'pressure') this.change(changes[effect.kind])
     else if (effect.kind === 'caught-up') this.change(changes.copies)
-    else if (effect.kind === 'members-known') this.change(changes.status)
   }
 
   #noteChangeOfSelf(): void {

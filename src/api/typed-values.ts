@@ -14,11 +14,6 @@ import type { UnknownValues, Update } from './types.js'
 /** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */
 export const isReserved = (key: string): boolean => key.startsWith('\0')
 
-export const familyRefusal = (name: string): UnknownKeyError =>
-  new UnknownKeyError(
-    `${show(name)} is a family of keys; name one of them, or follow all with updates$.pipe(ofKey(${show(name)}))`,
-  )
-
 /** A value that passes validation, or the diagnostic to report instead. A schema may decode a value to `undefined`. */
 type ValidatedValue = { readonly value?: unknown; readonly refused?: Report }
 
@@ -47,7 +42,8 @@ export class TypedValues {
   /** Returns a key that may be used, and throws for any other. */
   checked(key: unknown): string {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${typeof key}`)
-    if (isFamily(key) && this.#codecs?.names.includes(key) === true) throw familyRefusal(key)
+    if (isFamily(key) && this.#codecs?.names.includes(key) === true)
+      throw new UnknownKeyError(`${show(key)} is a family of keys; name one of them, or read all with values$`)
     if (this.#codecs !== undefined && !isReserved(key) && this.#codecs.get(key) === undefined) {
       const known = this.#codecs.names.map(show).join(', ')
       throw new UnknownKeyError(

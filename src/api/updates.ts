@@ -32,12 +32,19 @@ type Batch = Iterable<AnyUpdate | undefined>
  */
 export const completeUpdates$ = (
   includes: KeyFilter,
-  { driver, streams, values }: NodeParts,
+  { driver, streams, tracker, values }: NodeParts,
 ): Observable<AnyUpdate> => {
   function* decoded(updates: Iterable<JsonUpdate>): Batch {
     for (const update of updates) yield values.update(update).update
   }
-  const changes$ = streams.updates$.pipe(filter(({ key }) => includes(key)))
+  const markIfInitial = (update: AnyUpdate): AnyUpdate =>
+    !tracker.knowsMembers && update.kind === 'set' && update.previous === undefined
+      ? { ...update, isInitial: true }
+      : update
+  const changes$ = streams.updates$.pipe(
+    filter(({ key }) => includes(key)),
+    map(markIfInitial),
+  )
   const ends$ = streams.losses$.pipe(map((loss) => decoded(lastUpdates(loss, includes))))
   // A subscription may begin inside a step. It skips the rest of that step, whose result is among the current values.
   const fromNextStep$ = streams.steps$.pipe(

@@ -7,3 +7,6 @@ export const matchesKey = (name: string, key: string): boolean =>
 
 /** The keys for which a name stands. */
 export type KeysOf<Name> = Name extends `${infer Prefix}*` ? `${Prefix}${string}` : Name
+
+/** What `values$` emits for a family: by key, and then by the name of the member. */
+export type FamilyValues<V, Name extends keyof V> = ReadonlyMap<KeysOf<Name>, ReadonlyMap<string, V[Name]>>

@@ -17,7 +17,7 @@ export interface SetUpdate<K, V> extends UpdateBase<K> {
   readonly previous: V | undefined
   /** When it expires, Unix ms by this node's wall clock; `undefined` for never. */
   readonly expiresAt: number | undefined
-  /** Set if the value was there before the subscription. */
+  /** Set if the value was there before the subscription, or has come with the join or a browser's first snapshot. */
   readonly isInitial?: true
   readonly reason?: undefined
 }

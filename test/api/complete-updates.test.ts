@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { merge, take } from 'rxjs'
+import { map, merge, take } from 'rxjs'
 import { z } from 'zod'
 import type { Schema } from '../../src/index.js'
 import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
@@ -25,6 +25,26 @@ describe('updates$ begins with the current values', () => {
     expect(record(a.updates$)).toEqual(updates)
     expect(record(a.namespace('other').updates$)).toEqual([])
   })
+
+  test.each(['b', 'c'])(
+    'with the seed %s, the values that the join brings to c are initial, and no later ones',
+    (seed) => {
+      const cluster = new SimulatedCluster()
+      const [b] = cluster.startMany(['b', 'c'], { seeds: [seed] })
+      b.set('old', 1)
+      cluster.advanceBy(5000)
+      const c = cluster.restart('c')
+      const updates$ = c.updates$.pipe(map(({ key, isInitial }) => (isInitial ? `initial ${key}` : key)))
+      const seen = record(merge(updates$, c.membersKnown$.pipe(map(() => 'known'))))
+      cluster.advanceBy(5000)
+      cluster.network.partition(['b'])
+      b.set('healed', 1)
+      cluster.advanceBy(10_000)
+      cluster.network.heal()
+      cluster.runUntilSettled()
+      expect(seen).toEqual(['initial old', 'known', 'healed'])
+    },
+  )
 
   test('a subscription that begins inside a step gets the values of that step once', () => {
     const { cluster, a } = withLease()

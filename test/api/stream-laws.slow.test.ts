@@ -31,6 +31,7 @@ class History {
   readonly membership
   readonly peers
   readonly values
+  readonly families
 
   constructor(seed: number) {
     this.cluster = new SimulatedCluster({ seed })
@@ -39,6 +40,7 @@ class History {
     this.membership = record(this.reader.membership$)
     this.peers = record(this.reader.peers$)
     this.values = record(this.reader.values$('lease:1'))
+    this.families = record(this.reader.values$('lease:*'))
     this.subscribe()
     this.cluster.run('reader')
     this.cluster.runUntilSettled()
@@ -166,5 +168,14 @@ test(
         statuses.get(peer) === 'alive' ? fold(updates, peer).get('lease:1') : undefined
       expect(peerNames.map((peer) => values.at(-1)!.get(peer))).toEqual(peerNames.map(liveValue))
     }
+  }),
+)
+
+test(
+  'values$ of a family has what values$ gives for each of its keys',
+  always(({ reader, families }) => {
+    const byKey = keys.map((key) => [key, record(reader.values$(key).pipe(take(1)))[0]!] as const)
+    expect([...families.at(-1)!]).toEqual(byKey.filter(([, values]) => values.size > 0))
+    expect(families.at(-1)).not.toEqual(families.at(-2))
   }),
 )

@@ -29,6 +29,14 @@ export type Load = Expect<Equal<ObservedValueOf<typeof load$>['value'], number>>
 // @ts-expect-error -- no such family
 gossip.updates$.pipe(ofKey('leese:*'))
 
+export const family$ = gossip.values$('lease:*', { role: 'worker' })
+export const one$ = gossip.values$(`lease:${job}`)
+type ByMember = ReadonlyMap<string, string>
+export type Family = Expect<Equal<ObservedValueOf<typeof family$>, ReadonlyMap<`lease:${string}`, ByMember>>>
+export type One = Expect<Equal<ObservedValueOf<typeof one$>, ByMember>>
+// @ts-expect-error -- no such family
+gossip.values$('leese:*')
+
 const jobs$ = of('j1')
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: 'mine', ttlMs: 5000 }) as const)).subscribe(gossip.sink())
 jobs$.pipe(map((id) => ({ key: `lease:${id}`, value: undefined }) as const)).subscribe(gossip.sink())

@@ -1,0 +1,67 @@
+// The state behind `values$` of a family, on a node and in a browser.
+import { type Json, jsonEqual } from '../core/lib/json.js'
+import { SortedMap } from './sorted-map.js'
+
+/** Reads the keys of one family from a `Source`, which holds the values of one member. */
+export interface FamilyReader<Source> {
+  readonly keysOf: (source: Source) => Iterable<string>
+  readonly jsonOf: (source: Source, key: string) => Json | undefined
+  /** `undefined` for a value that the schema hides. */
+  readonly decode: (source: Source, key: string, json: Json) => unknown
+}
+
+type ByMember = ReadonlyMap<string, unknown>
+
+/** The decoded values of a family, sorted by key and then by member. A map stays the same object until one of its values changes. */
+export class FamilyTable<Source> {
+  #sources: ReadonlyMap<string, Source> = new Map()
+  /** A decoded value may have any type, so only its JSON can be compared. */
+  readonly #jsonByMember = new Map<string, Map<string, Json>>()
+  #byKey = SortedMap.empty<ByMember>()
+  #values: ReadonlyMap<string, ByMember> | undefined
+
+  constructor(private readonly reader: FamilyReader<Source>) {}
+
+  get values(): ReadonlyMap<string, ByMember> {
+    this.#values ??= new Map(this.#byKey)
+    return this.#values
+  }
+
+  /** Sets the members that count. It reads only those whose source is another object than before. */
+  setMembers(sources: ReadonlyMap<string, Source>): void {
+    const before = this.#sources
+    this.#sources = sources
+    for (const member of new Set([...before.keys(), ...sources.keys()])) {
+      const source = sources.get(member)
+      if (source === before.get(member)) continue
+      for (const key of this.#jsonByMember.get(member)?.keys() ?? []) this.refresh(member, key)
+      if (source === undefined) this.#jsonByMember.delete(member)
+      else for (const key of this.reader.keysOf(source)) this.refresh(member, key)
+    }
+  }
+
+  /** Reads one value again. */
+  refresh(member: string, key: string): void {
+    const source = this.#sources.get(member)
+    const json = source === undefined ? undefined : this.reader.jsonOf(source, key)
+    const known = this.#jsonByMember.get(member) ?? new Map<string, Json>()
+    const before = known.get(key)
+    if (source === undefined || json === undefined) {
+      known.delete(key)
+      this.#put(member, key, undefined)
+    } else if (before === undefined || !jsonEqual(before, json)) {
+      this.#jsonByMember.set(member, known.set(key, json))
+      this.#put(member, key, this.reader.decode(source, key, json))
+    }
+  }
+
+  #put(member: string, key: string, value: unknown): void {
+    const before = this.#byKey.get(key)
+    if (before?.get(member) === value) return
+    const entries = [...(before ?? [])].filter(([name]) => name !== member)
+    if (value !== undefined) entries.push([member, value])
+    entries.sort(([one], [other]) => (one < other ? -1 : 1))
+    this.#byKey = entries.length === 0 ? this.#byKey.without(key) : this.#byKey.with(key, new Map(entries))
+    this.#values = undefined
+  }
+}
