@@ -10,7 +10,7 @@ await test('the gateway requeues the jobs of a killed worker when it restarts, a
   const gateway = replay(cluster, readFileSync(new URL('incident.jsonl', import.meta.url), 'utf8'))
 
   withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
-    expectStream(gateway.membership$).toBe('-f--r----', { f: { kind: 'failed' }, r: { kind: 'restarted' } })
-    expectStream(lostJobs$(gateway)).toBe(' ----(ab)-', { a: 'report', b: 'video' })
+    expectStream(gateway.membership$).toMatchObject('-f--r----', { f: { kind: 'failed' }, r: { kind: 'restarted' } })
+    expectStream(lostJobs$(gateway)).toBe('          ----(ab)-', { a: 'report', b: 'video' })
   })
 })

@@ -70,12 +70,12 @@ describe('updates$ ends each value', () => {
   test('a failure ends nothing, and a restart ends the values before its event', () =>
     withCluster({ nodes: ['a', 'b'], columnMs: 10_000 }, ({ cluster, timeline, expectStream }) => {
       const { updates$, membership$ } = cluster.gossip('a')
-      timeline('                                       s-c-r----', {
+      timeline('                                                s-c-r----', {
         s: () => cluster.gossip('b').set('lease', 'job'),
         c: () => cluster.crash('b'),
         r: () => cluster.restart('b'),
       })
-      expectStream(merge(membership$, updates$)).toBe('s-f-(er)-', {
+      expectStream(merge(membership$, updates$)).toMatchObject('s-f-(er)-', {
         s: { kind: 'set' },
         f: { kind: 'failed' },
         e: { kind: 'expired', previous: 'job', reason: 'restarted' },

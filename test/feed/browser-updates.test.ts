@@ -41,7 +41,7 @@ describe('updates$ of a browser', () => {
       const actions = '-sd---r-'
       const updates = '-s--e---'
       timeline(actions, { s: () => cluster.gossip('server').set('x', 1, expiresAt), d: disconnect, r: reconnect })
-      expectStream(updates$).toBe(updates, {
+      expectStream(updates$).toMatchObject(updates, {
         s: { kind: 'set', expiresAt: expect.closeTo(expiresAt, -1) as unknown },
         e: { kind: 'expired', previous: 1 },
       })
@@ -53,7 +53,7 @@ describe('updates$ of a browser', () => {
       const actions = '-s-sr---'
       const updates = '-s-s--e-'
       timeline(actions, { s: () => cluster.gossip('worker').set('x', [1], { ttlMs: 3000 }), r: reconnect })
-      expectStream(updates$).toBe(updates, { s: { kind: 'set' }, e: { kind: 'expired' } })
+      expectStream(updates$).toMatchObject(updates, { s: { kind: 'set' }, e: { kind: 'expired' } })
     }))
 
   test('ends the value of a peer that restarted while the connection was lost, although the new one equals it', () =>
@@ -62,7 +62,10 @@ describe('updates$ of a browser', () => {
       const actions = '-n-dn-r----'
       const updates = '-s----(es)-'
       timeline(actions, { n: () => cluster.restart('worker').set('x', 1), d: disconnect, r: reconnect })
-      expectStream(updates$).toBe(updates, { s: { kind: 'set', previous: undefined }, e: { reason: 'restarted' } })
+      expectStream(updates$).toMatchObject(updates, {
+        s: { kind: 'set', previous: undefined },
+        e: { reason: 'restarted' },
+      })
     }))
 
   test('emits a write again if the next server decodes it differently', () => {

@@ -14,7 +14,7 @@ test('a scheduled job starts and completes on time in a marble test', () => {
   withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
     const jobs = createJobs(cluster.gossip('a'))
     jobs.schedule('report', '*/3 * * * * *', () => timer(1000))
-    expectStream(jobs.runs$).toBe('---sc-tc', {
+    expectStream(jobs.runs$).toMatchObject('---sc-tc', {
       s: { kind: 'started', id: 'report@2026-01-01T00:00:03.000Z', attempt: 1 },
       t: { kind: 'started', scheduledAt: new Date('2026-01-01T00:00:06Z') },
       c: { kind: 'completed', name: 'report' },

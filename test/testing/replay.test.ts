@@ -108,8 +108,12 @@ describe('a replayed node', () => {
     const gateway = replay(cluster, incident)
     withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
       expect(Date.now()).toBe(1_800_000_000_000)
-      expectStream(gateway.failures$).toBe('--f---', { f: { phi: 9.5 } })
-      expectStream(gateway.updates$).toBe(' i---rs', { i: { isInitial: true }, r: { reason: 'restarted' }, s: {} })
+      expectStream(gateway.failures$).toMatchObject('--f---', { f: { phi: 9.5 } })
+      expectStream(gateway.updates$).toMatchObject(' i---rs', {
+        i: { isInitial: true },
+        r: { reason: 'restarted' },
+        s: {},
+      })
     })
   })
 
@@ -117,7 +121,7 @@ describe('a replayed node', () => {
     const cluster = new SimulatedCluster()
     const gateway = replay(cluster, lines[0]!)
     withCluster({ cluster, columnMs: 10_000 }, ({ expectStream }) => {
-      expectStream(gateway.updates$).toBe('   se----', { s: { kind: 'set' }, e: { kind: 'expired' } })
+      expectStream(gateway.updates$).toMatchObject('   se----', { s: { kind: 'set' }, e: { kind: 'expired' } })
       expectStream(gateway.membership$).toBe('------')
     })
   })

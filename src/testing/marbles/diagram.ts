@@ -1,8 +1,6 @@
-import { inspect, isDeepStrictEqual, types } from 'node:util'
+import { inspect } from 'node:util'
 import { TestScheduler } from 'rxjs/testing'
-import { isPlain } from '../../core/lib/json.js'
-import { List } from '../../lib/presence-list.js'
-import { SortedMap } from '../../lib/sorted-map.js'
+import { matches, type MatchMode } from './matches.js'
 
 export interface Moment {
   /** Since the beginning of the diagram. */
@@ -65,6 +63,7 @@ interface Comparison {
   readonly label: string
   /** How late an event may be. */
   readonly withinMs: number
+  readonly mode: MatchMode
 }
 
 /** Describes the first mismatch, with both diagrams and their values. Returns `undefined` if all events match. */
@@ -73,11 +72,11 @@ export const compare = (comparison: Comparison): string | undefined => {
   return wrong === undefined ? undefined : `${comparison.label}: ${wrong}\n\n${drawBoth(comparison)}`
 }
 
-const firstWrong = ({ expected, received, withinMs }: Comparison): string | undefined => {
+const firstWrong = ({ expected, received, withinMs, mode }: Comparison): string | undefined => {
   for (const [i, drawn] of expected.entries()) {
     const came = received[i]
     if (came === undefined) return `${name(drawn)} at ${time(drawn.atMs)} never came`
-    if (!isSame(drawn, came)) return `at ${time(came.atMs)} came ${name(came)} where ${name(drawn)} was expected`
+    if (!isSame(drawn, came, mode)) return `at ${time(came.atMs)} came ${name(came)} where ${name(drawn)} was expected`
     const expectation = `${name(drawn)} was expected at ${time(drawn.atMs)}`
     if (came.atMs < drawn.atMs) return `${expectation} and came at ${time(came.atMs)}, too early`
     const until = withinMs >= 1 ? ` or up to ${time(Math.round(withinMs))} later` : ''
@@ -88,8 +87,8 @@ const firstWrong = ({ expected, received, withinMs }: Comparison): string | unde
 }
 
 /** Whether two events match, ignoring their times. An error without a value matches any error. */
-const isSame = ({ kind, value }: Moment, received: Moment): boolean =>
-  kind === received.kind && ((kind === 'error' && value === undefined) || isAlike(value, received.value))
+const isSame = ({ kind, value }: Moment, received: Moment, mode: MatchMode): boolean =>
+  kind === received.kind && ((kind === 'error' && value === undefined) || matches(value, received.value, mode))
 
 /** 350ms, 5s, 8.35s. */
 const time = (ms: number): string => (ms < 1000 && ms > 0 ? `${ms}ms` : `${ms / 1000}s`)
@@ -105,8 +104,9 @@ const brief = (value: unknown): string => {
   return whole.length > 60 ? `${whole.slice(0, 59)}…` : whole
 }
 
-const drawBoth = ({ expected, received }: Comparison): string => {
-  const lettered = withLetters(received, expected)
+const drawBoth = (comparison: Comparison): string => {
+  const { expected, received } = comparison
+  const lettered = withLetters(comparison)
   const times = [...new Set([...expected, ...received].map(({ atMs }) => atMs))].sort((a, b) => a - b)
   const columns = times.map((atMs) => ({
     time: time(atMs),
@@ -133,14 +133,14 @@ const marblesAt = (moments: readonly Moment[], atMs: number): string => {
 }
 
 /** Gives each received value the letter of a matching expected value, or a new letter. */
-const withLetters = (received: readonly Moment[], expected: readonly Moment[]): Moment[] => {
+const withLetters = ({ expected, received, mode }: Comparison): Moment[] => {
   const taken = new Set(expected.map(({ symbol }) => symbol))
   const free = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz').filter((letter) => !taken.has(letter))
   const known = [...expected]
   return received.map((moment, i) => {
     if (moment.kind !== 'next') return { ...moment, symbol: moment.kind === 'complete' ? '|' : '#' }
     // prefer the expected value at the same position, because several may match
-    const like = [expected[i], ...known].find((each) => each !== undefined && isSame(each, moment))
+    const like = [expected[i], ...known].find((each) => each !== undefined && isSame(each, moment, mode))
     const lettered = { ...moment, symbol: like?.symbol ?? free.shift() ?? '?' }
     if (like === undefined) known.push(lettered)
     return lettered
@@ -158,48 +158,3 @@ const legend = (side: string, moments: readonly Moment[]): string[] => {
     return `  ${side} ${symbol} = ${text}`
   })
 }
-
-/**
- * Whether a received value matches the expected one. It may have more properties than an expected plain object. Arrays, maps and
- * sets must match completely, and other instances must be equal. A presence list matches its items, or a map of them. Asymmetric
- * matchers of Jest and Vitest work, too.
- *
- * @example
- * isAlike({ peer: 'a:7000' }, failure) // whatever its phi
- */
-export const isAlike = (expected: unknown, received: unknown): boolean => {
-  if (Object.is(expected, received)) return true
-  if (isMatcher(expected)) return expected.asymmetricMatch(received)
-  if (!isObject(expected) || !isObject(received)) return false
-  if (expected instanceof List) return isAlike(expected.items, received)
-  if (received instanceof List && Array.isArray(expected)) return isAlike(expected, received.items)
-  if (Array.isArray(expected)) {
-    return Array.isArray(received) && expected.length === received.length && isAlikeIn(expected, received)
-  }
-  if (isMap(expected)) return (isMap(received) || received instanceof List) && isAlikeMap(expected, received)
-  if (types.isNativeError(expected)) return types.isNativeError(received) && expected.message === received.message
-  if (isPlain(expected)) return !Array.isArray(received) && isAlikeIn(expected, received)
-  // An instance may keep its content in private fields, as a URL does. Then only its JSON shows a difference.
-  return isDeepStrictEqual(expected, received) && isDeepStrictEqual(jsonOf(expected), jsonOf(received))
-}
-
-const jsonOf = (instance: { readonly toJSON?: () => unknown }): unknown => instance.toJSON?.()
-
-const isMap = (value: object): value is ReadonlyMap<unknown, unknown> =>
-  types.isMap(value) || value instanceof SortedMap
-
-const isAlikeIn = (expected: object, received: object): boolean =>
-  Object.entries(expected).every(([key, value]) => isAlike(value, Reflect.get(received, key)))
-
-const isAlikeMap = (
-  expected: ReadonlyMap<unknown, unknown>,
-  received: Pick<ReadonlyMap<unknown, unknown>, 'size' | 'has' | 'get'>,
-): boolean =>
-  expected.size === received.size &&
-  [...expected].every(([key, value]) => received.has(key) && isAlike(value, received.get(key)))
-
-const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
-
-/** A matcher of a test runner, such as `expect.any(Number)`. */
-const isMatcher = (value: unknown): value is { readonly asymmetricMatch: (received: unknown) => boolean } =>
-  isObject(value) && 'asymmetricMatch' in value && typeof value.asymmetricMatch === 'function'

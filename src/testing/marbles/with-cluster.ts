@@ -1,10 +1,12 @@
-import { Observable, type SchedulerLike, Subject, Subscription } from 'rxjs'
+import { Observable, type SchedulerAction, type SchedulerLike, Subject, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 import type { Schema } from '../../api/schema.js'
 import { isThenable } from '../../lib/arguments.js'
+import { reasonOf } from '../../lib/show.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
 import { compare, type Diagram, type Moment, readDiagram, readSubscription } from './diagram.js'
+import type { MatchMode } from './matches.js'
 
 /** How a cluster is set up before its time line begins. */
 export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
@@ -31,10 +33,12 @@ export interface ExpectOptions {
 /** The result of `expectStream`. */
 export interface StreamExpectation {
   /**
-   * Expects exactly the events of the diagram, in order and on time, until the diagram ends. Expected objects need only
-   * the properties that matter.
+   * Expects exactly the events of the diagram, in order and on time, until the diagram ends. The values must be deeply equal,
+   * and a property that is `undefined` counts. Maps are compared by their entries, also the read-only maps of this library.
    */
   readonly toBe: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
+  /** Like `toBe`, but an expected object needs only the properties that matter. So `{}` matches any object. */
+  readonly toMatchObject: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
 }
 
 const withinColumn = 1 - 1e-9
@@ -53,7 +57,7 @@ const asyncCallback =
  * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
  *   timeline('                                  ---k----------------------', { k: () => cluster.crash('a') })
  *   expectStream(cluster.gossip('b').failures$, { withinMs: 10_000 })
- *     .toBe('                                   ---f----------------------', { f: { peer: 'a:7000' } })
+ *     .toMatchObject('                          ---f----------------------', { f: { peer: 'a:7000' } })
  * })
  */
 export const withCluster = <S extends object = Schema>(
@@ -65,7 +69,7 @@ export const withCluster = <S extends object = Schema>(
   if (settled) cluster.runUntilSettled()
   // `Date` has whole milliseconds, so `Date.now() + 1000` would otherwise lie just before its column.
   cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
-  const testScheduler = new TestScheduler(() => undefined) // the stage compares the events
+  const testScheduler = new TolerantTestScheduler(() => undefined) // the stage compares the events
   testScheduler.frame = cluster.now()
   const stage = new ClusterStage(cluster, testScheduler, columnMs)
   testScheduler.run(({ flush }) => {
@@ -84,6 +88,20 @@ export const withCluster = <S extends object = Schema>(
   })
   const failures = stage.checks.flatMap((check) => check() ?? [])
   if (failures.length > 0) throw new Error(failures.join('\n\n'))
+}
+
+/** If a timer cancels another that is due with it, `run` of RxJS 7.8 wakes up once too often, and throws. No timer is lost. */
+class TolerantTestScheduler extends TestScheduler {
+  override schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs?: number, first?: T): Subscription {
+    function tolerantWork(this: SchedulerAction<T>, state?: T): void {
+      try {
+        work.call(this, state)
+      } catch (cause) {
+        if (reasonOf(cause) !== 'Expected a due immediate or interval') throw cause
+      }
+    }
+    return super.schedule(tolerantWork, delayMs, first)
+  }
 }
 
 /** Lets `Date.now()` and `new Date()` read another clock, until the result is unsubscribed. */
@@ -170,19 +188,24 @@ export class ClusterStage<S extends object = Schema> {
     if (typeof options === 'string') return this.expectStream(stream$, { subscription: options })
     const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
     const received = this.#collect(stream$, options.subscription)
-    let drawn: Diagram | undefined
+    let drawn: (Diagram & { readonly mode: MatchMode }) | undefined
     this.checks.push(() =>
       drawn === undefined
         ? `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
-        : compare({ label, expected: drawn.moments, received: this.#untilEnd(received, drawn), withinMs }),
+        : compare({
+            label,
+            expected: drawn.moments,
+            received: this.#untilEnd(received, drawn),
+            withinMs,
+            mode: drawn.mode,
+          }),
     )
-    return {
-      toBe: (marbles, values) => {
-        drawn = readDiagram(marbles, this.columnMs, values)
-        // The last event may be late, too.
-        this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
-      },
+    const draw = (mode: MatchMode) => (marbles: string, values?: Readonly<Record<string, unknown>>) => {
+      drawn = { ...readDiagram(marbles, this.columnMs, values), mode }
+      // The last event may be late, too.
+      this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
     }
+    return { toBe: draw('exact'), toMatchObject: draw('partial') }
   }
 
   /** The last instant of a test begins a column that no diagram has. Only an expected event that is late counts there. */

@@ -19,7 +19,7 @@ import { ReplayedNode } from './replayed-node.js'
  * const cluster = new SimulatedCluster()
  * const gateway = replay(cluster, readFileSync('incident.jsonl', 'utf8'))
  * withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
- *   expectStream(gateway.failures$).toBe('---f-', { f: { peer: 'worker' } })
+ *   expectStream(gateway.failures$).toMatchObject('---f-', { f: { peer: 'worker' } })
  * })
  */
 export function replay<S extends object>(

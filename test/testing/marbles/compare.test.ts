@@ -1,12 +1,14 @@
 import { List } from '../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../src/lib/sorted-map.js'
-import { compare, isAlike, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
+import { compare, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
+import { matches } from '../../../src/testing/marbles/matches.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>
   readDiagram(marbles, 1000, values).moments
 
 const label = 'failures of b'
+const mode = 'partial'
 const a = { peer: 'a:7000' }
 const c = { peer: 'c:7000' }
 
@@ -18,7 +20,7 @@ describe('the failure message', () => {
       next(8350, { peer: 'x:7000', phi: 9 }),
       next(12_000, { ...c, phi: 9 }),
     ]
-    expect(compare({ label, expected, received, withinMs: 999 })).toBe(
+    expect(compare({ label, mode, expected, received, withinMs: 999 })).toBe(
       `
 failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
 
@@ -38,7 +40,7 @@ failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
   test('groups simultaneous events', () => {
     const expected = drawn('(fg)', { f: a, g: c })
     const received = [next(0, a), next(0, a), next(40, c)]
-    expect(compare({ label, expected, received, withinMs: 0 })).toBe(
+    expect(compare({ label, mode, expected, received, withinMs: 0 })).toBe(
       `
 failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
 
@@ -73,19 +75,16 @@ failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
       'at 1s came the error \'boom\' where "f"',
     ],
   ])('%s', (_, marbles, received, message) => {
-    expect(compare({ label, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
+    expect(compare({ label, mode, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
   })
 
   test('is absent if the stream matches the diagram', () => {
     const received = [next(1500, { ...a, phi: 9 }), { atMs: 2000, kind: 'complete', value: undefined } as const]
-    expect(compare({ label, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
+    expect(compare({ label, mode, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
   })
 })
 
 describe('expected values', () => {
-  const matches = (expected: unknown, received: unknown): boolean =>
-    compare({ label, expected: drawn('x', { x: expected }), received: [next(0, received)], withinMs: 0 }) === undefined
-
   test.each([
     ['an object with more in it', { peer: 'a' }, { peer: 'a', phi: 9 }, true],
     ['another value in it', { peer: 'a' }, { peer: 'b' }, false],
@@ -101,11 +100,24 @@ describe('expected values', () => {
     ['a matcher that refuses', { phi: expect.any(Number) as unknown }, { phi: '9' }, false],
     ['nothing for something', undefined, 1, false],
   ])('%s', (_, expected, received, alike) => {
-    expect(matches(expected, received)).toBe(alike)
+    expect(matches(expected, received, 'partial')).toBe(alike)
+  })
+
+  test.each([
+    ['a further property', {}, { a: 1 }],
+    ['a further property that is undefined', {}, { a: undefined }],
+    ['another property that is undefined', { a: undefined }, { b: undefined }],
+    ['a further property in a list', [{}], [{ a: 1 }]],
+    ['a further property in a map', new Map([['a', {}]]), SortedMap.empty().with('a', { b: 1 })],
+    ['a map in place of an object', {}, new Map([['a', 1]])],
+    ['an error of another class', new Error('broken'), new TypeError('broken')],
+  ])('only a partial comparison accepts %s', (_, expected, received) => {
+    expect(matches(expected, received, 'partial')).toBe(true)
+    expect(matches(expected, received, 'exact')).toBe(false)
   })
 
   test('a letter without a value stands for itself', () => {
-    expect(compare({ label, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
+    expect(compare({ label, mode, expected: drawn('x'), received: [next(0, 'x')], withinMs: 0 })).toBeUndefined()
   })
 })
 
@@ -128,12 +140,12 @@ describe.each<[string, (content: string) => unknown]>([
   ['presence list', (content) => new List(new Map([['ada', content]]), (meta) => [meta])],
 ])('an expected %s', (_, make) => {
   test('matches an equal one, and none that only begins alike', () => {
-    expect([isAlike(make('a'), make('a')), isAlike(make('a'), make('ab'))]).toEqual([true, false])
+    expect([matches(make('a'), make('a'), 'exact'), matches(make('a'), make('ab'), 'partial')]).toEqual([true, false])
   })
 })
 
 test('an expected Map matches the entries of a shared map, and a presence list', () => {
   const expected = new Map([['ada', [1]]])
   const received = [SortedMap.empty().with('ada', [1]), new List(expected, (metas) => metas)]
-  expect(received.map((each) => isAlike(expected, each))).toEqual([true, true])
+  expect(received.map((each) => matches(expected, each, 'exact'))).toEqual([true, true])
 })

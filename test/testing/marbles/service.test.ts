@@ -92,8 +92,10 @@ describe('inside withCluster', () => {
     const b = createMessages(cluster.start('b'))
     cluster.advanceBy(5000)
     withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
-      timeline('                                                   -m---', { m: () => a.broadcast('chat', 'hello') })
-      expectStream(b.of$('chat').pipe(debounceTime(2000))).toBe('  ---m-', { m: { value: 'hello' } })
+      timeline('                                                          -m---', {
+        m: () => a.broadcast('chat', 'hello'),
+      })
+      expectStream(b.of$('chat').pipe(debounceTime(2000))).toMatchObject('---m-', { m: { value: 'hello' } })
     })
     cluster.advanceBy(1000)
     expect(cluster.scheduler.now()).toBe(11_000)

@@ -1,4 +1,4 @@
-import { bufferCount, interval, map, NEVER, switchMap, takeUntil, timer } from 'rxjs'
+import { bufferCount, bufferTime, interval, map, NEVER, scan, switchMap, take, takeUntil, timer } from 'rxjs'
 import {
   type ClusterStage,
   SimulatedCluster,
@@ -21,11 +21,11 @@ const failureOf = (options: WithClusterOptions, draw: (stage: ClusterStage) => v
 describe('withCluster', () => {
   test('a write and a deletion reach the peers', () => {
     withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
-      timeline('                                          -s---d---', {
+      timeline('                                                   -s---d---', {
         s: () => cluster.gossip('a').set('load', 0.3),
         d: () => cluster.gossip('a').delete('load'),
       })
-      expectStream(cluster.gossip('b').updates$).toBe('   -u---d---', {
+      expectStream(cluster.gossip('b').updates$).toMatchObject('   -u---d---', {
         u: { kind: 'set', peer: 'a:7000', key: 'load', value: 0.3 },
         d: { kind: 'deleted', peer: 'a:7000', previous: 0.3 },
       })
@@ -88,6 +88,25 @@ describe('withCluster', () => {
     })
   })
 
+  test('toBe refuses a fold that never removes a key, which toMatchObject accepts', () => {
+    const failureWith = (method: 'toBe' | 'toMatchObject') =>
+      failureOf({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, expectStream }) => {
+        cluster.gossip('a').set('lease', 1, { ttlMs: 2000 })
+        const leases$ = cluster.gossip('b').updates$.pipe(scan((all, { key, value }) => ({ ...all, [key]: value }), {}))
+        expectStream(leases$)[method]('s-e', { s: { lease: 1 }, e: {} })
+      })
+    expect(failureWith('toBe')).toMatch('came { lease: undefined } where "e" was expected')
+    expect(failureWith('toMatchObject')).toBeUndefined()
+  })
+
+  test('a timer may cancel another that is due with it, and the other timers still run', () => {
+    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ expectStream }) => {
+      const batches$ = interval(1000).pipe(take(4), bufferTime(2000))
+      expectStream(batches$).toBe('      --a-(b|)', { a: [0], b: [1, 2, 3] })
+      expectStream(interval(2000)).toBe('--a-b-c', { a: 0, b: 1, c: 2 })
+    })
+  })
+
   test('the same diagram gives the same events [slow]', () => {
     const lossy = { ...inSeconds, link: { loss: 0.4 }, seed: 11 }
     const draw = ({ cluster, timeline, expectStream }: ClusterStage): void => {
@@ -133,7 +152,10 @@ describe('inputs and subscriptions', () => {
   test('a subscription begins before the action of its column', () => {
     withCluster(alone, ({ cluster, timeline, expectStream }) => {
       timeline('--s', { s: () => cluster.gossip('a').set('load', 1) })
-      expectStream(cluster.gossip('a').values$('load'), '--^').toBe('--(ab)', { a: { size: 0 }, b: { size: 1 } })
+      expectStream(cluster.gossip('a').values$('load'), '--^').toMatchObject('--(ab)', {
+        a: { size: 0 },
+        b: { size: 1 },
+      })
     })
   })
 
@@ -194,15 +216,20 @@ describe('an expiry in a marble test', () => {
     cluster.advanceBy(0.5)
     withCluster({ cluster, columnMs: 1000 }, ({ expectStream }) => {
       a.set('lease', 'me', Date.now() + 3000)
-      expectStream(a.values$('lease')).toBe('s--e-', { s: { size: 1 }, e: { size: 0 } })
+      expectStream(a.values$('lease')).toMatchObject('s--e-', { s: { size: 1 }, e: { size: 0 } })
     })
   })
 
   test('goes from a diagram through the sink, and ends on a peer', () => {
     withCluster(inSeconds, ({ cluster, hot, expectStream }) => {
       const lease = { key: 'lease:1', value: 'mine', expiresAt: Date.now() + 5000 }
-      hot('                                            -l-----', { l: lease }).subscribe(cluster.gossip('a').sink())
-      expectStream(cluster.gossip('b').updates$).toBe('-s---e-', { s: { kind: 'set' }, e: { kind: 'expired' } })
+      hot('                                                     -l-----', { l: lease }).subscribe(
+        cluster.gossip('a').sink(),
+      )
+      expectStream(cluster.gossip('b').updates$).toMatchObject('-s---e-', {
+        s: { kind: 'set' },
+        e: { kind: 'expired' },
+      })
     })
   })
 
