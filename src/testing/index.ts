@@ -25,5 +25,5 @@ export {
 
 // Parts of the signatures of this entry point.
 export type { ScheduledWork } from '../lib/schedulers.js'
-export type { ValuesFor } from './simulated-cluster-options.js'
+export type { NodesFor, ValuesFor, WithSchema } from './simulated-cluster-options.js'
 export type { SimulatedTransport } from './simulated-network.js'

@@ -30,6 +30,12 @@ export interface SimulatedClusterOptions<S extends object = Schema> {
   readonly watch?: GossipEnvironment['watch']
 }
 
+/** The settings of a node that has another schema than its cluster, as in a deploy. */
+export type WithSchema<Own extends GossipSchema> = NodeOptions<Own> & { readonly options: { readonly schema: Own } }
+
+/** A node for each name. */
+export type NodesFor<Names, S extends object> = { -readonly [I in keyof Names]: NodeFor<S> }
+
 /** The settings of one node. */
 export interface NodeOptions<S extends object = Schema> {
   /** Its seeds, as names of nodes or as `host:port`. Default: the first node that was started. */

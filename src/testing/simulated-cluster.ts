@@ -1,7 +1,7 @@
 import { firstValueFrom, isObservable, type Observable, type SchedulerLike, type Subscription } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../api/options/parse.js'
-import type { Schema } from '../api/schema.js'
+import type { GossipSchema, Schema } from '../api/schema.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
 import { ConfigError, GossipError } from '../lib/errors.js'
@@ -10,7 +10,14 @@ import { GossipInstance } from '../api/gossip.js'
 import type { StatusDetails } from '../api/lifecycle-types.js'
 import { seededRandom } from '../lib/random.js'
 import { NodeTime, SimulatedCore, simulationEpochMs } from './node-time.js'
-import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
+import type {
+  NodeFor,
+  NodeOptions,
+  NodesFor,
+  SimulatedClusterOptions,
+  ValuesFor,
+  WithSchema,
+} from './simulated-cluster-options.js'
 import { SimulatedNetwork, type SimulatedTransport } from './simulated-network.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
 
@@ -119,7 +126,10 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#process(name).time
   }
 
+  /** Prepares a node that has another schema than the cluster. */
+  prepare<Own extends GossipSchema>(name: string, nodeOptions: WithSchema<Own>): NodeFor<Own>
   /** Prepares a node that `run` will start, so that a service can call `delayReady`, or subscribe to its streams before anything happens. */
+  prepare(name: string, nodeOptions?: NodeOptions<S>): NodeFor<S>
   prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
     const unknown = Object.keys(nodeOptions).find((key) => !nodeOptionNames.includes(key))
@@ -169,19 +179,25 @@ export class SimulatedCluster<S extends object = Schema> {
     }
   }
 
+  /** Starts a node that has another schema than the cluster. */
+  start<Own extends GossipSchema>(name: string, nodeOptions: WithSchema<Own>): NodeFor<Own>
   /** Starts a node: its first round follows at once. */
+  start(name: string, nodeOptions?: NodeOptions<S>): NodeFor<S>
   start(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     const gossip = this.prepare(name, nodeOptions)
     this.run(name)
     return gossip
   }
 
-  /** Starts several nodes. The first is the seed of the others. A service that calls `delayReady` needs `prepare` and `run` instead. */
-  startMany<const N extends readonly string[]>(
+  /** Starts nodes that have another schema than the cluster. */
+  startMany<const N extends readonly string[], Own extends GossipSchema>(
     names: N,
-    nodeOptions: NodeOptions<S> = {},
-  ): { -readonly [I in keyof N]: NodeFor<S> } {
-    return names.map((name) => this.start(name, nodeOptions)) as { -readonly [I in keyof N]: NodeFor<S> }
+    nodeOptions: WithSchema<Own>,
+  ): NodesFor<N, Own>
+  /** Starts several nodes. The first is the seed of the others. A service that calls `delayReady` needs `prepare` and `run` instead. */
+  startMany<const N extends readonly string[]>(names: N, nodeOptions?: NodeOptions<S>): NodesFor<N, S>
+  startMany(names: readonly string[], nodeOptions: NodeOptions<S> = {}): unknown {
+    return names.map((name) => this.start(name, nodeOptions))
   }
 
   /** Advances time until all running nodes know each other. Throws if they do not after two minutes. */

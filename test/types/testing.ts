@@ -34,3 +34,14 @@ withCluster<Values>({}, ({ cluster }) => {
   // @ts-expect-error -- a load is a number
   cluster.gossip('a').set('load', 'high')
 })
+
+const typed = new SimulatedCluster({ options: { schema } })
+const next = { options: { schema: t.type({ load: t.string }) } }
+export const canaries = [typed.start('a', next), typed.prepare('b', next), ...typed.startMany(['c'], next)]
+export const worker = typed.start('d', { options: { roles: ['worker'] } })
+export type OwnSchema = [
+  Expect<Equal<typeof canaries, Gossip<{ readonly load: string }>[]>>,
+  Expect<Equal<typeof worker, typeof bySchema>>,
+]
+// @ts-expect-error -- without a schema of its own, a node has that of the cluster
+export const mistyped: Gossip<{ readonly load: string }> = typed.start('e')
