@@ -1,9 +1,10 @@
 import * as t from 'io-ts'
 import { concatMap, filter, map, type Observable, startWith, take, takeWhile } from 'rxjs'
-import type { Instant } from '../core/lib/clock.js'
+import { type Instant, wallTimeOf } from '../core/lib/clock.js'
 import { deepFreeze, type Json } from '../core/lib/json.js'
 import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
+import type { Entry } from '../core/state/maps/entry.js'
 import { aFunction, anything, checkNode, checkOptions, checkValue, numberIn } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import { Format } from '../lib/format.js'
@@ -33,6 +34,9 @@ export const recordingFormat = new Format('recording', 1)
 
 export type RecordedUpdate = Omit<JsonUpdate, 'previous'>
 
+/** A change of a value of the node that records. */
+export type RecordedWrite = Omit<RecordedUpdate, 'peer' | 'version'>
+
 /** One line of a recording: what one step of the node has changed. The first line has the whole state instead. */
 export interface RecordedStep {
   /** Only in the first line. */
@@ -46,10 +50,13 @@ export interface RecordedStep {
   /** The peers that have changed, as they are after the step. */
   readonly peers: readonly Peer[]
   readonly events: readonly (MembershipEvent | RecordedUpdate)[]
+  /** Left out if it would be empty. */
+  readonly own?: readonly RecordedWrite[]
 }
 
 /**
- * Records what a node sees of its peers, for `replay` of `grapevine-rx/testing`. Emits lines of JSON, each with its line break.
+ * Records what a node sees of its peers, and its own values, for `replay` of `grapevine-rx/testing`. Emits lines of JSON, each with its
+ * line break.
  *
  * Cold: each subscription begins with the current state, as soon as the node runs. The stream completes at `maxBytes`, or when the
  * node stops. It errors if `redact` throws, or if that state alone exceeds `maxBytes`.
@@ -96,6 +103,8 @@ const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Obser
   )
 }
 
+type OwnEntry = Omit<Entry, 'version' | 'bytes'>
+
 /** Makes the steps of one recording. */
 class Recorder {
   /** The JSON of each peer as it was last recorded. */
@@ -110,8 +119,9 @@ class Recorder {
     const { gossip } = this
     const { clock } = gossip.namespace('record')
     const start = clock()
-    const header = { format: recordingFormat.version, self: gossip.members.get(gossip.name) }
-    const state = { peers: this.#takeChangedPeers(), events: this.#currentValues(start) }
+    const header = { format: recordingFormat.version, self: this.#self() }
+    const ownEntries = [...(gossip.node?.own.entries.snapshot().values((key) => this.#includes(key)) ?? [])]
+    const state = { peers: this.#takeChangedPeers(), events: this.#currentValues(start), ownEntries }
     const timeOf = (now: Instant) => ({
       ms: Math.round(now.monotonicMs - start.monotonicMs),
       at: Math.round(now.wallMs),
@@ -120,11 +130,22 @@ class Recorder {
       map((effects) => ({
         peers: effects.some(({ kind }) => kind === 'peers') ? this.#takeChangedPeers() : [],
         events: effects.flatMap((effect) => this.#eventsOf(effect)),
+        ownEntries: effects.flatMap((effect) => this.#ownEntriesOf(effect)),
       })),
-      filter(({ peers, events }) => peers.length > 0 || events.length > 0),
+      filter(({ peers, events, ownEntries }) => peers.length > 0 || events.length > 0 || ownEntries.length > 0),
       map((changes) => ({ ...timeOf(clock()), ...changes })),
       startWith({ ...header, ...timeOf(start), ...state }),
+      map(({ ownEntries, ...step }) =>
+        ownEntries.length === 0 ? step : { ...step, own: ownEntries.map((entry) => this.#writeOf(entry, clock())) },
+      ),
     )
+  }
+
+  /** The options count, because a node that is starting may not have published its roles and its zone yet. */
+  #self(): Peer | undefined {
+    const { members, name, config } = this.gossip
+    const self = members.get(name)
+    return self && { ...self, roles: config.roles, zone: config.zone ?? self.zone }
   }
 
   /** Compares `since` on the monotonic clock, because on the wall clock it varies between two readings. */
@@ -147,6 +168,20 @@ class Recorder {
     return effect.kind === 'update' && this.#includes(effect.update.key) ? [this.#redacted(effect.update)] : []
   }
 
+  /** The tombstone of an expired value may be gone after its step: collected, or replaced by a write. */
+  #ownEntriesOf(effect: Effect): OwnEntry[] {
+    if (effect.kind !== 'own-update' || !this.#includes(effect.key)) return []
+    const { key, isSet } = effect
+    const entry = this.gossip.node?.own.entries.get(key)
+    const hasExpired = entry === undefined || (entry.kind === 'set' && !isSet)
+    return [hasExpired ? { kind: 'expired', key, value: null, deadlineMs: Infinity } : entry]
+  }
+
+  #writeOf({ kind, key, value, deadlineMs }: OwnEntry, now: Instant): RecordedWrite {
+    const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+    return { kind, key, value: kind === 'set' ? this.#shown(value, key) : undefined, expiresAt }
+  }
+
   #includes(key: string): boolean {
     const { keys } = this.options
     return !isReserved(key) && (keys === 'all' || keys.some((name) => matchesKey(name, key)))
@@ -154,8 +189,11 @@ class Recorder {
 
   /** Also leaves out `previous`, which would show the value before its redaction. */
   #redacted({ kind, peer, key, value, version, expiresAt }: RecordedUpdate): RecordedUpdate {
+    return { kind, peer, key, value: value === undefined ? value : this.#shown(value, key), version, expiresAt }
+  }
+
+  #shown(value: Json, key: string): Json {
     const { redact } = this.options
-    const shown = value === undefined || redact === undefined ? value : (redact(deepFreeze(value), key) ?? null)
-    return { kind, peer, key, value: shown, version, expiresAt }
+    return redact === undefined ? value : (redact(deepFreeze(value), key) ?? null)
   }
 }

@@ -50,6 +50,22 @@ describe('a recording', () => {
     expect(lines.join('')).not.toContain('secret')
   })
 
+  it('has the own values of the named keys, redacted and with their ends', () => {
+    const { cluster, ada } = twoNodes()
+    const writeAll = (): void => {
+      for (const key of ['lease:1', 'token']) ada.set(key, 'secret', { ttlMs: 1000 })
+      ada.namespace('feature').set('lease:1', 'secret')
+    }
+    writeAll()
+    const { lines } = collect(record(ada, { keys: ['lease:*'], redact: () => 'hidden' }))
+    ada.delete('lease:1')
+    writeAll()
+    const set = { kind: 'set', key: 'lease:1', value: 'hidden', expiresAt: cluster.now() + 1000 }
+    cluster.advanceBy(2000)
+    const writes = lines.flatMap((line) => (JSON.parse(line) as RecordedStep).own)
+    expect(writes).toEqual([set, { kind: 'deleted', key: 'lease:1' }, set, { kind: 'expired', key: 'lease:1' }])
+  })
+
   it('errors if redact tries to change a value, and the node keeps that value', async () => {
     const { cluster, ada, bob } = twoNodes()
     const ended = record(ada, { keys: 'all', redact: (value) => (value as number[]).fill(0) }).forEach(() => {})

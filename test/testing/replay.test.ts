@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import * as t from 'io-ts'
-import { distinctUntilChanged, filter, map, merge, type Observable, Subject } from 'rxjs'
+import { distinctUntilChanged, filter, map, merge, type Observable, Subject, timer } from 'rxjs'
 import { recordingFormat } from '../../src/api/record.js'
 import { ConfigError, type Gossip, record } from '../../src/index.js'
 import { marblesOf, replay, SimulatedCluster, withCluster } from '../../src/testing/index.js'
@@ -18,6 +18,14 @@ describe('a replayed node emits what the recorded node emitted, in the same orde
     set: (cluster, name) => cluster.gossip(name).set('load', cluster.random()),
     lease: (cluster, name) => cluster.gossip(name).set('lease', null, { ttlMs: 2000 }),
     delete: (cluster, name) => cluster.gossip(name).delete('load'),
+    setOwn: (cluster) => cluster.gossip('ada').set('load', cluster.random(), { ttlMs: 2000 }),
+    deleteOwn: (cluster) => cluster.gossip('ada').delete('load'),
+    pauseRecorder: (cluster) => {
+      cluster.pause('ada')
+      cluster.advanceBy(3000)
+      cluster.resume('ada')
+      cluster.advanceBy(1500)
+    },
     drain: (cluster, name) => void cluster.gossip(name).drain(),
     leave: (cluster, name) => cluster.leave(name),
     crash: (cluster, name) => cluster.crash(name),
@@ -117,13 +125,65 @@ describe('a replayed node', () => {
     })
   })
 
-  it('lets values expire after the last line, and suspects no peer', () => {
+  it('ends no value after the last line, and suspects no peer', () => {
     const cluster = new SimulatedCluster()
     const gateway = replay(cluster, lines[0]!)
     withCluster({ cluster, columnMs: 10_000 }, ({ expectStream }) => {
-      expectStream(gateway.updates$).toMatchObject('   se----', { s: { kind: 'set' }, e: { kind: 'expired' } })
-      expectStream(gateway.membership$).toBe('------')
+      expectStream(gateway.updates$).toMatchObject('s-----', { s: { kind: 'set' } })
+      expectStream(gateway.membership$).toBe('      ------')
     })
+  })
+
+  it('keeps a value in all reads if its renewal was recorded after its expiresAt', () => {
+    const late = { kind: 'set', peer: 'worker', key: 'lease:1', value: 'renewed', version: 2 }
+    const cluster = new SimulatedCluster()
+    const gateway = replay(
+      cluster,
+      lines[0]! + JSON.stringify({ ms: 10_900, at: 1_800_000_010_900, peers: [], events: [late] }),
+    )
+    withCluster({ cluster }, ({ expectStream }) => {
+      const reads$ = timer(10_000).pipe(map(() => gateway.value('worker', 'lease:1')))
+      expectStream(reads$).toBe('10s (m|)', { m: 'mine' })
+      const values$ = gateway.values$('lease:1').pipe(map((values) => values.get('worker')))
+      expectStream(values$, '10500ms ^').toBe('10500ms m 399ms r', { m: 'mine', r: 'renewed' })
+      expectStream(gateway.updates$).toMatchObject('s 10899ms s', { s: { kind: 'set' } })
+    })
+  })
+
+  it('has its own recorded values, until the test writes their key', () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.start('ada')
+    const keys = ['replayed', 'set', 'deleted']
+    for (const key of keys) ada.set(key, 1)
+    const recording = startRecording(ada)
+    cluster.advanceBy(2000)
+    for (const key of keys) ada.set(key, 2, { ttlMs: 1000 })
+
+    const second = new SimulatedCluster()
+    const replayed = replay(second, recording())
+    const own$ = (key: string) => replayed.values$(key).pipe(map((values) => values.get(ada.name) ?? 'x'))
+    withCluster({ cluster: second, columnMs: 1000 }, ({ timeline, expectStream }) => {
+      timeline('-(sd)', { s: () => replayed.set('set', 't', { ttlMs: 3000 }), d: () => replayed.delete('deleted') })
+      expectStream(own$('replayed')).toBe(' a-b---', { a: 1, b: 2 })
+      expectStream(own$('set')).toBe('      at--x-', { a: 1 })
+      expectStream(own$('deleted')).toBe('  ax----', { a: 1 })
+      expectStream(replayed.updates$).toBe('------')
+    })
+  })
+
+  it('has the roles, the zone and the values of a node that recorded from before its start', () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.prepare('ada', { options: { roles: ['web'], zone: 'east' } })
+    ada.delayReady('cache', new Subject())
+    ada.set('load', 1)
+    const recording = startRecording(ada)
+    cluster.run('ada')
+
+    const second = new SimulatedCluster()
+    const replayed = replay(second, recording())
+    second.advanceBy(0)
+    expect(replayed.members.get(ada.name)).toMatchObject({ roles: ['web'], zone: 'east' })
+    expect(replayed.get('load')).toBe(1)
   })
 
   it('does not let a feature wait for the copy of a recorded peer', async () => {
@@ -165,6 +225,7 @@ describe('a recording', () => {
       incident.replace('deleted', 'gone'),
       'line 3 of the recording has an invalid field "events"',
     ],
+    ['has an own value without a key', incident.replace('"set","key"', '"set","k"'), 'has an invalid field "own"'],
     ['has a line twice', lines.with(2, lines[1]!).join(''), 'line 3 of the recording repeats a version of "worker"'],
     [
       'has no real date',
@@ -200,12 +261,18 @@ describe('a recording', () => {
 describe('marblesOf', () => {
   it('draws each peer and each key, with upper case for a column that hides another kind of event', () => {
     expect(marblesOf(incident).split('\n')).toEqual([
+      'gateway load    -s---e',
       'worker          --f-r-',
       'worker lease:1  s---e-',
       'worker lease:2  -----s',
       'worker load     -D----',
     ])
     expect(marblesOf(incident, { columnMs: 500 })).toContain('worker load     --sd-------')
+  })
+
+  it('draws only the selected keys, and all peers', () => {
+    expect(marblesOf(incident, { keys: ['lease:*'] })).toMatch(/^worker .*\nworker lease:1 .*\nworker lease:2 .*$/)
+    expect(() => marblesOf(incident, { keys: 'load' as never })).toThrow('a list of keys')
   })
 
   it('refuses columns that are too short for the recording', () => {

@@ -28,13 +28,15 @@ export const recordCluster: AddCommand = (program, environment) =>
 
 export const marbles: AddCommand = (program, { stdout }) =>
   program
-    .command('marbles <file>')
+    .command('marbles <file> [keys...]')
     .summary('draw a recording')
     .description(
-      'Draws a row for each peer and for each of its keys. Values: s set, d deleted, e expired. Peers: j joined, f failed, ' +
-        'c recovered, l left, r restarted, x forgotten. An upper-case letter hides an earlier event of another kind.',
+      'Draws a row for each peer and for each key, or only for the keys that you name. A final * stands for any string. ' +
+        'Values: s set, d deleted, e expired. Peers: j joined, f failed, c recovered, l left, r restarted, x forgotten. ' +
+        'An upper-case letter hides an earlier event of another kind.',
     )
     .option('--column-ms <ms>', 'the duration of a column (default: 1000)', integerIn(1, 86_400_000))
-    .action((file: string, flags: { readonly columnMs?: number }) => {
-      for (const row of marblesOf(readFileSync(file, 'utf8'), flags).split('\n')) stdout.write(`${printable(row)}\n`)
+    .action((file: string, keys: readonly string[], flags: { readonly columnMs?: number }) => {
+      const rows = marblesOf(readFileSync(file, 'utf8'), { ...flags, keys: keys.length > 0 ? keys : undefined })
+      for (const row of rows.split('\n')) stdout.write(`${printable(row)}\n`)
     })

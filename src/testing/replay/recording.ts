@@ -10,7 +10,12 @@ export type Recording = readonly [first: RecordedStep, ...later: RecordedStep[]]
 const names = t.array(t.string)
 const identity = { address: t.type({ host: t.string, port: t.number }), generation: t.number }
 const membership = { ...identity, peer: t.string, at: t.number }
-const update = { peer: t.string, key: t.string, version: t.number, expiresAt: t.union([t.number, t.undefined]) }
+const write = { key: t.string, expiresAt: t.union([t.number, t.undefined]) }
+
+const Write = t.union([
+  t.type({ ...write, kind: t.literal('set'), value: where('JSON', (value) => value !== undefined) }),
+  t.type({ ...write, kind: t.keyof({ deleted: 0, expired: 0 }), value: t.undefined }),
+])
 
 const Failure = t.type({
   ...membership,
@@ -23,8 +28,7 @@ const Failure = t.type({
 const Event = t.union([
   Failure,
   t.type({ ...membership, kind: t.keyof({ joined: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }) }),
-  t.type({ ...update, kind: t.literal('set'), value: where('JSON', (value) => value !== undefined) }),
-  t.type({ ...update, kind: t.keyof({ deleted: 0, expired: 0 }), value: t.undefined }),
+  t.intersection([Write, t.type({ peer: t.string, version: t.number })]),
 ])
 
 const Peer = t.type({
@@ -48,6 +52,7 @@ const Step = t.type({
   at: Time,
   peers: t.array(Peer),
   events: t.array(Event),
+  own: t.union([t.array(Write), t.undefined]),
 })
 type Step = t.TypeOf<typeof Step>
 

@@ -1,6 +1,8 @@
+import * as t from 'io-ts'
 import { merge } from 'rxjs'
 import { checkOptions, numberIn, anObject } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
+import { matchesKey } from '../../lib/key-family.js'
 import type { NodeFor, NodeOptions } from '../simulated-cluster-options.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import { readRecording } from './recording.js'
@@ -8,7 +10,8 @@ import { ReplayedNode } from './replayed-node.js'
 
 /**
  * Starts a real node whose peers are those of a recording, and moves the clock of the cluster to its date. As virtual time passes, the
- * peers do what they did, at the same times. They do not react to the node. After the last line, their values only expire.
+ * peers do what they did, at the same times. They do not react to the node. A value ends only where the recording says so.
+ * The node's own recorded values change, too, until the test writes their key.
  *
  * @param cluster A cluster without nodes. Its schema decodes the values.
  * @param recording The lines of `record`. A last line that a crash has cut off is left out.
@@ -58,19 +61,23 @@ const letters = {
 const maxColumns = 10_000
 
 /**
- * Draws a recording as marble diagrams, with a row for each peer and for each of its keys.
+ * Draws a recording as marble diagrams, with a row for each peer and for each key of a member.
  *
  * A value is `s` set, `d` deleted or `e` expired. A peer has `j` joined, `f` failed, `c` recovered, `l` left or `r` restarted, or is `x`
  * forgotten. A column shows its last event, in upper case if that hides one of another kind.
  *
- * @param options `columnMs` is the duration of a column, by default 1000.
+ * @param options `columnMs` is the duration of a column, by default 1000. `keys` selects keys or families, by default all.
  * @throws `ConfigError` as `replay` does, and if a row would have over 10,000 columns.
  * @example console.log(marblesOf(readFileSync('incident.jsonl', 'utf8'), { columnMs: 500 }))
  */
-export function marblesOf(recording: string, options: { readonly columnMs?: number | undefined } = {}): string {
-  checkOptions('marblesOf', options, { columnMs: numberIn(1) })
-  const { columnMs = 1000 } = options
-  const durationMs = readRecording(recording).at(-1)?.ms ?? 0
+export function marblesOf(
+  recording: string,
+  options: { readonly columnMs?: number | undefined; readonly keys?: readonly string[] | undefined } = {},
+): string {
+  checkOptions('marblesOf', options, { columnMs: numberIn(1), keys: t.array(t.string, 'a list of keys') })
+  const { columnMs = 1000, keys = ['*'] } = options
+  const steps = readRecording(recording)
+  const durationMs = steps.at(-1)?.ms ?? 0
   const length = Math.floor(durationMs / columnMs) + 1
   if (length > maxColumns) throw new ConfigError(`a row would have ${length} columns: choose longer columns`)
 
@@ -79,14 +86,17 @@ export function marblesOf(recording: string, options: { readonly columnMs?: numb
   const startMs = cluster.now()
   const emptyRow = (): string[] => Array<string>(length).fill('-')
   const rows = new Map([...gossip.peers.keys()].map((peer) => [peer, emptyRow()]))
-  void merge(gossip.updates$, gossip.membership$).forEach((event) => {
-    const label = 'key' in event ? `${event.peer} ${event.key}` : event.peer
+  const draw = ({ peer, key, kind }: { peer: string; key?: string; kind: keyof typeof letters }, ms: number): void => {
+    if (key !== undefined && !keys.some((name) => matchesKey(name, key))) return
+    const label = key === undefined ? peer : `${peer} ${key}`
     const row = rows.get(label) ?? emptyRow()
-    const column = Math.floor((cluster.now() - startMs) / columnMs)
-    const letter = letters[event.kind]
+    const column = Math.floor(ms / columnMs)
+    const letter = letters[kind]
     row[column] = row[column] === '-' || row[column] === letter ? letter : letter.toUpperCase()
     rows.set(label, row)
-  })
+  }
+  for (const { ms, own = [] } of steps) for (const write of own) draw({ ...write, peer: gossip.name }, ms)
+  void merge(gossip.updates$, gossip.membership$).forEach((event) => draw(event, cluster.now() - startMs))
   cluster.advanceBy(durationMs)
   void gossip.stop() // `updates$` then emits the slices of a large state that still wait
 

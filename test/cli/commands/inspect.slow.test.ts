@@ -183,6 +183,8 @@ test('record prints the named keys until Ctrl-C, and marbles draws that recordin
   expect({ status, err }).toEqual({ status: 0, err: 'recording through ada\n' })
   const drawn = await run(['marbles', fileWith('incident.jsonl', out), '--column-ms', '600000'])
   expect(drawn).toEqual({ status: 0, out: 'ada       -\nada load  s\nbob       l\n', err: '' })
+  const selected = await run(['marbles', fileWith('incident.jsonl', out), 'lease:*', '--column-ms', '600000'])
+  expect(selected.out).toBe('ada  -\nbob  l\n')
   const damaged = await run(['marbles', fileWith('damaged.jsonl', out.replace('\n', '\n?'))])
   expect(damaged.err).toContain('line 2 of the recording is not a JSON object')
 })
