@@ -18,7 +18,7 @@ const { exports, bin, peerDependenciesMeta } = JSON.parse(readFileSync(join(root
 const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|browser)\//, '').replace(/\.c?js$/, '')
 const entryPointsIn = (folder) =>
   Object.values(exports)
-    .flatMap((conditions) => [conditions.default, conditions['edge-light']])
+    .flatMap((conditions) => [conditions.default, conditions.module, conditions['edge-light']])
     .flatMap((file) => (file?.startsWith(`./dist/${folder}/`) ? nameOf(file) : []))
 const library = entryPointsIn('cjs')
 const browser = entryPointsIn('browser')

@@ -4,61 +4,15 @@ import type * as t from 'io-ts'
 import { copyJson, isOrdinary, type Json } from '../core/lib/json.js'
 import { hasMethod } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
-import { isFamily, type KeysOf, matchesKey } from '../lib/key-family.js'
+import { isFamily, matchesKey } from '../lib/key-family.js'
+import { isStandardSchema, type Schema, type StandardSchema } from '../lib/schema.js'
 import { messageOf, show } from '../lib/show.js'
 
-/**
- * A validator of any library that implements Standard Schema (https://standardschema.dev), for example Zod, Valibot or ArkType. It
- * must answer synchronously. A writer passes its input, which must be JSON, and each reader gets its output.
- */
-export interface StandardSchema<T = unknown> {
-  readonly '~standard': {
-    readonly version: 1
-    readonly vendor: string
-    readonly validate: (value: unknown) => unknown
-    readonly types?: { readonly input: unknown; readonly output: T } | undefined
-  }
-}
-
-const isStandardSchema = (entry: unknown): entry is StandardSchema => {
-  const { '~standard': standard } = Object(entry) as { readonly '~standard'?: unknown }
-  return typeof standard === 'object' && standard !== null && 'validate' in standard
-}
+export { schemaByKey } from '../lib/schema.js'
+export type { GossipSchema, InputsOf, Schema, StandardSchema, TypeOf, TypesOf, ValuesOf } from '../lib/schema.js'
 
 export const isCodec = (input: unknown): boolean =>
   isStandardSchema(input) || ['is', 'encode', 'decode'].every((method) => hasMethod(input, method))
-
-/** An io-ts codec or a Standard Schema validator for each key. `'lease:*'` stands for all keys that begin with `lease:`. */
-// eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
-export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
-
-/** The option `schema` of a node: a {@link Schema}, or an io-ts `t.type` or `t.partial` whose properties are the keys. */
-export type GossipSchema = Schema | { readonly _tag: 'InterfaceType' | 'PartialType'; readonly props: Schema }
-
-export const schemaByKey = (schema: GossipSchema): Schema =>
-  schema._tag === 'InterfaceType' || schema._tag === 'PartialType' ? (schema.props as Schema) : (schema as Schema)
-
-/** What one validator takes from a writer (`input`), or gives to a reader (`output`). An io-ts codec encodes what it has decoded. */
-export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchema
-  ? NonNullable<E['~standard']['types']>[Side]
-  : E extends t.Any
-    ? t.TypeOf<E>
-    : never
-
-export type TypesOf<S, Side extends 'input' | 'output'> = S extends {
-  readonly _tag: string
-  readonly props: infer Props
-}
-  ? TypesOf<Props, Side>
-  : string extends keyof S
-    ? { readonly [key: string]: Json }
-    : { readonly [K in keyof S as KeysOf<K>]: TypeOf<S[K], Side> }
-
-/** The values that readers get, by key. Without a schema: any JSON under any key. */
-export type ValuesOf<S extends GossipSchema> = TypesOf<S, 'output'>
-
-/** The values that writers pass, by key. They differ from {@link ValuesOf} where the schema has a transform or a default. */
-export type InputsOf<S extends GossipSchema> = TypesOf<S, 'input'>
 
 /** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
 export interface ValueCodec {

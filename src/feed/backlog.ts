@@ -131,13 +131,12 @@ class FeedPage {
     return changes
   }
 
-  /** A key without a value counts as deleted. */
-  addKey(map: FeedMap, key: string, value: unknown): void {
+  /** A key without a value counts as deleted. A whole map has only its details, for a browser that has missed its end. */
+  addKey(map: ChangedMap, key: string, value: unknown, details: ValueDetails | undefined): void {
     const changes = this.#changes.get(map) ?? this.addMap(map, false)
     const entry: [string, unknown] = [key, serializable(value)]
-    const details = map.detailsOf?.(key, value !== undefined)
-    if (value === undefined) changes.deleted.push(key)
-    else changes.set.push(entry)
+    if (value !== undefined) changes.set.push(entry)
+    else if (!map.isWhole) changes.deleted.push(key)
     if (details !== undefined) changes.details?.push(details)
     this.#keyCount += 1
     this.#bytes += Buffer.byteLength(JSON.stringify(entry))
@@ -160,12 +159,13 @@ function* pagesOf(
       if (readCount > 0 && readCount % entriesPerTurn === 0) yield 'end of turn'
       readCount += 1
       const value = map.get(key)
-      if (value === undefined && map.changedKeys === undefined) continue
+      const details = map.detailsOf?.(key, value !== undefined)
+      if (value === undefined && details === undefined && map.changedKeys === undefined) continue
       if (page.isFull) {
         yield { ...page.message, hasMore: true }
         page = new FeedPage({ kind: 'changes' })
       }
-      page.addKey(map, key, value)
+      page.addKey(map, key, value, details)
     }
   }
   yield page.message

@@ -1,4 +1,16 @@
-import { auditTime, concatAll, defer, filter, interval, map, merge, type Observable, of, takeUntil } from 'rxjs'
+import {
+  auditTime,
+  concatAll,
+  concatMap,
+  defer,
+  filter,
+  interval,
+  map,
+  merge,
+  type Observable,
+  of,
+  takeUntil,
+} from 'rxjs'
 import { internalsOf } from '../api/internals.js'
 import type { Gossip } from '../api/types.js'
 import { aFunction, anObject, anything, checkOptions, checkValue, where } from '../lib/arguments.js'
@@ -35,8 +47,9 @@ export interface ClusterFeedOptions<V extends object, M = unknown> {
 const collectMs = 100
 
 /**
- * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. Each value is the one
- * that the server reads, after its schema. A bigint becomes a string, and a `Set` or `Map` an array.
+ * The cluster as a stream of JSON messages for one browser: a snapshot as soon as the node knows its members, then only the keys that
+ * change. Each value is the one that the server reads, after its schema. An io-ts codec of the node encodes it again. In other values,
+ * a bigint becomes a string, and a `Set` or `Map` an array.
  *
  * Cold: each subscriber gets a snapshot of its own. Serve it with `sendEvents`, and read it with `grapevine-rx/angular`. The subscriber
  * and the functions in the options run in the `AsyncLocalStorage` context of the subscription.
@@ -54,6 +67,16 @@ export function clusterFeed<V extends object, M = unknown>(
   gossip: Gossip<V, object>,
   options: ClusterFeedOptions<V, M>,
 ): Observable<ClusterFeedMessage> {
+  // A snapshot replaces all that a browser knows.
+  return feedAfter(gossip.membersKnown$, gossip, options)
+}
+
+/** A feed that begins when `start$` emits. */
+export function feedAfter<V extends object, M>(
+  start$: Observable<unknown>,
+  gossip: Gossip<V, object>,
+  options: ClusterFeedOptions<V, M>,
+): Observable<ClusterFeedMessage> {
   checkFeed(gossip, options)
   const { keys, maps = {}, presence, endsAt = 'draining' } = options
   const end$ = gossip.status$.pipe(filter((status) => status === endsAt || status === 'stopped'))
@@ -63,7 +86,7 @@ export function clusterFeed<V extends object, M = unknown>(
     return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
       map((topics) => {
         const changes$ = merge(
-          ...(keys === undefined ? [] : [followMembers$(internalsOf(gossip), keys, backlog)]),
+          ...(keys === undefined ? [] : [followMembers$(internalsOf(gossip), keys, backlog, guard)]),
           ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog, guard)),
           ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog, guard))),
         )
@@ -72,7 +95,13 @@ export function clusterFeed<V extends object, M = unknown>(
       concatAll(),
     )
   })
-  return feed$.pipe(takeUntil(end$)).pipe(inContextOfSubscriber())
+  return start$
+    .pipe(
+      inContextOfSubscriber(),
+      concatMap(() => feed$),
+      takeUntil(end$),
+    )
+    .pipe(inContextOfSubscriber())
 }
 
 /** One user's entry must not end the feeds of others. A filter may throw for each entry, so a feed reports only its first error. */
@@ -84,7 +113,7 @@ const filterGuardOf = (gossip: Gossip): FilterGuard => {
     } catch (cause) {
       if (hasReported) return false
       hasReported = true
-      const message = `a feed hides the entries for which its "select" or "keys" throws: ${stackOf(cause)}`
+      const message = `a feed hides the entries for which a codec or its "select" or "keys" throws: ${stackOf(cause)}`
       gossip.namespace('feed').report({ kind: 'handler-failed', message })
       return false
     }

@@ -31,7 +31,7 @@ export interface MapChanges {
   /** Keys with their new values. */
   readonly set: readonly (readonly [string, unknown])[]
   readonly deleted: readonly string[]
-  /** Only for the values of a member. A deleted key has no details if the server no longer knows how its value ended. */
+  /** Only for the values of a member. They include the ends that the server still knows, also in a whole map. */
   readonly details?: readonly ValueDetails[]
 }
 
@@ -40,7 +40,7 @@ export interface ValueDetails {
   readonly key: string
   readonly kind: 'set' | 'deleted' | 'expired'
   readonly version: number
-  /** How long a value that expires has left. It is a duration, because the clock of a browser may be wrong. */
+  /** How long a value that expires has left; negative if it is overdue. It is a duration, because the clock of a browser may be wrong. */
   readonly remainingMs?: number
   /** A value that fails the server's schema has replaced a valid one. */
   readonly reason?: 'invalid'

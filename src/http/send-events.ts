@@ -6,13 +6,14 @@ export interface HttpResponse {
   readonly destroyed: boolean
   readonly writableLength: number
   writeHead(status: number, headers: Record<string, string>): unknown
-  write(text: string): unknown
+  write(text: string, onSent?: () => void): unknown
   end(): unknown
   destroy(): unknown
   on(event: 'close', listener: () => void): unknown
 }
 
 const maxQueuedBytes = 16 * 1024 * 1024
+const maxFlushMs = 5000
 
 const headers = {
   'content-type': 'text/event-stream',
@@ -30,7 +31,8 @@ const headers = {
  * server. The pages of a `clusterFeed` count as one message. A browser then reconnects, so the stream should begin with the current state.
  *
  * @param response With Fastify, pass `reply.hijack().raw`.
- * @param onError Gets the error of the stream, which disconnects the client, too. By default it goes to stderr.
+ * @param onError Gets the error of the stream, which by default goes to stderr. The client has 5 s to read the earlier messages, and is
+ *   then disconnected.
  * @example app.get('/feed', (_, response) => sendEvents(response, clusterFeed(gossip, { keys: ['load'] })))
  */
 export const sendEvents = (
@@ -54,12 +56,20 @@ export const sendEvents = (
   }
   const subscription = messages$.pipe(tap(send)).subscribe({
     error: (error: unknown) => {
-      response.destroy()
+      disconnectWhenSent(response)
       onError(error)
     },
     complete: () => response.end(),
   })
   response.on('close', () => subscription.unsubscribe())
+}
+
+/** With `end`, the client would take the stream for complete. */
+const disconnectWhenSent = (response: HttpResponse): void => {
+  const disconnect = (): void => void response.destroy()
+  if (response.writableLength === 0) return disconnect()
+  response.write('\n', disconnect)
+  setTimeout(disconnect, maxFlushMs).unref()
 }
 
 const printError = (error: unknown): void =>

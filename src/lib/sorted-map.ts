@@ -140,4 +140,7 @@ const remove = (node: Node, height: number, key: string): Node => {
 
 /** Assertions and `JSON.stringify` see only own properties. Without one, `node:assert` would call any two sorted maps equal. */
 export const comparable = <V>(entries: SortedMap<V>): SortedMap<V> =>
-  Object.defineProperty(entries, 'items', { enumerable: true, configurable: true, get: () => [...entries] })
+  // The application may have frozen a map that it got before.
+  Object.hasOwn(entries, 'items')
+    ? entries
+    : Object.defineProperty(entries, 'items', { enumerable: true, get: () => [...entries] })

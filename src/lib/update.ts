@@ -32,9 +32,10 @@ export interface GoneUpdate<K, V, Kind = 'deleted' | 'expired'> extends UpdateBa
   readonly isInitial?: undefined
   /**
    * Set if the value ended early. It `expired`, because its owner has `restarted` or is `forgotten`: `peers` then has the new process, or
-   * none. Or it counts as `deleted`, because a value that is `invalid` by this node's schema has replaced it.
+   * none. Or it counts as `deleted`, because a value that is `invalid` by this node's schema has replaced it, or because a
+   * browser has `missed` its end, and the server cannot tell it.
    */
-  readonly reason?: 'restarted' | 'forgotten' | 'invalid'
+  readonly reason?: 'restarted' | 'forgotten' | 'invalid' | 'missed'
 }
 
 /** A change of one key of one peer; testing `key` (and `kind`) narrows the value. */

@@ -72,7 +72,6 @@ const lost = []
 TestBed.inject(Fleet).lostJobs$.subscribe((job) => lost.push(job))
 cluster.advanceBy(7000)
 expect([lost, connection()]).toEqual([['short', 'report'], 'open'])
-expect(() => TestBed.runInInjectionContext(injectCluster).values('lease:*')).toThrow('is a family of keys')
 await node.stop()
 expect(connection()).toBe('lost')`,
 }

@@ -2,12 +2,13 @@ import fc from 'fast-check'
 import type { UnknownValues, Update } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
+import { valuesSelector } from '../../src/integrations/angular/feed-values.js'
 import { record } from '../support/virtual-cluster.js'
 import { browserOf } from './browser.js'
 
 type AnyUpdate = Update<UnknownValues>
 
-/** The current values of a peer. On the way, it checks `previous`, and that no value outlives its `expiresAt`. */
+/** The current values of a peer. On the way, it checks `previous`, and that no value has expired before `nowMs`. */
 const fold = (updates: readonly AnyUpdate[], peer: string, nowMs: number): Map<string, unknown> => {
   const current = new Map<string, AnyUpdate>()
   for (const update of updates.filter((update) => update.peer === peer)) {
@@ -36,7 +37,11 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
     const browser = browserOf(server, cluster.scheduler)
     const states = record(browser.state$)
     const subscribers = [record(browser.updates$)]
-    const valuesIn = (updates: AnyUpdate[], peer: string) => fold(updates, peer, cluster.scheduler.now())
+    let isConnected = true
+    // The feed collects changes for 100 ms. Without a connection, the browser keeps its values.
+    const valuesIn = (updates: AnyUpdate[], peer: string) =>
+      fold(updates, peer, isConnected ? cluster.scheduler.now() - 102 : 0)
+    const family = record(browser.state$, valuesSelector('*'))
     const peers = ['a:7000', 'b:7000']
 
     for (const [i, { action, name, key, waitMs }] of steps.entries()) {
@@ -58,6 +63,7 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
         reconnect: browser.reconnect,
       }
       actions[action]()
+      if (action.endsWith('connect')) isConnected = action === 'reconnect'
       cluster.advanceBy(waitMs)
       subscribers.push(record(browser.updates$))
       for (const peer of peers)
@@ -65,8 +71,11 @@ test('the state of a browser and each fold of its updates$ equal the entries of 
     }
 
     // A needless snapshot would repair what the changes have missed.
-    if (steps.findLast(({ action }) => action.endsWith('connect'))?.action === 'disconnect') browser.reconnect()
+    if (!isConnected) browser.reconnect()
+    isConnected = true
     cluster.advanceBy(20_500)
+    const byKey = (['__proto__', 'x'] as const).map((key) => [key, record(server.values$(key))[0]!] as const)
+    expect([...family.at(-1)!]).toEqual(byKey.filter(([, values]) => values.size > 0))
     expect([...states.at(-1)!.members.values()]).toMatchObject(
       [...server.members.values()].map(({ name, generation, zone, status }) => ({ name, generation, zone, status })),
     )

@@ -1,9 +1,14 @@
+import type { UnknownValues, Update } from 'grapevine-rx'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
+import { skip } from 'rxjs'
 import { record } from '../support/virtual-cluster.js'
 import { browserOf } from './browser.js'
 
 const options = { nodes: ['server', 'worker'], columnMs: 1000 }
+
+const textOf = ({ key, kind, reason, isInitial }: Update<UnknownValues>): string =>
+  [key, kind, reason, isInitial && 'initial'].filter(Boolean).join(' ')
 
 describe('updates$ of a browser', () => {
   test('emits what that of its server emits, for each way in which a value ends', () => {
@@ -11,8 +16,7 @@ describe('updates$ of a browser', () => {
     const server = cluster.start('server', { options: { schema: { x: t.number } } })
     cluster.start('worker').set('x', 0)
     cluster.advanceBy(2000)
-    // The clock of this browser stands still, so the feed must tell it of the expiry.
-    const browser = browserOf(server, new SimulatedCluster().scheduler)
+    const browser = browserOf(server)
     const [ofServer, ofBrowser] = [server, browser].map(({ updates$ }) =>
       record(updates$, (update) => ({ ...update, expiresAt: typeof update.expiresAt })),
     )
@@ -34,18 +38,75 @@ describe('updates$ of a browser', () => {
     expect(ofBrowser).toEqual(ofServer)
   })
 
-  test('ends a value at its expiresAt while the connection is lost, and not again after the reconnect', () =>
-    withCluster(options, ({ cluster, timeline, expectStream }) => {
-      const { updates$, disconnect, reconnect } = browserOf(cluster.gossip('server'))
-      const expiresAt = Date.now() + 4000
-      const actions = '-sd---r-'
-      const updates = '-s--e---'
-      timeline(actions, { s: () => cluster.gossip('server').set('x', 1, expiresAt), d: disconnect, r: reconnect })
-      expectStream(updates$).toMatchObject(updates, {
-        s: { kind: 'set', expiresAt: expect.closeTo(expiresAt, -1) as unknown },
-        e: { kind: 'expired', previous: 1 },
-      })
-    }))
+  test('keeps its values while the connection is lost, and then gets their true ends', () => {
+    const cluster = new SimulatedCluster()
+    const [, worker] = cluster.startMany(['server', 'worker'])
+    for (const key of ['renewed', 'lost', 'done']) worker.set(key, 1, { ttlMs: 3000 })
+    cluster.advanceBy(500)
+    const { updates$, disconnect, reconnect } = browserOf(cluster.gossip('server'))
+    const updates = record(updates$.pipe(skip(3)), textOf)
+    disconnect()
+    worker.delete('done')
+    worker.set('renewed', 1, { ttlMs: 60_000 })
+    cluster.advanceBy(20_000)
+    expect(updates).toEqual([])
+    reconnect()
+    expect(updates).toEqual(['lost expired', 'done deleted', 'renewed set'])
+  })
+
+  test.each(['has collected the tombstone', 'never saw the worker', 'knows only an earlier end'])(
+    'reports an end as missed if the next server %s',
+    (cause) => {
+      const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
+      const [server, worker] = cluster.startMany(['server', 'worker', 'next'])
+      worker.set('x', 0, { ttlMs: 500 })
+      cluster.advanceBy(1000)
+      if (cause === 'knows only an earlier end') cluster.network.partition(['next'])
+      worker.set('x', 1)
+      cluster.advanceBy(500)
+      const { updates$, disconnect, connectTo } = browserOf(server)
+      const updates = record(updates$, textOf)
+      disconnect()
+      worker.delete('x')
+      if (cause === 'never saw the worker') cluster.leave('worker')
+      cluster.advanceBy(cause === 'has collected the tombstone' ? 30_000 : 3000)
+      connectTo(cause === 'never saw the worker' ? cluster.restart('next') : cluster.gossip('next'))
+      cluster.advanceBy(1000)
+      expect(updates).toEqual(['x set initial', 'x deleted missed'])
+    },
+  )
+
+  test('ends nothing when the only seed restarts, whose first snapshot is initial for a new page', () => {
+    const cluster = new SimulatedCluster()
+    const [server, worker] = cluster.startMany(['server', 'worker'], { seeds: ['server'] })
+    worker.set('old', 1)
+    cluster.advanceBy(5000)
+    const oldPage = browserOf(server)
+    const ofOldPage = record(oldPage.updates$, textOf)
+    oldPage.connectTo(cluster.restart('server'))
+    const ofNewPage = record(browserOf(cluster.gossip('server')).updates$, textOf)
+    cluster.advanceBy(5000)
+    worker.set('new', 1)
+    cluster.advanceBy(500)
+    expect(ofOldPage).toEqual(['old set initial', 'new set'])
+    expect(ofNewPage).toEqual(ofOldPage)
+  })
+
+  test('ends no value that is overdue on a server which has not expired it', () => {
+    const cluster = new SimulatedCluster()
+    const [server, worker] = cluster.startMany(['server', 'worker'])
+    worker.set('x', 1, { ttlMs: 3000 })
+    cluster.advanceBy(1000)
+    const { updates$, reconnect } = browserOf(server)
+    const updates = record(updates$, textOf)
+    cluster.pause('server')
+    cluster.advanceBy(3000)
+    reconnect()
+    expect(updates).toEqual(['x set initial'])
+    cluster.resume('server')
+    cluster.advanceBy(2000)
+    expect(updates).toEqual(['x set initial', 'x expired'])
+  })
 
   test('emits a renewal, and repeats nothing after a reconnect', () =>
     withCluster(options, ({ cluster, timeline, expectStream }) => {
@@ -78,17 +139,6 @@ describe('updates$ of a browser', () => {
     const values = record(updates$, ({ value }) => value)
     connectTo(next)
     expect(values).toEqual([{ kept: 1, dropped: 2 }, { kept: 1 }])
-  })
-
-  test('ends a value within 10 s after the computer has slept through its expiry', () => {
-    const server = new SimulatedCluster().start('server')
-    server.set('x', 1, { ttlMs: 3_600_000 })
-    jest.useFakeTimers({ now: 0 })
-    const kinds = record(browserOf(server).updates$, ({ kind }) => kind)
-    jest.setSystemTime(3_600_000)
-    jest.advanceTimersByTime(10_000)
-    jest.useRealTimers()
-    expect(kinds).toEqual(['set', 'expired'])
   })
 
   test('repeats nothing when a reconnect sends the values in several pages [slow]', () => {

@@ -77,7 +77,7 @@ describe('the feed of members', () => {
       const cluster = new SimulatedCluster({ options: { schema } })
       const [a, b] = cluster.startMany(['a', 'b'])
       for (const key of keys) a.set(key, 'x')
-      cluster.runUntil(() => b.stats.keys >= 300, 20_000)
+      cluster.runUntil(() => b.stats.keys >= 300 && b.status === 'ready', 20_000)
       const { messages } = follow(b, options)
       for (const key of keys) b.values$(key).subscribe()
       validate.mockClear()

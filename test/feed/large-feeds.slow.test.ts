@@ -21,7 +21,10 @@ const read = (feed$: Observable<ClusterFeedMessage>) => {
   const browser = { state: emptyState, pages: [] as string[] }
   feed$.subscribe((message) => {
     const { kind, hasMore, values = [], maps = [], presence = [] } = message
-    const count = [...values, ...maps, ...presence].reduce((sum, map) => sum + map.set.length + map.deleted.length, 0)
+    const count = [...values, ...maps, ...presence].reduce(
+      (sum, map) => sum + (map.details ?? [...map.set, ...map.deleted]).length,
+      0,
+    )
     browser.pages.push(`${kind} ${count}${hasMore === true ? '+' : ''}`)
     browser.state = applyMessage(browser.state, message, 0)
   })
@@ -44,7 +47,7 @@ test('a large snapshot comes a thousand keys at a time, and the changes of that 
   map.set('k2499', 2)
   tracked[7]!.unsubscribe()
   await cluster.advanceByAsync(200)
-  expect(browser.pages).toEqual(['all 1000+', ...Array<string>(6).fill('changes 1000+'), 'changes 499', 'changes 3'])
+  expect(browser.pages).toEqual(['all 1000+', ...Array<string>(6).fill('changes 1000+'), 'changes 500', 'changes 3'])
   const { values, maps, presence: rooms } = browser.state
   expect(new Map(values.get(gossip.name))).toEqual(gossip.entries(gossip.name))
   expect(new Map(maps.get('map'))).toEqual(map.entries())

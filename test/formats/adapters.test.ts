@@ -158,7 +158,7 @@ describe('the feed', () => {
     node.delete('load')
     alone.advanceBy(200)
     expect(messages[1]).toEqual(golden.values)
-    expect(applyMessage(emptyState, golden.values, 100).nextExpiryAt).toBe(3000)
+    expect(applyMessage(emptyState, golden.values, 100).writes.get(node.name)?.get('lease')?.expiresAt).toBe(3000)
   })
 
   test('a browser refuses another version, and names both', () => {

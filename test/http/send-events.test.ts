@@ -48,3 +48,25 @@ test('sendEvents reports a message that is not JSON, and disconnects the browser
   messages.next({ count: 1n })
   expect([errors, response.destroyed]).toEqual([[expect.stringContaining('BigInt')], true])
 })
+
+test('the messages that precede an error arrive, and the response stays incomplete', async () => {
+  const { browser, response, messages } = await request()
+  sendEvents(response, messages, () => {})
+  messages.next({ text })
+  messages.next({ row: 2 })
+  messages.error(new Error('the import has failed'))
+  const received = (await browser.toArray()).join('')
+  expect(received.slice(-50)).toContain('data: {"row":2}\n\n')
+  expect(received.endsWith('\r\n0\r\n\r\n')).toBe(false)
+})
+
+test('a browser that does not read loses its connection 5 s after an error', async () => {
+  const { response, messages } = await request()
+  sendEvents(response, messages, () => {})
+  messages.next({ text })
+  jest.useFakeTimers({ doNotFake: ['nextTick'] })
+  messages.error(new Error('the import has failed'))
+  jest.advanceTimersByTime(5000)
+  jest.useRealTimers()
+  expect(response.destroyed).toBe(true)
+})

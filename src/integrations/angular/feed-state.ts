@@ -1,5 +1,11 @@
 import { type Json, jsonEqual } from '../../core/lib/json.js'
-import { type ClusterFeedMessage, feedVersion, type MapChanges, type MemberView } from '../../feed/message.js'
+import {
+  type ClusterFeedMessage,
+  feedVersion,
+  type MapChanges,
+  type MemberView,
+  type ValueDetails,
+} from '../../feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
 import type { GoneUpdate, SetUpdate } from '../../lib/update.js'
 
@@ -8,21 +14,26 @@ type Maps<V = unknown> = SortedMap<SortedMap<V>>
 const noMaps = <V>(): Maps<V> => SortedMap.empty()
 
 /** A current value of a member. */
-export type Write = Pick<SetUpdate<string, unknown>, 'peer' | 'key' | 'value' | 'version' | 'expiresAt'>
+export type Write = Pick<SetUpdate<string, unknown>, 'peer' | 'key' | 'value' | 'version' | 'expiresAt'> & {
+  readonly json: Json
+}
 type End = Pick<GoneUpdate<string, unknown>, 'kind' | 'version' | 'reason'>
+
+/** Returns `undefined` for a value that the schema of the page hides. */
+export type Decode = (key: string, json: Json) => unknown
 
 /** What a browser knows after some messages of a feed. A part that a message does not change stays the same object. */
 export type FeedState = Readonly<typeof emptyState>
 
 export const emptyState = {
-  members: SortedMap.empty<MemberView>(),
+  members: new Map() as ReadonlyMap<string, MemberView>,
   values: noMaps(),
   /** The same values with their details. A write that a reconnect sends again stays the same object. */
   writes: noMaps<Write>(),
   /** How the values that have just gone have ended. */
   ends: noMaps<End>(),
-  /** No value expires before this time, in Unix ms. */
-  nextExpiryAt: Infinity,
+  /** Whether this state has replaced the one before, so that the browser may have missed changes. */
+  isSnapshot: true,
   maps: noMaps(),
   presence: noMaps(),
   refusedTopics: [] as readonly string[],
@@ -38,7 +49,7 @@ export const versionError = ({ format }: ClusterFeedMessage): Error | undefined 
 }
 
 /**
- * The state after a message. Nothing is copied, so the time depends on the size of the message.
+ * The state after a message. No values are copied, so the time depends on the size of the message.
  *
  * @param unfinished The state after the earlier pages of this message, if it has any.
  */
@@ -47,22 +58,27 @@ export const applyMessage = (
   message: ClusterFeedMessage,
   nowMs: number,
   unfinished?: FeedState,
+  decode: Decode = (_, json) => json,
 ): FeedState => {
-  const known = unfinished ?? { ...shown, ends: emptyState.ends }
+  const known = unfinished ?? { ...shown, ends: emptyState.ends, isSnapshot: false }
   const base = message.kind === 'all' ? emptyState : known
-  let { members } = base
-  for (const member of message.members ?? []) members = members.with(member.name, member)
-  for (const name of message.forgotten ?? []) members = members.without(name)
   let state: FeedState = {
     ...base,
-    members,
-    values: applyChanges(base.values, message.values),
+    members: applyMembers(base.members, message),
     maps: applyChanges(base.maps, message.maps),
     presence: applyChanges(base.presence, message.presence, known.presence),
     refusedTopics: message.refusedTopics ?? base.refusedTopics,
   }
-  for (const changes of message.values ?? []) state = applyDetails(state, changes, shown, nowMs)
+  for (const changes of message.values ?? []) state = applyValues(state, changes, shown, nowMs, decode)
   return state
+}
+
+const applyMembers = (before: FeedState['members'], { members = [], forgotten = [] }: ClusterFeedMessage) => {
+  if (members.length === 0 && forgotten.length === 0) return before
+  const after = new Map(before)
+  for (const member of members) after.set(member.name, member)
+  for (const name of forgotten) after.delete(name)
+  return new Map([...after].sort(([one], [other]) => (one < other ? -1 : 1)))
 }
 
 /** @param known The maps to which changes apply that are not whole. */
@@ -74,49 +90,51 @@ const applyChanges = (before: Maps, changes: readonly MapChanges[] = [], known =
     return map.size === 0 ? maps.without(name) : maps.with(name, map)
   }, before)
 
-/** Brings the writes of one member up to date with its values. */
-const applyDetails = (state: FeedState, changes: MapChanges, shown: FeedState, nowMs: number): FeedState => {
-  const { name: peer, isWhole, deleted, details = [] } = changes
+/** Applies the changes of one member. */
+const applyValues = (
+  state: FeedState,
+  changes: MapChanges,
+  shown: FeedState,
+  nowMs: number,
+  decode: Decode,
+): FeedState => {
+  const { name: peer, isWhole, set, deleted, details = [] } = changes
   const isSameProcess = state.members.get(peer)?.generation === shown.members.get(peer)?.generation
-  const writeOf = (key: string, version: number, remainingMs: number | undefined): Write => {
-    const value = state.values.get(peer)?.get(key)
+  const jsonByKey = new Map(set)
+  const writeOf = ({ key, version, remainingMs }: ValueDetails): Write => {
+    const json = jsonByKey.get(key) as Json
     const old = isSameProcess ? shown.writes.get(peer)?.get(key) : undefined
     // Another server may have another schema, and decode the same write differently.
-    if (old?.version === version && jsonEqual(old.value as Json, value as Json)) return old
-    return { peer, key, value, version, expiresAt: remainingMs === undefined ? undefined : nowMs + remainingMs }
+    const isEqual = old !== undefined && jsonEqual(old.json, json)
+    if (isEqual && old.version === version) return old
+    const value = isEqual ? old.value : decode(key, json)
+    return { peer, key, json, value, version, expiresAt: remainingMs === undefined ? undefined : nowMs + remainingMs }
   }
-  let { writes, ends, nextExpiryAt } = state
-  if (isWhole) writes = writes.without(peer)
-  for (const key of deleted) writes = withoutKey(writes, peer, key)
-  for (const { key, kind, version, remainingMs, reason } of details) {
-    if (kind === 'set') {
-      const write = writeOf(key, version, remainingMs)
-      writes = withKey(writes, peer, key, write)
-      nextExpiryAt = Math.min(nextExpiryAt, write.expiresAt ?? Infinity)
-    } else ends = withKey(ends, peer, key, { kind, version, ...(reason && { reason }) })
+  let { ends } = state
+  let values = isWhole ? state.values.without(peer) : state.values
+  let writes = isWhole ? state.writes.without(peer) : state.writes
+  const remove = (key: string, end?: End): void => {
+    values = withKey(values, peer, key, undefined)
+    writes = withKey(writes, peer, key, undefined)
+    ends = withKey(ends, peer, key, end)
   }
-  return { ...state, writes, ends, nextExpiryAt }
+  const add = (write: Write): void => {
+    const { key, value, version } = write
+    if (value === undefined) return remove(key, { kind: 'deleted', version, reason: 'invalid' })
+    values = withKey(values, peer, key, value)
+    writes = withKey(writes, peer, key, write)
+  }
+  for (const key of deleted) remove(key)
+  for (const detail of details) {
+    const { key, kind, version, reason } = detail
+    if (kind === 'set') add(writeOf(detail))
+    else remove(key, { kind, version, ...(reason && { reason }) })
+  }
+  return { ...state, values, writes, ends }
 }
 
-/** Ends the values whose time has come. */
-export const withoutExpired = (state: FeedState, nowMs: number): FeedState => {
-  if (state.nextExpiryAt > nowMs) return state
-  let { values, writes, ends } = state
-  let nextExpiryAt = Infinity
-  for (const ofMember of state.writes.values()) {
-    for (const { peer, key, version, expiresAt = Infinity } of ofMember.values()) {
-      if (expiresAt <= nowMs) {
-        values = withoutKey(values, peer, key)
-        writes = withoutKey(writes, peer, key)
-        ends = withKey(ends, peer, key, { kind: 'expired', version })
-      } else nextExpiryAt = Math.min(nextExpiryAt, expiresAt)
-    }
-  }
-  return { ...state, values, writes, ends, nextExpiryAt }
+/** The value `undefined` removes the key. */
+const withKey = <V>(maps: Maps<V>, name: string, key: string, value: V | undefined): Maps<V> => {
+  const map = maps.get(name) ?? SortedMap.empty<V>()
+  return maps.with(name, value === undefined ? map.without(key) : map.with(key, value))
 }
-
-const withKey = <V>(maps: Maps<V>, name: string, key: string, value: V): Maps<V> =>
-  maps.with(name, (maps.get(name) ?? SortedMap.empty<V>()).with(key, value))
-
-const withoutKey = <V>(maps: Maps<V>, name: string, key: string): Maps<V> =>
-  maps.with(name, (maps.get(name) ?? SortedMap.empty<V>()).without(key))

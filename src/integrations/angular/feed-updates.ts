@@ -1,13 +1,20 @@
-import { mergeMap, type Observable, pairwise, startWith } from 'rxjs'
+import { mergeMap, type Observable, pairwise, skipWhile, startWith } from 'rxjs'
 import { SortedMap } from '../../lib/sorted-map.js'
 import type { GoneUpdate, Update } from '../../lib/update.js'
 import { emptyState, type FeedState, type Write } from './feed-state.js'
 
 type AnyUpdate = Update<Record<string, unknown>>
+type End = Pick<GoneUpdate<string, unknown>, 'kind' | 'reason'>
 
-/** The values of the first state, and then the differences between each state and the next. So a fold always equals the last state. */
+const missed: End = { kind: 'deleted', reason: 'missed' }
+
+/** Before its first snapshot, a browser does not know that the cluster is empty. */
+export const fromSnapshot$ = (states$: Observable<FeedState>): Observable<FeedState> =>
+  states$.pipe(skipWhile((state) => state === emptyState))
+
+/** The values of the first snapshot, and then the differences between each state and the next. So a fold always equals the last state. */
 export const updatesOf$ = (states$: Observable<FeedState>): Observable<AnyUpdate> =>
-  states$.pipe(
+  fromSnapshot$(states$).pipe(
     startWith(emptyState),
     pairwise(),
     mergeMap(([before, after], index) => {
@@ -25,26 +32,34 @@ const updatesOfPeer = (peer: string, before: FeedState, after: FeedState): AnyUp
   const generation = after.members.get(peer)?.generation
   const isSameProcess = generation === before.members.get(peer)?.generation
   const reason = generation === undefined ? 'forgotten' : 'restarted'
+  // A new server never sees a peer that has left before its start, and that peer may have deleted its values.
+  const loss: End = reason === 'forgotten' && after.isSnapshot ? missed : { kind: 'expired', reason }
+  const endOf = ({ key, version }: Write): End => {
+    const end = after.ends.get(peer)?.get(key)
+    // A server that is behind may know only the end of an earlier value.
+    return end !== undefined && end.version >= version ? end : missed
+  }
   const losses: AnyUpdate[] = []
   const changes: AnyUpdate[] = []
   for (const key of changedKeys(oldWrites, newWrites)) {
     const old = oldWrites.get(key)
     const write = newWrites.get(key)
-    if (old && !isSameProcess) losses.push({ ...deletionOf(old), kind: 'expired', reason })
-    if (write) changes.push({ ...write, kind: 'set', previous: isSameProcess ? old?.value : undefined })
-    else if (old && isSameProcess) changes.push({ ...deletionOf(old), ...after.ends.get(peer)?.get(key) })
+    if (old && !isSameProcess) losses.push(lastUpdateOf(old, loss))
+    if (write) changes.push(setUpdateOf(write, isSameProcess ? old?.value : undefined))
+    else if (old && isSameProcess) changes.push(lastUpdateOf(old, endOf(old)))
   }
   return [...losses, ...changes.sort((one, other) => one.version - other.version)]
 }
 
-/** All that a browser knows of a value that is missing after a reconnect. */
-const deletionOf = (write: Write): GoneUpdate<string, unknown> => ({
+const setUpdateOf = ({ json: _, ...write }: Write, previous: unknown): AnyUpdate => ({
   ...write,
-  kind: 'deleted',
-  value: undefined,
-  previous: write.value,
-  expiresAt: undefined,
+  kind: 'set',
+  previous,
 })
+
+const lastUpdateOf = ({ peer, key, value, version }: Write, end: End): GoneUpdate<string, unknown> => {
+  return { peer, key, value: undefined, previous: value, version, expiresAt: undefined, ...end }
+}
 
 const changedKeys = <V>(before: SortedMap<V>, after: SortedMap<V>): string[] =>
   [...new Set([...before.keys(), ...after.keys()])].filter((key) => before.get(key) !== after.get(key))

@@ -6,6 +6,7 @@
  * @module
  */
 
+export type { AsJson, FeedValuesOf, JsonParts } from './feed-schema.js'
 export type { ConnectionState } from './server-sent-events.js'
 export { injectCluster, injectPresence, injectSharedMap, provideGossip } from './signals.js'
 export type { Cluster, GossipFeedOptions, GossipFeedStream, SharedValues } from './signals.js'

@@ -1,7 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
-import { type Observable, takeUntil } from 'rxjs'
-import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
+import { type Observable, of, takeUntil } from 'rxjs'
+import { feedAfter } from '../../feed/cluster-feed.js'
+import { type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
 import { messageOf, show } from '../../lib/show.js'
 import { type MapFeedOptions, permits } from '../../feed/maps.js'
 import { sendEvents } from '../../http/send-events.js'
@@ -47,8 +48,9 @@ const metrics: Handler = async ({ registry }, response) => {
   response.writeHead(200, { 'content-type': registry.contentType }).end(text)
 }
 
+/** The dashboard also shows a node that has not found its cluster. */
 const events: Handler = ({ gossip, maps, closing$ }, response) =>
-  sendEvents(response, clusterFeed(gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$)))
+  sendEvents(response, feedAfter(of(0), gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$)))
 
 const writeValue: Handler = async ({ gossip }, response, key) => {
   await write(gossip, key, response.req)

@@ -1,0 +1,56 @@
+// The values of a feed as a page gets them, with and without a schema.
+import type { Json } from '../../core/lib/json.js'
+import type { KeysOf } from '../../lib/key-family.js'
+import { type GossipSchema, isStandardSchema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
+import type { Decode } from './feed-state.js'
+
+/** The output of a one-way validator in a feed: a `Date` or a bigint is a string, and a `Set` or `Map` an array. */
+export type AsJson<T> = T extends Json
+  ? T
+  : T extends { toJSON(): infer Result }
+    ? Result
+    : T extends bigint
+      ? string
+      : T extends ReadonlySet<unknown> | ReadonlyMap<unknown, unknown>
+        ? readonly AsJson<T extends Iterable<infer Item> ? Item : never>[]
+        : T extends object
+          ? { [K in keyof T]: AsJson<T[K]> }
+          : T
+
+/** Values whose codecs are not known. A part that is not JSON, such as a `Date`, is `unknown`. */
+export type JsonParts<T> = {
+  [K in keyof T]: [T[K]] extends [AsJson<T[K]>]
+    ? T[K]
+    : [Extract<T[K], bigint | { toJSON: unknown } | { has(key: never): boolean }>] extends [never]
+      ? JsonParts<T[K]>
+      : unknown
+}
+
+/** The values that a page with this schema gets, by key. */
+export type FeedValuesOf<S> = S extends { readonly _tag: string; readonly props: infer Props }
+  ? FeedValuesOf<Props>
+  : {
+      readonly [K in keyof S as KeysOf<K>]: S[K] extends StandardSchema
+        ? AsJson<TypeOf<S[K], 'output'>>
+        : TypeOf<S[K], 'output'>
+    }
+
+/** Hides what the schema refuses, as a node does. Each renewal would fail again, so it reports only the first error of a codec. */
+export const decoderOf = (schema: GossipSchema, report: (error: Error) => void): Decode => {
+  const reported = new Set<unknown>()
+  return (key, json) => {
+    const validator = validatorOf(schema, key)
+    // The server has sent the output, which need not be a valid input.
+    if (isStandardSchema(validator)) return json
+    try {
+      const decoded = validator?.decode(json)
+      if (decoded?._tag === 'Right') return decoded.right
+      throw new Error(validator === undefined ? 'the key is unknown' : `the value is not ${validator.name}`)
+    } catch (cause) {
+      const message = `the schema of this page hides a value of "${key}"; give provideGossip the schema of the server, or reload the page`
+      if (!reported.has(validator)) report(new Error(message, { cause }))
+      reported.add(validator)
+      return undefined
+    }
+  }
+}

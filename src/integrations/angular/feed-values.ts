@@ -1,0 +1,27 @@
+import type { ValuesOptions } from '../../api/types.js'
+import type { MemberView } from '../../feed/message.js'
+import { FamilyTable } from '../../lib/family-table.js'
+import { isFamily, matchesKey } from '../../lib/key-family.js'
+import { SortedMap } from '../../lib/sorted-map.js'
+import type { FeedState, Write } from './feed-state.js'
+
+/** Returns a function that gives what `values$` of a node emits. Its result stays the same object until a value changes. */
+export const valuesSelector = (name: string, options: ValuesOptions = {}) => {
+  const table = new FamilyTable<SortedMap<Write>>({
+    keysOf: (writes) => (isFamily(name) ? [...writes.keys()].filter((key) => matchesKey(name, key)) : [name]),
+    jsonOf: (writes, key) => writes.get(key)?.json,
+    decode: (writes, key) => writes.get(key)?.value,
+  })
+  const noValues = new Map<string, unknown>()
+  return ({ members, writes }: FeedState): ReadonlyMap<string, unknown> => {
+    const counted = [...members.values()].filter((member) => counts(member, options))
+    table.setMembers(new Map(counted.map((member) => [member.name, writes.get(member.name) ?? SortedMap.empty()])))
+    return isFamily(name) ? table.values : (table.values.get(name) ?? noValues)
+  }
+}
+
+const counts = (member: MemberView, { role, zone, includeDraining = true, includeStarting = true }: ValuesOptions) =>
+  member.status === 'alive' &&
+  (role === undefined || member.roles.includes(role)) &&
+  (zone === undefined || member.zone === zone) &&
+  (member.isDraining ? includeDraining : member.isReady || includeStarting)
