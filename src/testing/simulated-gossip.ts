@@ -2,6 +2,7 @@ import { right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
 import type { Message } from '../core/state/messages/message.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
+import { emptyLine, KeepAlive } from '../network/transport/tcp/timeouts.js'
 import type { Session, SessionConnection, Sessions } from '../network/transport/transport.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
 
@@ -21,6 +22,7 @@ export class SimulatedGossip implements SocketEvents {
   #dueMs = Infinity
   #timer: Subscription | undefined
   readonly #session: Session
+  readonly #keepAlive = new KeepAlive(nssocketDefaults.idleTimeoutMs)
 
   constructor(
     private readonly socket: SimulatedSocket,
@@ -82,8 +84,11 @@ export class SimulatedGossip implements SocketEvents {
     if (!this.#hasEnded) this.#postponeTimeout()
     else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
+    if (frame === emptyLine) return
+    if (this.handler.dialled === undefined) this.#keepAlive.received(this.#nowMs)
     if (typeof frame === 'string' || frame instanceof Uint8Array) this.#session.receive(frame)
     else this.handler.received(right(frame))
+    if (this.#keepAlive.isDue(this.#nowMs)) this.#writeFrame(emptyLine, emptyLine.length)
   }
 
   closed(lost: string | undefined): void {
@@ -102,6 +107,7 @@ export class SimulatedGossip implements SocketEvents {
     if (this.#hasEnded) return
     if (this.#timer === undefined || !this.#awaitsAnswer) this.#postponeTimeout()
     this.#awaitsAnswer = true
+    this.#keepAlive.sent()
     this.socket.write(frame, bytes)
   }
 

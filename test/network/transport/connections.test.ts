@@ -162,6 +162,31 @@ describe('idle connections', () => {
     await server.connections(2)
   })
 
+  test('get an empty line for pushes that have been unanswered for half of the timeout', async () => {
+    const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
+    cleanUp(() => clock.mockRestore())
+    const node = await listening()
+    const raw = await rawClient(node.address)
+    for (const nowMs of [0, 2999, 3000, 5000]) {
+      clock.mockReturnValue(nowMs)
+      const received = next(node.transport.received$)
+      raw.socket.write(lineOf(message(1)))
+      await received
+    }
+    await node.transport.close()
+    expect(await raw.heard).toBe('\n')
+  })
+
+  test('take an empty line as an answer, and not as a message', async () => {
+    const server = await rawServer()
+    const node = await listening()
+    const answered = next(node.transport.received$)
+    node.transport.send(server.address, message(1))
+    await server.connections(1)
+    server.accepted[0]!.socket.write(`\n${lineOf(message(2))}`)
+    expect((await answered).content).toMatchObject({ right: message(2) })
+  })
+
   test('are closed if the peer never answers, although this node keeps sending', async () => {
     const server = await rawServer()
     const node = await listening({ idleTimeoutMs: 50 })

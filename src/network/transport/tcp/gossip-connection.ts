@@ -8,6 +8,7 @@ import { messageOf } from '../../../lib/show.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
 import type { TcpConnection, ConnectionHandler } from './connection.js'
 import { isBinary } from './frame.js'
+import { emptyLine, KeepAlive } from './timeouts.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
 const event = ['grapevine'] as const
@@ -45,6 +46,8 @@ const bytesPerTurn = 65_536
 export class GossipConnection {
   readonly handler: ConnectionHandler
   readonly #session: Session
+  /** Only the side that has accepted the connection has one. */
+  readonly #keepAlive: KeepAlive | undefined
   #bytesSincePause = 0
 
   constructor(
@@ -53,8 +56,9 @@ export class GossipConnection {
     private readonly emit: (received: Received) => void,
     dialled?: Address,
   ) {
+    this.#keepAlive = dialled === undefined ? new KeepAlive(connection.context.options.idleTimeoutMs) : undefined
     // nssocket sees only complete lines within the size limit. Errors and closing stay with `TcpConnection`.
-    const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => connection.write(line) })
+    const socket = Object.assign(new EventEmitter(), { write: (line: Buffer) => this.#write(line) })
     const lines = new nssocket.NsSocket(socket, nssocketOptions)
     this.#session = sessions.open({
       dialled,
@@ -67,8 +71,9 @@ export class GossipConnection {
       maxFrameBytes: maxLineBytes(sessions),
       idleTimeoutMs: connection.context.options[dialled === undefined ? 'inboundIdleTimeoutMs' : 'idleTimeoutMs'],
       received: (line) => {
-        if (isBinary(line) || line.length <= prefix.length) return this.#refuse(notGossip)
-        socket.emit('data', line)
+        const isKeepAlive = dialled !== undefined && line.length === emptyLine.length
+        if (!isBinary(line) && line.length > prefix.length) socket.emit('data', line)
+        else if (!isKeepAlive) return this.#refuse(notGossip)
         this.#bytesSincePause += line.length
         if (this.#bytesSincePause >= bytesPerTurn) this.#pauseForThisTurn()
       },
@@ -95,6 +100,11 @@ export class GossipConnection {
 
   readonly #isOpen = (): boolean => this.connection.isOpen
 
+  #write(line: Buffer | string): boolean {
+    this.#keepAlive?.sent()
+    return this.connection.write(line)
+  }
+
   #pauseForThisTurn(): void {
     const { stream } = this.connection.socket
     this.#bytesSincePause = 0
@@ -108,8 +118,11 @@ export class GossipConnection {
       const refusal = { reason: 'certificate', expected: 'a valid certificate', received: fault } as const
       return this.#refuse({ kind: 'not-admitted', detail: fault, refusal })
     }
+    const nowMs = performance.now()
+    this.#keepAlive?.received(nowMs)
     this.#emit(content)
     if (isRight(content)) this.connection.prove()
+    if (this.#keepAlive?.isDue(nowMs) === true) this.#write(emptyLine)
   }
 
   #refuse(error: WireError): void {
