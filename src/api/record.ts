@@ -1,6 +1,6 @@
 import * as t from 'io-ts'
 import { concatMap, filter, map, type Observable, startWith, take, takeWhile } from 'rxjs'
-import { type Instant, wallTimeOf } from '../core/lib/clock.js'
+import type { Instant } from '../core/lib/clock.js'
 import { deepFreeze, type Json } from '../core/lib/json.js'
 import type { JsonUpdate, MembershipEvent } from '../core/state/events.js'
 import type { Effect } from '../core/state/journal.js'
@@ -35,7 +35,7 @@ export const recordingFormat = new Format('recording', 1)
 export type RecordedUpdate = Omit<JsonUpdate, 'previous'>
 
 /** A change of a value of the node that records. */
-export type RecordedWrite = Omit<RecordedUpdate, 'peer' | 'version'>
+export type RecordedWrite = Pick<RecordedUpdate, 'kind' | 'key' | 'value'>
 
 /** One line of a recording: what one step of the node has changed. The first line has the whole state instead. */
 export interface RecordedStep {
@@ -103,7 +103,7 @@ const linesWithin$ = (maxBytes: number, steps$: Observable<RecordedStep>): Obser
   )
 }
 
-type OwnEntry = Omit<Entry, 'version' | 'bytes'>
+type OwnEntry = Pick<Entry, 'kind' | 'key' | 'value'>
 
 /** Makes the steps of one recording. */
 class Recorder {
@@ -136,7 +136,7 @@ class Recorder {
       map((changes) => ({ ...timeOf(clock()), ...changes })),
       startWith({ ...header, ...timeOf(start), ...state }),
       map(({ ownEntries, ...step }) =>
-        ownEntries.length === 0 ? step : { ...step, own: ownEntries.map((entry) => this.#writeOf(entry, clock())) },
+        ownEntries.length === 0 ? step : { ...step, own: ownEntries.map((entry) => this.#writeOf(entry)) },
       ),
     )
   }
@@ -174,12 +174,11 @@ class Recorder {
     const { key, isSet } = effect
     const entry = this.gossip.node?.own.entries.get(key)
     const hasExpired = entry === undefined || (entry.kind === 'set' && !isSet)
-    return [hasExpired ? { kind: 'expired', key, value: null, deadlineMs: Infinity } : entry]
+    return [hasExpired ? { kind: 'expired', key, value: null } : entry]
   }
 
-  #writeOf({ kind, key, value, deadlineMs }: OwnEntry, now: Instant): RecordedWrite {
-    const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
-    return { kind, key, value: kind === 'set' ? this.#shown(value, key) : undefined, expiresAt }
+  #writeOf({ kind, key, value }: OwnEntry): RecordedWrite {
+    return { kind, key, value: kind === 'set' ? this.#shown(value, key) : undefined }
   }
 
   #includes(key: string): boolean {

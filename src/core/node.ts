@@ -1,5 +1,6 @@
 import { Subject } from 'rxjs'
 import { type Delay, exceedsTolerance, timerToleranceMs } from './detection/local-health.js'
+import { expireDue, nextExpiryMs } from './expiry/expire.js'
 import type { Input, Inputs } from './inputs.js'
 import { joinIfAlone } from './joining/joining.js'
 import { type Address, isSameAddress } from './lib/address.js'
@@ -8,7 +9,6 @@ import type { Json } from './lib/json.js'
 import { KeyedSubject } from './lib/keyed-subject.js'
 import { NodeScheduler } from './lib/node-scheduler.js'
 import { memberProtocol, observerProtocol } from './protocol.js'
-import { expireDue } from './replication/upkeep.js'
 import type { Environment } from './state/environment.js'
 import type { Effect } from './state/journal.js'
 import type { PeerName } from './state/messages/message.js'
@@ -88,8 +88,7 @@ export class GossipNode implements WatchedNode {
 
   /** When the node needs a `wake` input, on the monotonic clock; `Infinity` for never. Each step may change it. */
   get nextWakeMs(): number {
-    const { claim, deadlines } = this.#state
-    return claim.hasYielded ? Infinity : Math.min(this.#scheduler.dueMs, deadlines.earliestMs)
+    return this.#state.claim.hasYielded ? Infinity : Math.min(this.#scheduler.dueMs, nextExpiryMs(this.#state))
   }
 
   get name(): PeerName {
@@ -161,17 +160,16 @@ export class GossipNode implements WatchedNode {
     return this.writes.value(key, now.monotonicMs + suspendedMsBetween(this.#scheduler, now))
   }
 
-  /** Values expire before each input and on the monotonic clock, because a lease must end during a pause, too. */
+  /** Values expire before each input and on the monotonic clock, which also runs in a pause. The delay comes first, because it may hold them. */
   #moveTo(now: Instant): void {
     const idleMs = now.monotonicMs - this.#scheduler.monotonicMs
     const suspendedMs = suspendedMsBetween(this.#scheduler, now)
     const lostMs = this.#scheduler.moveTo(now)
     if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
-    const { deadlines } = this.#state
-    if (this.#mayExpire && deadlines.earliestMs <= now.monotonicMs) {
-      expireDue(this.#state)
-      this.#mayExpire = deadlines.earliestMs > now.monotonicMs
-    }
     if (lostMs > 0 || suspendedMs > 0) this.#delays.next({ lostMs, idleMs, suspendedMs })
+    if (this.#mayExpire && nextExpiryMs(this.#state) <= now.monotonicMs) {
+      expireDue(this.#state)
+      this.#mayExpire = nextExpiryMs(this.#state) > now.monotonicMs
+    }
   }
 }

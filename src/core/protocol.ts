@@ -14,6 +14,7 @@ import {
   suspectNotices,
   suspicionRumors,
 } from './detection/suspicions.js'
+import { renewalChecks } from './expiry/renewal-checks.js'
 import { type Inputs, write } from './inputs.js'
 import { inboundJoinRequests, joining, joinRequests, membersOfSoleSeed, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
@@ -108,6 +109,7 @@ export const memberProtocol = (
     rumorPushes(outputs$.pipe(ofKind('rumor')), state, scheduler),
     reception.receive$(admitted$),
     unanswered$,
+    renewalChecks(streams, ask, state, scheduler),
     counting(outcomes$, heartbeats$, state),
     basics$,
   )

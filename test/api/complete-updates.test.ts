@@ -56,8 +56,10 @@ describe('updates$ begins with the current values', () => {
 
   test('a subscriber gets the expiry that its own call uncovers during the initial values', () => {
     const { cluster, a } = withLease()
-    cluster.pause('a')
-    cluster.advanceBy(101_000)
+    const [expiresAt] = record(a.updates$, (update) => update.expiresAt)
+    cluster.advanceBy(expiresAt! - cluster.now() - 10)
+    cluster.pause('a') // too short for the node to hold the value
+    cluster.advanceBy(20)
     const kinds = record(a.updates$, ({ kind }) => {
       a.set('seen', kind)
       return kind

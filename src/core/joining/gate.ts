@@ -13,7 +13,7 @@ import { answerObserver } from './observer.js'
 const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
 const sameKeys = 'give all nodes the same "encryptionKeys"'
 
-type GateState = State<'own' | 'peers' | 'seeds' | 'claim'>
+type GateState = State<'own' | 'peers' | 'seeds' | 'claim' | 'joining' | 'deadlines'>
 
 interface Mismatch {
   readonly reported: CoreDiagnostic['kind']

@@ -32,13 +32,18 @@ const maxSilentRounds = 2
 /** Service discovery may list hundreds of seeds, and a range has up to 1,000 ports. */
 const maxSeedsPerRound = 30
 
-type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining'>
+type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining' | 'deadlines'>
+
+/** `askedMs`: when the observer requested the page, on the monotonic clock. */
+type Page = ExchangeReply & { readonly askedMs: number }
 
 /**
  * Copies the view of one member, the source, without joining the cluster. Emits `joined` when it has read a whole view for the first time.
  *
  * In each round the observer reads the view in pages, ordered by name. Most clusters fit into one page. The observer probes nobody: a
  * peer has the status that it has at the source. So one reachable member is enough, through a tunnel for example.
+ *
+ * The observer gets no pushes. So a value expires only when a view from after its deadline has brought no renewal.
  */
 export const observe = (
   rounds$: Observable<unknown>,
@@ -73,14 +78,18 @@ class PageReader {
   #from = ''
   /** The seeds that this search has not asked yet. A long list takes several rounds. */
   #untried: Address[] = []
+  /** The pages of the current view show the renewals up to this time of the monotonic clock. */
+  #viewMs = -Infinity
 
   constructor(
     private readonly exchange: Exchange,
     private readonly state: ObserverState,
-  ) {}
+  ) {
+    this.#holdFrom(-Infinity)
+  }
 
   /** Asks the source for the next page. Without a source that answers, it asks some seeds and one peer. */
-  beginRound$(): Observable<ExchangeReply> {
+  beginRound$(): Observable<Page> {
     const { peers, seeds, random } = this.state
     this.#silentRounds += 1
     if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#page$({ to: this.#source })
@@ -94,18 +103,26 @@ class PageReader {
   }
 
   /** Makes the sender of a page the source, merges the page, and asks for the next one if there is any. */
-  mergeAndContinue$({ message, request }: ExchangeReply): Observable<ExchangeReply> {
+  mergeAndContinue$({ message, request, askedMs }: Page): Observable<Page> {
     this.#source = request.to
     this.#silentRounds = 0
     this.#untried = []
     const hasAdvanced = mergePage(this.state, message, this.#from)
+    if (this.#from === '') this.#viewMs = askedMs
+    if (message.isJoining === true) this.#viewMs = -Infinity
+    if (message.next === undefined) this.#holdFrom(this.#viewMs)
     this.#from = message.next ?? ''
     this.#pages.next(message)
     return message.next !== undefined && hasAdvanced ? this.#page$({ to: request.to }) : EMPTY
   }
 
+  #holdFrom(fromMs: number): void {
+    this.state.deadlines.holds = [{ fromMs, toMs: Infinity, timeoutMs: Infinity }]
+  }
+
   /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
-  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<ExchangeReply> {
+  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<Page> {
+    const askedMs = this.state.now.monotonicMs
     return this.exchange({ purpose: 'probe', ...candidate, digest: pageDigest(this.state, this.#from) }).pipe(
       tap(({ kind }) => {
         // The transport limits the new addresses in each second, so this seed waits for a later round.
@@ -113,13 +130,13 @@ class PageReader {
       }),
       mergeMap((outcome) => {
         if (outcome.kind === 'unreachable' && outcome.isClosed === true) return this.#nextSeeds$(1)
-        return outcome.kind === 'replied' ? [outcome] : []
+        return outcome.kind === 'replied' ? [{ ...outcome, askedMs }] : []
       }),
       takeUntil(this.pages$),
     )
   }
 
-  #nextSeeds$(count: number): Observable<ExchangeReply> {
+  #nextSeeds$(count: number): Observable<Page> {
     const addresses = this.#untried.splice(0, count)
     return merge(...addresses.map((to) => this.#page$({ to, route: 'new' })))
   }
@@ -161,8 +178,11 @@ const peersFrom = (from: string, peers: Iterable<PeerState>): PeerState[] =>
   [...peers].filter(({ name }) => name >= from).sort((one, other) => (one.name < other.name ? -1 : 1))
 
 /** Answers the digest of an observer with one page of this node's view. Nothing changes here, so no member learns of the observer. */
-export const answerObserver = (state: State<'own' | 'peers'>, digest: DigestMessage): ReplyMessage => {
-  const { own, peers, settings, sizes } = state
+export const answerObserver = (
+  state: State<'own' | 'peers' | 'joining' | 'deadlines'>,
+  digest: DigestMessage,
+): ReplyMessage => {
+  const { own, peers, joining, deadlines, now, settings, sizes } = state
   const { cluster, maxMessageBytes } = settings
   const sender = senderOf(own)
   const members = peersFrom(digest.from ?? '', [own, ...peers.all()])
@@ -172,9 +192,13 @@ export const answerObserver = (state: State<'own' | 'peers'>, digest: DigestMess
   const why = digest.why === undefined ? undefined : lastFailureOf(state, digest.why, budget)
   if (why !== undefined) budget -= sizes.entry('why', why)
   const unknown = new RowList(sizes)
-  for (const { name } of digest.rows) if (peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
+  // The observer must not forget a peer that this node has not met yet, or expire a value that this node still holds.
+  const knowsMembers = joining.hasJoined && !joining.awaitsMembers
+  const isJoining = !knowsMembers || deadlines.earliestMs <= now.monotonicMs || undefined
+  for (const { name } of digest.rows)
+    if (knowsMembers && peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
   const page = packPage(state, members, digest, budget - unknown.bytes)
-  return { type: 'reply', cluster, sender, exchange: digest.exchange, why, rows: unknown.rows, ...page }
+  return { type: 'reply', cluster, sender, exchange: digest.exchange, isJoining, why, rows: unknown.rows, ...page }
 }
 
 /** The page ends when the message is full, or after the last row of a digest that is not complete. */

@@ -26,6 +26,20 @@ export class LazyDeletionHeap<T> {
     return this.peek()
   }
 
+  /** The items that pass a test, in any order and including obsolete ones. If an item passes, all items before it must pass. */
+  firstItems(passes: (item: T) => boolean): T[] {
+    const found: T[] = []
+    const visit = (index: number): void => {
+      const item = this.#items[index]
+      if (item === undefined || !passes(item)) return
+      found.push(item)
+      visit(2 * index + 1)
+      visit(2 * index + 2)
+    }
+    visit(0)
+    return found
+  }
+
   push(item: T): void {
     const items = this.#items
     for (let checks = Math.min(checksPerPush, items.length); checks > 0; checks--) {

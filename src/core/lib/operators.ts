@@ -9,6 +9,7 @@ import {
   Observable,
   type OperatorFunction,
   type SchedulerLike,
+  switchMap,
   takeWhile,
   tap,
   timer,
@@ -94,3 +95,28 @@ export const paced = ({ delayMs, pauseMs, hasWork }: Pace, scheduler: SchedulerL
       takeWhile(hasWork),
     ),
   )
+
+/**
+ * Reads `dueMs` at each trigger, and emits at the earliest time that it has read since its last emission. `Infinity` sets no timer.
+ *
+ * ```
+ * triggers  8-5-9---9--      the values of dueMs
+ * turns     -----x---x-
+ * ```
+ */
+export const whenDue =
+  (dueMs: () => number, scheduler: SchedulerLike): OperatorFunction<unknown, 0> =>
+  (triggers$) =>
+    defer(() => {
+      let timerMs = Infinity
+      return triggers$.pipe(
+        filter(() => dueMs() < timerMs),
+        switchMap(() => {
+          timerMs = dueMs()
+          return timer(timerMs - scheduler.now(), scheduler)
+        }),
+        tap(() => {
+          timerMs = Infinity
+        }),
+      )
+    })

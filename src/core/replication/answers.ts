@@ -7,7 +7,7 @@ import { isFetching } from '../state/join-progress.js'
 import type { Delta, DeltasMessage, DigestMessage, DigestRow, Message, PullMessage } from '../state/messages/message.js'
 import { RowList } from '../state/messages/codec.js'
 import type { State } from '../state/node-state.js'
-import { envelopeOf, type Outgoing, replyTo } from '../state/routing.js'
+import { envelopeOf, type Outgoing, replyOrSend, replyTo } from '../state/routing.js'
 import { maxWindowBytes, minWindowBytes, turnPauseMs } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import { renewCredit } from './pushes.js'
@@ -88,7 +88,13 @@ export const pullAnswers = (
     filterMap(({ message, origin }) => (message.type === 'pull' ? { pull: message, origin } : undefined)),
     exhaustMapBy(
       ({ origin }) => origin.from,
-      ({ pull, origin }) => answerTo(pull, state, scheduler).pipe(map((message) => replyTo(origin, message))),
+      ({ pull, origin }) => {
+        // A pull may arrive over a connection that this node has just ended as idle. The node dials only an address that it knows.
+        const peer = state.peers.get(pull.sender.name)
+        return answerTo(pull, state, scheduler).pipe(
+          map((message) => (peer === undefined ? replyTo(origin, message) : replyOrSend(origin, peer, message))),
+        )
+      },
     ),
   )
 

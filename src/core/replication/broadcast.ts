@@ -1,40 +1,22 @@
-import {
-  defer,
-  delay,
-  filter,
-  map,
-  merge,
-  type Observable,
-  type OperatorFunction,
-  type SchedulerLike,
-  share,
-  tap,
-} from 'rxjs'
-import { type Emit, handle, mapToMany, paced } from '../lib/operators.js'
+import { defer, delay, filter, map, merge, type Observable, type SchedulerLike, share, tap } from 'rxjs'
+import { type Emit, handle, mapToMany, paced, perform } from '../lib/operators.js'
 import { announcementOf, isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { PeerState } from '../state/maps/peer-state.js'
-import type { Delta, RumorMessage } from '../state/messages/message.js'
+import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { forwardPauses, packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
+import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
+import { packetBytes, repairDelayPauses, repairPauses } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
 import { reachesAllPeers, rumorBytes } from './rumors.js'
 
-type BroadcastState = State<'own' | 'peers' | 'joining'>
-
-/** A member has written. */
-interface News {
-  readonly member: Replica
-  /** The writes after this version are new. */
-  readonly fromVersion: number
-}
+type BroadcastState = State<'own' | 'peers' | 'joining' | 'forwards' | 'pace'>
 
 /**
  * Spreads the writes of a large cluster, as Plumtree does (Leitão, Pereira and Rodrigues 2007): a write travels once down a tree,
- * and later announcements repair the losses. `Ring` defines the trees, and `pushes` sends a write on its first hop.
+ * and later announcements repair the losses. `Ring` defines the trees, and `pushes` sends the writes of all members together.
  */
 export const broadcast = (
   merged$: Observable<Merged>,
@@ -48,71 +30,68 @@ export const broadcast = (
     mapToMany(({ changes }) => newsIn(changes)),
     share(),
   )
-  return merge(forwards(news$, state, scheduler), repairs(news$, state, scheduler))
+  return merge(news$.pipe(perform((news) => queueForward(state, news))), repairs(news$, state, scheduler))
 }
 
 /**
  * Writes from anti-entropy count as news, because a round may overtake the tree while the children wait for this node. The values that
  * arrive with the introduction of a peer do not, because they spread with the rumor of its join.
  */
-const newsIn = (changes: readonly PeerChange[]): News[] => {
+const newsIn = (changes: readonly PeerChange[]): PeerChange[] => {
   const introduced = new Set(changes.filter(({ kind }) => kind === 'introduced').map(({ peer }) => peer))
-  return changes
-    .filter(({ kind, peer }) => kind === 'written' && !introduced.has(peer))
-    .map(({ peer, fromVersion = 0 }) => ({ member: peer, fromVersion }))
+  return changes.filter(({ kind, peer }) => kind === 'written' && !introduced.has(peer))
 }
 
-/** The eager push: forwards the news of each member to this node's children in that member's tree. */
-const forwards = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> =>
-  news$.pipe(
-    filter(({ member }) => state.peers.childrenFor(member.name).length > 0),
-    inBatches(
-      { pauses: forwardPauses, deltaOf: (member, version) => smallDelta(state, member, version) },
-      state,
-      scheduler,
-    ),
-    handle((deltas, emit) => {
-      for (const [child, wanted] of byChild(state, deltas))
-        emit(sendTo(child, messageOf(state, spendCredit(child, wanted))))
-    }),
-  )
+const queueForward = ({ peers, forwards }: BroadcastState, news: PeerChange): void => {
+  const { peer, fromVersion = 0, neededByMs = -Infinity } = news
+  if (peers.childrenFor(peer.name).length === 0) return
+  if (!forwards.fromVersions.has(peer)) forwards.fromVersions.set(peer, fromVersion)
+  forwards.neededByMs = Math.min(forwards.neededByMs, neededByMs)
+}
+
+/** The eager push: takes the queued news of each member, for this node's children in that member's tree. */
+export const takeForwards = (state: BroadcastState): Map<Replica, readonly Delta[]> => {
+  const { forwards } = state
+  if (forwards.fromVersions.size === 0) return new Map()
+  const deltas = takeBatch(state, forwards.fromVersions, (member, version) => smallDelta(state, member, version))
+  // The rest has waited already.
+  forwards.neededByMs = forwards.fromVersions.size === 0 ? Infinity : -Infinity
+  return new Map(Array.from(byChild(state, deltas), ([child, wanted]) => [child, spendCredit(child, wanted)]))
+}
 
 /**
- * The lazy push: announces all news to this node's successors, which pull what they lack and forward it. The announcements are
- * delayed, because a successor would otherwise pull writes that are on their way.
+ * The lazy push: announces news to this node's successors, which pull what they lack and forward it. The announcements are delayed,
+ * because a successor would otherwise pull writes that are on their way. The renewals of a busy cluster are on their way for longer, so
+ * anti-entropy and `renewalChecks` repair those.
  */
-const repairs = (news$: Observable<News>, state: BroadcastState, scheduler: SchedulerLike): Observable<Outgoing> => {
-  const { peers, now, settings } = state
-  return news$.pipe(
-    inBatches({ pauses: repairPauses, deltaOf: (member) => announcementOf(member, now.monotonicMs) }, state, scheduler),
-    delay(repairDelayPauses * settings.rumorDelayMs, scheduler),
-    map((deltas) => messageOf(state, deltas)),
-    mapToMany((message) => peers.ring.successors.map((successor) => sendTo(successor, message))),
-  )
-}
+const repairs = (
+  news$: Observable<PeerChange>,
+  state: BroadcastState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> =>
+  defer(() => {
+    const { peers, pace, now, settings } = state
+    const queue = new Map<Replica, number>()
+    const pauseMs = (): number => repairPauses * settings.rumorDelayMs
+    const announce = (member: PeerState): Delta => announcementOf(member, now.monotonicMs)
+    return news$.pipe(
+      filter(({ neededByMs }) => neededByMs === undefined || !pace.isBusy),
+      tap(({ peer }) => queue.set(peer, peer.maxVersion)),
+      paced({ delayMs: 0, pauseMs, hasWork: () => queue.size > 0 }, scheduler),
+      handle((_, emit: Emit<Delta[]>) => emit(takeBatch(state, queue, announce))),
+      filter((deltas) => deltas.length > 0),
+      delay(repairDelayPauses * settings.rumorDelayMs, scheduler),
+      map((deltas) => rumorWith(state, deltas)),
+      mapToMany((message) => peers.ring.successors.map((successor) => sendTo(successor, message))),
+    )
+  })
 
-interface Batching {
-  /** The time between two batches, as a multiple of `rumorDelayMs`. The first batch does not wait. */
-  readonly pauses: number
-  readonly deltaOf: (member: PeerState, fromVersion: number) => Delta
-}
-
-/** Collects news into batches that fit into one message. The queue holds one version for each member, however much it writes. */
-const inBatches =
-  ({ pauses, deltaOf }: Batching, state: BroadcastState, scheduler: SchedulerLike): OperatorFunction<News, Delta[]> =>
-  (news$) =>
-    defer(() => {
-      const queue = new Map<Replica, number>()
-      const pauseMs = () => pauses * state.settings.rumorDelayMs
-      return news$.pipe(
-        tap(({ member, fromVersion }) => queue.set(member, Math.min(fromVersion, queue.get(member) ?? Infinity))),
-        paced({ delayMs: 0, pauseMs, hasWork: () => queue.size > 0 }, scheduler),
-        handle((_, emit: Emit<Delta[]>) => emit(takeBatch(state, queue, deltaOf))),
-        filter((deltas) => deltas.length > 0),
-      )
-    })
-
-const takeBatch = (state: BroadcastState, queue: Map<Replica, number>, deltaOf: Batching['deltaOf']): Delta[] => {
+/** Takes the deltas that fit into half a message from a queue, which has one version for each member. */
+const takeBatch = (
+  state: BroadcastState,
+  queue: Map<Replica, number>,
+  deltaOf: (member: PeerState, fromVersion: number) => Delta,
+): Delta[] => {
   const deltas: Delta[] = []
   let freeBytes = rumorBytes(state)
   for (const [member, fromVersion] of queue) {
@@ -153,9 +132,3 @@ const spendCredit = (child: Replica, deltas: readonly Delta[]): readonly Delta[]
   child.forwardCreditBytes -= bytes
   return deltas
 }
-
-const messageOf = (state: BroadcastState, deltas: readonly Delta[]): RumorMessage => ({
-  type: 'rumor',
-  ...envelopeOf(state),
-  deltas,
-})

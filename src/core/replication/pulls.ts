@@ -23,7 +23,7 @@ import type { DeltasMessage, PeerName, PullMessage, Sender } from '../state/mess
 import { RowList } from '../state/messages/codec.js'
 import type { Offer, State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
+import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyOrSend } from '../state/routing.js'
 import {
   initialWindowBytes,
   maxSources,
@@ -77,7 +77,7 @@ export const pulls = (merged$: Observable<Merged>, state: PullState, scheduler: 
       filter(() => state.offers.size > 0),
       beginDuePulls,
       expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(beginDuePulls)),
-      map(({ source: { origin, sender }, message }) => (origin ? replyTo(origin, message) : sendTo(sender, message))),
+      map(({ source: { origin, sender }, message }) => replyOrSend(origin, sender, message)),
     )
   })
 

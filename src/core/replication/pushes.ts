@@ -1,13 +1,10 @@
 import {
-  audit,
-  auditTime,
   defer,
   EMPTY,
   expand,
   filter,
   ignoreElements,
   map,
-  merge,
   type Observable,
   of,
   type SchedulerLike,
@@ -18,20 +15,22 @@ import {
   withLatestFrom,
 } from 'rxjs'
 import { distinct } from '../lib/address.js'
-import { type Emit, filterMap, handle } from '../lib/operators.js'
+import { type Emit, filterMap, handle, whenDue } from '../lib/operators.js'
 import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import { entryBytesOf } from '../state/maps/entry.js'
+import { configuredZoneOf } from '../state/maps/peer-state.js'
 import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { PushTarget } from '../state/peers/push-target.js'
 import type { Replica } from '../state/peers/replica.js'
-import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { entriesPerTurn, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
+import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
+import { entriesPerTurn, maxLastPushes, maxRenewalWaitMs, turnPauseMs } from '../state/tuning.js'
+import { takeForwards } from './broadcast.js'
 import type { Merged } from './incoming-deltas.js'
 import { packRumor, reachesAllPeers, rumorBytes } from './rumors.js'
 
-type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'budget'>
+type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'budget' | 'forwards' | 'pace'>
 
 interface Push {
   readonly message: RumorMessage
@@ -41,10 +40,9 @@ interface Push {
 
 /**
  * Pushes this node's own writes, each once to each target: the eager push of Plumtree (Leitão, Pereira and Rodrigues 2007). In a large
- * cluster the targets forward them: see `broadcast`.
+ * cluster the targets forward them with their own: see `broadcast`.
  *
- * - A write goes out as soon as the application returns to the event loop. Only a busy writer collects its writes: each message that it
- *   has sent delays the next push by `pushPauseMs`.
+ * - A write goes out as soon as the application returns to the event loop. Only a busy node collects writes: see `PushPace`.
  * - A target gets writes up to the window of its last pull. Beyond that it gets an announcement, and its pull confirms what has
  *   arrived. So little waits in the network, and a target that does not read costs no memory.
  *
@@ -56,29 +54,62 @@ export const pushes = (
   scheduler: SchedulerLike,
 ): Observable<Outgoing> =>
   defer(() => {
-    const { own, settings } = state
-    let isAnnouncementOwed = false
-    let pauseEndsMs = -Infinity
+    const { own, forwards, pace, settings } = state
+    let announcementMs = Infinity
     const mayPush = (): boolean => own.status === 'alive' && settings.rumorFanout > 0 && mayAnnounce(state)
-    const writes$ = changes$.pipe(
-      filter(() => own.maxVersion > own.pushedVersion && mayPush()),
-      audit(() => timer(pauseEndsMs - scheduler.now(), scheduler)),
-    )
-    const announcements$ = changes$.pipe(
-      filter(() => isAnnouncementOwed && mayPush()),
-      auditTime(settings.rumorDelayMs, scheduler),
-    )
-    return merge(writes$, announcements$).pipe(
-      filter(mayPush),
+    const ownDueMs = (): number => {
+      const hasWrites = own.maxVersion > own.pushedVersion
+      const dueMs = Math.min(announcementMs, hasWrites ? pace.dueMs('own', own.neededByMs, maxWaitMs(state)) : Infinity)
+      return dueMs < Infinity && mayPush() ? dueMs : Infinity
+    }
+    const forwardsDueMs = (): number =>
+      forwards.fromVersions.size > 0 ? pace.dueMs('forwarded', forwards.neededByMs, maxWaitMs(state)) : Infinity
+    return changes$.pipe(
+      whenDue(() => Math.min(ownDueMs(), forwardsDueMs()), scheduler),
       handle((_, emit: Emit<Outgoing>) => {
-        const targets = directTargets(state)
-        const messages = pushTo(state, targets)
-        pauseEndsMs = scheduler.now() + Math.min(settings.rumorDelayMs, messages.length * pushPauseMs)
-        isAnnouncementOwed = targets.some((peer) => pushedTo(state, peer).toldVersion < own.maxVersion)
+        let written = new Map<Replica, Push>()
+        if (ownDueMs() < Infinity) {
+          const targets = directTargets(state)
+          written = pushTo(state, targets)
+          announcementMs = nextAnnouncementMs(state, targets)
+        }
+        const forwarded = takeForwards(state)
+        const messages = combine(state, written, forwarded)
+        pace.pushed({ own: written.size, forwarded: forwarded.size, all: messages.length })
         messages.forEach(emit)
       }),
     )
   })
+
+/** This node's share of the time that a renewal may wait. With zones, a write may pass the tree of its zone and then the whole tree. */
+const maxWaitMs = (state: PushState): number => {
+  if (reachesAllPeers(state)) return maxRenewalWaitMs.hop
+  const trees = configuredZoneOf(state.own) === undefined ? 1 : 2
+  return Math.floor(maxRenewalWaitMs.total / (trees * state.peers.ring.depth))
+}
+
+/** When the first target that has not been told of all writes may get an announcement. */
+const nextAnnouncementMs = (state: PushState, targets: readonly Replica[]): number => {
+  const untold = targets.map((peer) => pushedTo(state, peer)).filter((one) => one.toldVersion < state.own.maxVersion)
+  return Math.min(...untold.map(({ announcements }) => announcements.endsMs))
+}
+
+/** One message for each target, or two if this node's own writes take more than the half that the forwarded ones leave. */
+const combine = (
+  state: PushState,
+  written: ReadonlyMap<Replica, Push>,
+  forwarded: ReadonlyMap<Replica, readonly Delta[]>,
+): Outgoing[] => {
+  const messages: Outgoing[] = []
+  for (const [peer, { message, bytes }] of written) {
+    const deltas = forwarded.get(peer)
+    if (deltas === undefined) messages.push(sendTo(peer, message))
+    else if (bytes > rumorBytes(state)) messages.push(sendTo(peer, message), sendTo(peer, rumorWith(state, deltas)))
+    else messages.push(sendTo(peer, rumorWith(state, [...message.deltas, ...deltas])))
+  }
+  for (const [peer, deltas] of forwarded) if (!written.has(peer)) messages.push(sendTo(peer, rumorWith(state, deltas)))
+  return messages
+}
 
 /** The targets of this node's writes: all peers of a small cluster, and otherwise its children in its own tree. */
 export const directTargets = (state: PushState): Replica[] => {
@@ -94,7 +125,7 @@ const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): PushTarget =>
   return peer.pushed
 }
 
-const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Outgoing[] => {
+const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Map<Replica, Push> => {
   const { own, now } = state
   const { maxVersion } = own
   // Most targets lack the same writes. They get the same message, so that it is packed and encoded once.
@@ -103,7 +134,7 @@ const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Ou
     if (!packed.has(version)) packed.set(version, pack(state, version))
     return packed.get(version)
   }
-  const messages: Outgoing[] = []
+  const byTarget = new Map<Replica, Push>()
   for (const peer of targets) {
     const pushed = pushedTo(state, peer)
     if (pushed.toldVersion === maxVersion || pushed.announcements.isActive(now.awakeMs)) continue
@@ -114,10 +145,11 @@ const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Ou
       pushed.sentVersion = maxVersion
       pushed.creditBytes -= writes.bytes
     } else pushed.announcements.failed(now.awakeMs)
-    messages.push(sendTo(peer, (fits ? writes : (since(maxVersion) as Push)).message))
+    byTarget.set(peer, fits ? writes : (since(maxVersion) as Push))
   }
   own.pushedVersion = maxVersion
-  return messages
+  own.neededByMs = Infinity
+  return byTarget
 }
 
 /** Packs the writes after a version, as far as they fit into a message. Without writes it is an announcement. */
@@ -126,7 +158,7 @@ const pack = (state: State<'own' | 'budget'>, fromVersion: number): Push | undef
   const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget.bytes, sizes, now.monotonicMs)
   if (packed === undefined) return undefined
   const { delta, bytes } = packed
-  return { message: { type: 'rumor', ...envelopeOf(state), deltas: [delta] }, toVersion: delta.toVersion, bytes }
+  return { message: rumorWith(state, [delta]), toVersion: delta.toVersion, bytes }
 }
 
 /** A peer has pulled these deltas. The rest of its window is its new credit, and its pulls show how fast it takes writes. */
@@ -221,7 +253,7 @@ const leave = (state: PushState, alsoTo: readonly Sender[]): Outgoing[] => {
     deltas.push(packed.delta)
     freeBytes -= packed.bytes
   }
-  const message: RumorMessage = { type: 'rumor', ...envelopeOf(state), deltas }
+  const message = rumorWith(state, deltas)
   const addresses = [...peers.live.pick(random, settings.goodbyeFanout), ...alsoTo].map(({ address }) => address)
   return [...pushes, ...distinct(addresses).map((to): Outgoing => ({ kind: 'send', to, message }))]
 }

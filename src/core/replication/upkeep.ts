@@ -5,8 +5,8 @@ import { handle, paced } from '../lib/operators.js'
 import type { Heartbeat } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { emitUpdates, forgetGone } from '../state/peers/status-changes.js'
-import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
+import { forgetGone } from '../state/peers/status-changes.js'
+import { maxLagRounds } from '../state/tuning.js'
 import { continueResync } from './merge.js'
 
 /** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
@@ -59,19 +59,4 @@ export const resyncMerges = (
     tap((replica) => continueResync(state, replica)),
     filter((replica) => !merging.has(replica)),
   )
-}
-
-/** Replaces a slice of the expired entries by their tombstones. Each node does this for its own copies. Reads hide the others already. */
-export const expireDue = (state: State<'own' | 'peers' | 'deadlines'>): void => {
-  const { own, peers, deadlines, now, journal } = state
-  for (const { owner, map, entry } of deadlines.takeDue(now.monotonicMs, entriesPerTurn)) {
-    const replica = peers.get(owner)
-    if (map === own.entries) {
-      own.expire(entry, now.monotonicMs)
-      journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
-    } else if (replica?.entries === map) {
-      const change = peers.trackChange(replica, () => replica.expire(entry))
-      if (change !== undefined) emitUpdates(state, replica, [change])
-    }
-  }
 }

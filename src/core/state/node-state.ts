@@ -5,11 +5,13 @@ import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Generation } from './generation.js'
 import { Journal } from './journal.js'
-import { ExpiryDeadlines } from './maps/versioned-map.js'
+import { ExpiryDeadlines } from './maps/deadlines.js'
 import type { PeerName, Sender } from './messages/message.js'
 import { OwnPeer } from './own/own-peer.js'
+import { PushPace } from './own/push-pace.js'
 import { WriteThrottle } from './own/write-throttle.js'
 import { PeerTable } from './peers/peer-table.js'
+import type { Replica } from './peers/replica.js'
 import { Seeds } from './peers/seeds.js'
 
 /** All that a node knows. It is data only: nothing in it waits, subscribes or sends. */
@@ -30,7 +32,7 @@ export const initialState = (
   const journal = new Journal(now)
   const environment = { settings, sizes, random, now, journal }
   const deadlines = new ExpiryDeadlines()
-  const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
+  const own = new OwnPeer(identity.name, identity.address, identity.generation, new ExpiryDeadlines(), sizes, settings)
   own.statusSinceMs = now.monotonicMs
   const peers = new PeerTable(environment, own, deadlines)
   // No spread here: V8 would create a hidden class for each node, which slows down simulations.
@@ -44,10 +46,13 @@ export const initialState = (
     /** The application's writes, published or waiting. */
     writes: new WriteThrottle(environment, own),
     peers,
-    /** The entries of all maps that will expire. */
+    /** The entries of the peers that will expire. */
     deadlines,
     /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
     offers: new Map<PeerName, Offer>(),
+    /** The writes of peers that leave with the next push: those after one version of each peer, however much it writes. */
+    forwards: { fromVersions: new Map<Replica, number>(), neededByMs: Infinity },
+    pace: new PushPace(environment),
     seeds: new Seeds(environment, peers, identity.seeds),
     joining: new JoinProgress(!settings.isObserver),
     claim: new NameClaim(),

@@ -1,6 +1,14 @@
 import type { Address } from '../lib/address.js'
 import { type PeerState, senderOf } from './maps/peer-state.js'
-import type { DigestMessage, InnerMessage, Message, RefusalMessage, RumorMessage, Sender } from './messages/message.js'
+import type {
+  Delta,
+  DigestMessage,
+  InnerMessage,
+  Message,
+  RefusalMessage,
+  RumorMessage,
+  Sender,
+} from './messages/message.js'
 import type { Sizes } from './messages/codec.js'
 import type { Settings } from './settings.js'
 
@@ -49,12 +57,22 @@ export const sendTo = ({ address }: Pick<Sender, 'address'>, message: Message): 
 
 export const replyTo = (origin: Origin, message: Message): Outgoing => ({ kind: 'reply', origin, message })
 
+/** Replies over a connection, or sends to the peer if there is none or it has ended. */
+export const replyOrSend = (origin: Origin | undefined, peer: Pick<Sender, 'address'>, message: Message): Outgoing =>
+  origin === undefined || origin.isOpen?.() === false ? sendTo(peer, message) : replyTo(origin, message)
+
 /** A copy of an origin that may be kept: it does not hold the message that came with it in memory. */
 export const keptOrigin = ({ from, reply, isOpen }: Origin): Origin => ({ from, reply, isOpen })
 
 type SenderState = { readonly settings: Settings; readonly sizes: Sizes; readonly own: PeerState }
 
 export const envelopeOf = ({ settings, own }: SenderState) => ({ cluster: settings.cluster, sender: senderOf(own) })
+
+export const rumorWith = (state: SenderState, deltas: readonly Delta[]): RumorMessage => ({
+  type: 'rumor',
+  ...envelopeOf(state),
+  deltas,
+})
 
 /** A rumor with one announcement, suspicion or indirect probe. There is none if long names would make it too large. */
 export const smallRumor = (state: SenderState, content: Partial<RumorMessage>): RumorMessage[] => {

@@ -114,6 +114,35 @@ export const maxUnansweredPulls = 2
 /** A replica that waits this many rounds for a write is reported. Anti-entropy repairs a loss within a few rounds. */
 export const maxLagRounds = 20
 
+// Expiry
+
+/** In this last part of a value's time, a node asks for its renewal. */
+export const renewalMarginMs = 900
+
+/** The node asks that often, so a renewal can pass several nodes that lack it, too. */
+export const renewalCheckIntervalMs = 150
+
+/** Each time, the node asks at most this many writers, and as many other peers. */
+export const renewalCheckFanout = 3
+
+/** After its own pause, a node holds the values of its peers for at most this awake time. A timer may fire 50 ms late. */
+export const maxHoldMs = 950
+
+/** A renewal extends a value by at least this time. Two conversions of the same `expiresAt` differ by less. */
+export const minExtensionMs = 10
+
+/** Each pushed message lets renewals wait for this time: a budget of 25 messages a second. */
+export const renewalPauseMs = 40
+
+/** A node saves the unused budget of at most this time. */
+export const renewalBurstMs = 1000
+
+/** The longest wait of a renewal on all hops together, and on one. A writer that stalls during the wait has that much less time. */
+export const maxRenewalWaitMs = { total: 950, hop: 600 } as const
+
+/** A renewal leaves at the latest this long before the old value ends, so it arrives before the readers ask for it. */
+export const renewalReserveMs = renewalMarginMs + 100
+
 // Dissemination
 
 /** A writer with at most this many peers pushes each write to all of them. */

@@ -2,13 +2,11 @@ import type { RecordedStep, RecordedUpdate, RecordedWrite } from '../../api/reco
 import type { Peer } from '../../api/types.js'
 import type { Input } from '../../core/inputs.js'
 import type { Instant } from '../../core/lib/clock.js'
-import { LazyDeletionHeap } from '../../core/lib/heap.js'
 import { GossipNode } from '../../core/node.js'
+import type { Entry } from '../../core/state/maps/entry.js'
 import type { MembershipEvent } from '../../core/state/events.js'
 import type { Effect } from '../../core/state/journal.js'
-import type { Entry } from '../../core/state/maps/entry.js'
 import { drainingKey, rolesKey, startingKey, zoneKey } from '../../core/state/maps/peer-state.js'
-import type { VersionedMap } from '../../core/state/maps/versioned-map.js'
 import { initialState, type NodeState } from '../../core/state/node-state.js'
 import type { Replica } from '../../core/state/peers/replica.js'
 import { forget, introduce } from '../../core/state/peers/status-changes.js'
@@ -17,14 +15,10 @@ import type { Recording } from './recording.js'
 /** The entries in which a peer describes itself. A recording lacks their versions, so they get versions below those of all values. */
 const memberKeys = [rolesKey, zoneKey, startingKey, drainingKey] as const
 
-interface ExpiringValue {
-  readonly map: VersionedMap
-  readonly entry: Entry
-}
-
 /**
  * A core whose peers come from a recording. The getters and streams read `peers`, which the recording feeds. The protocol keeps its
- * own, empty table, so it neither contacts nor suspects the recorded peers.
+ * own, empty table, so it neither contacts nor suspects the recorded peers. Only a line ends a recorded value, because a paused
+ * node or an observer may have seen its renewal late.
  */
 export class ReplayedNode extends GossipNode {
   override readonly peers: NodeState['peers']
@@ -33,11 +27,6 @@ export class ReplayedNode extends GossipNode {
   readonly #startMs: number
   /** The keys that the test has written. The recording no longer changes the node's own values of them. */
   readonly #writtenKeys = new Set<string>()
-  /** The recorded values that have a deadline, soonest first. */
-  readonly #expiring = new LazyDeletionHeap<ExpiringValue>(
-    (a, b) => a.entry.deadlineMs < b.entry.deadlineMs,
-    ({ map, entry }) => map.holds(entry),
-  )
   #nextIndex = 1
 
   constructor(
@@ -55,12 +44,11 @@ export class ReplayedNode extends GossipNode {
   }
 
   override get nextWakeMs(): number {
-    return Math.min(super.nextWakeMs, this.#nextChangeMs, this.#nextHoldMs)
+    return Math.min(super.nextWakeMs, this.#nextChangeMs)
   }
 
   override step(input: Input, now: Instant): readonly Effect[] {
     if (input.kind === 'command' && 'key' in input.command) this.#writtenKeys.add(input.command.key)
-    this.#holdDueValues(now.monotonicMs)
     if (input.kind !== 'wake' || now.monotonicMs < this.#nextChangeMs) return super.step(input, now)
     this.#now.monotonicMs = now.monotonicMs
     this.#apply(this.recording[this.#nextIndex] as RecordedStep)
@@ -72,27 +60,6 @@ export class ReplayedNode extends GossipNode {
     return this.#startMs + (this.recording[this.#nextIndex]?.ms ?? Infinity)
   }
 
-  /** Just before the next deadline, because reads hide a value from its deadline on. */
-  get #nextHoldMs(): number {
-    return (this.#expiring.firstCurrent()?.entry.deadlineMs ?? Infinity) - 1
-  }
-
-  /** Removes deadlines, so that only a line ends a recorded value. A paused node or an observer may have seen its renewal late. */
-  #holdDueValues(nowMs: number): void {
-    while (this.#nextHoldMs <= nowMs) {
-      const { map, entry } = this.#expiring.pop() as ExpiringValue
-      const held = { ...entry, deadlineMs: Infinity }
-      // The core would still expire an own value that kept its version.
-      if (map === this.own.entries) this.own.write(held, nowMs)
-      else map.replace(entry, held)
-    }
-  }
-
-  #watchDeadline(map: VersionedMap, key: string): void {
-    const entry = map.get(key)
-    if (entry !== undefined && entry.deadlineMs !== Infinity) this.#expiring.push({ map, entry })
-  }
-
   #apply({ ms, at, peers, events, own = [] }: RecordedStep): void {
     const nowMs = this.#startMs + ms
     const wallToMonotonicMs = nowMs - at
@@ -101,17 +68,14 @@ export class ReplayedNode extends GossipNode {
       else this.#applyMembership(event)
     }
     for (const peer of peers) this.#applyPeer(peer, peer.since + wallToMonotonicMs)
-    for (const write of own) this.#applyWrite(write, (write.expiresAt ?? Infinity) + wallToMonotonicMs, nowMs)
-    this.#holdDueValues(nowMs)
+    for (const write of own) this.#applyWrite(write, nowMs)
   }
 
-  #applyWrite({ kind, key, value }: RecordedWrite, deadlineMs: number, nowMs: number): void {
+  #applyWrite({ kind, key, value }: RecordedWrite, nowMs: number): void {
     if (this.#writtenKeys.has(key)) return
     // A write whose deadline has passed ends the value as expired.
-    const write =
-      kind === 'expired' ? { value: null, deadlineMs: nowMs } : { value, deadlineMs: Math.max(deadlineMs, nowMs + 1) }
+    const write = kind === 'expired' ? { value: null, deadlineMs: nowMs } : { value, deadlineMs: Infinity }
     this.own.write({ ...write, key, bytes: 0 }, nowMs)
-    this.#watchDeadline(this.own.entries, key)
     this.#state.journal.emit({ kind: 'own-update', key, isSet: kind === 'set' })
   }
 
@@ -123,7 +87,6 @@ export class ReplayedNode extends GossipNode {
     if (version > replica.maxVersion) replica.entries.put(entry)
     else if (before !== undefined) replica.entries.replace(before, { ...entry, version: before.version })
     replica.maxVersion = Math.max(replica.maxVersion, version)
-    this.#watchDeadline(replica.entries, key)
     const previous = before?.kind === 'set' ? before.value : undefined
     const update = { peer, key, kind, value, previous, version, expiresAt }
     this.#state.journal.emit({ kind: 'update', update })

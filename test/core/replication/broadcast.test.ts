@@ -2,6 +2,7 @@ import { filter, map, merge, mergeWith, NEVER, share } from 'rxjs'
 import { pullAnswers } from '../../../src/core/replication/answers.js'
 import { broadcast } from '../../../src/core/replication/broadcast.js'
 import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import { pushes } from '../../../src/core/replication/pushes.js'
 import type { RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { Settings } from '../../../src/core/state/settings.js'
 import { messageBytes } from '../../../src/network/wire/codec.js'
@@ -37,7 +38,11 @@ const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {})
   }
   const sentTo$ = (target: { name: string }, marbles: string) => {
     const merged$ = incomingDeltas(hot(marbles, arrivals), state).pipe(mergeWith(NEVER), share())
-    return merge(broadcast(merged$, state, scheduler), pullAnswers(merged$, state, scheduler)).pipe(
+    return merge(
+      broadcast(merged$, state, scheduler),
+      pushes(merged$, state, scheduler),
+      pullAnswers(merged$, state, scheduler),
+    ).pipe(
       filter((sent) => sent.kind === 'send' && sent.to.host === target.name),
       map(({ message }) => message as RumorMessage),
     )

@@ -112,7 +112,7 @@ describe('beyond its credit, a target', () => {
   it('gets only announcements, with a backoff, and the last version is always announced', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----e----f-------------'
-      const pushed = 'A----B----3----4--------5----------------6'
+      const pushed = 'A----B----3----4-------5---------------6'
       time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 

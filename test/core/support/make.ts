@@ -1,7 +1,7 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
-import { ExpiryDeadlines } from '../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../src/core/state/maps/deadlines.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../src/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'

@@ -90,7 +90,7 @@ export const packDelta = (
   let toVersion = peer.maxVersion
   // While a resync is merged, the map has entries above the max version.
   for (const entry of fromVersion < peer.maxVersion ? peer.entries.since(fromVersion) : []) {
-    if (bytes + Math.min(entry.bytes, roomBytes) > budget) {
+    if (bytes + Math.min(entry.bytes, roomBytes) > budget || peer.withholds?.(entry) === true) {
       if (entries.length === 0 && !isWholeMap) return undefined
       toVersion = entries.at(-1)?.version ?? fromVersion
       break

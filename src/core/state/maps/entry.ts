@@ -1,6 +1,7 @@
 import type { Json } from '../../lib/json.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
+import { minExtensionMs } from '../tuning.js'
 
 /** The newest state of one key: a value or a tombstone. Immutable. */
 export interface Entry extends Omit<DeltaEntry, 'remainingMs'> {
@@ -37,6 +38,15 @@ export const entryBytesOf = (deltas: readonly Delta[]): number => {
   let sum = 0
   for (const { entries } of deltas) for (const { bytes } of entries) sum += bytes
   return sum
+}
+
+/**
+ * By when other nodes need a write, on the monotonic clock. A *renewal* replaces an expiring value by one that expires later, and has time
+ * until the earlier deadline. Any other write has no time: `-Infinity`.
+ */
+export const neededByMs = (before: Entry | undefined, { deadlineMs }: Entry): number => {
+  const isRenewal = before !== undefined && deadlineMs !== Infinity && deadlineMs >= before.deadlineMs + minExtensionMs
+  return isRenewal ? before.deadlineMs : -Infinity
 }
 
 export interface EntryChange extends Omit<Entry, 'bytes'> {

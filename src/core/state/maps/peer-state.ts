@@ -1,4 +1,5 @@
 import type { DigestRow, Sender, Status } from '../messages/message.js'
+import type { Entry } from './entry.js'
 import type { VersionedMap } from './versioned-map.js'
 
 /** The state of one node as this node knows it. This node's own state has the same form. */
@@ -15,6 +16,8 @@ export interface PeerState extends Sender {
   readonly isIntroducedAsStarting?: boolean
   /** Set while the copy is built again. */
   readonly resync: { readonly maxVersion: number; readonly goal: number } | undefined
+  /** Whether this node sends the entry to nobody, because it is catching up and would pass on a false expiry. */
+  withholds?(entry: Entry): boolean
 }
 
 /** How long ago the peer failed or left; 0 while it is alive. */

@@ -1,5 +1,3 @@
-import { LazyDeletionHeap } from '../../lib/heap.js'
-import type { PeerName } from '../messages/message.js'
 import { type Entry, EntryLog, type EntrySnapshot } from './entry.js'
 
 /** The log is compacted when its length exceeds twice the number of keys plus this margin. */
@@ -143,33 +141,3 @@ export class VersionedMap {
     if (this.#log.length > 2 * this.size + spare) this.#log = this.#log.withoutHoles()
   }
 }
-
-interface Deadline {
-  readonly owner: PeerName
-  readonly map: VersionedMap
-  readonly entry: Entry
-}
-
-/** The entries that will expire, soonest first. An entry that is overwritten before is obsolete. */
-export class ExpiryDeadlines {
-  readonly #heap = new LazyDeletionHeap<Deadline>((a, b) => a.entry.deadlineMs < b.entry.deadlineMs, isCurrent)
-
-  newMap(owner: PeerName): VersionedMap {
-    const map: VersionedMap = new VersionedMap((entry) => this.#heap.push({ owner, map, entry }))
-    return map
-  }
-
-  /** When the next entry may expire; `Infinity` for never. */
-  get earliestMs(): number {
-    return this.#heap.peek()?.entry.deadlineMs ?? Infinity
-  }
-
-  /** Removes and returns the first entries that have expired. Obsolete ones count towards `maxCount`, too. */
-  takeDue(nowMs: number, maxCount: number): Deadline[] {
-    const due: Deadline[] = []
-    while (due.length < maxCount && this.earliestMs <= nowMs) due.push(this.#heap.pop() as Deadline)
-    return due.filter(isCurrent)
-  }
-}
-
-const isCurrent = ({ map, entry }: Deadline): boolean => map.holds(entry)

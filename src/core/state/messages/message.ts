@@ -93,7 +93,7 @@ export interface ReplyMessage extends Envelope {
   readonly next?: PeerName | undefined
   /** For an observer: the last failure of the peer that it asked about, in words. */
   readonly why?: string | undefined
-  /** Set while the responder has not joined, or omits members after a long pause. No node can join by such a reply. */
+  /** Set while the responder has not joined, or omits members after a long pause. No node joins by such a reply, and no observer expires a value. */
   readonly isJoining?: true | undefined
   /** As in a digest. */
   readonly declined?: readonly PeerName[] | undefined

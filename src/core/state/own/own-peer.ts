@@ -1,9 +1,10 @@
 import type { Address } from '../../lib/address.js'
 import { type Json, jsonEqual } from '../../lib/json.js'
 import type { Generation } from '../generation.js'
-import { type Entry, expired } from '../maps/entry.js'
+import { type Entry, expired, neededByMs } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
-import type { ExpiryDeadlines, VersionedMap } from '../maps/versioned-map.js'
+import type { ExpiryDeadlines } from '../maps/deadlines.js'
+import type { VersionedMap } from '../maps/versioned-map.js'
 import type { PeerName, Status } from '../messages/message.js'
 import type { Sizes } from '../messages/codec.js'
 import type { Settings } from '../settings.js'
@@ -39,6 +40,8 @@ export class OwnPeer implements PeerState {
   writtenMs = -Infinity
   /** The max version at the last push. */
   pushedVersion = 0
+  /** By when the peers need the first of the writes since then: see `neededByMs`. */
+  neededByMs = Infinity
   readonly #tombstones: TombstoneQueue
   /** The values up to this version may expire here sooner than on other nodes. */
   #announcedExpiryVersion = 0
@@ -47,7 +50,7 @@ export class OwnPeer implements PeerState {
     readonly name: PeerName,
     public address: Address,
     public generation: Generation,
-    deadlines: ExpiryDeadlines,
+    readonly deadlines: ExpiryDeadlines,
     private readonly sizes: Sizes,
     settings: TombstoneSettings,
   ) {
@@ -117,12 +120,14 @@ export class OwnPeer implements PeerState {
     this.generation = generation
     this.heartbeat += 1
     this.pushedVersion = 0
+    this.neededByMs = -Infinity
   }
 
   /** A move takes a version that has no entry, so that gossip spreads the address. */
   moveTo(address: Address, nowMs: number): void {
     this.address = address
     this.maxVersion += 1
+    this.neededByMs = -Infinity
     this.writtenMs = nowMs
   }
 
@@ -147,7 +152,8 @@ export class OwnPeer implements PeerState {
   #append(entry: Entry, nowMs: number): void {
     this.maxVersion = entry.version
     this.writtenMs = nowMs
-    this.entries.put(entry)
+    const before = this.entries.put(entry)
+    this.neededByMs = Math.min(this.neededByMs, neededByMs(before, entry))
     if (entry.kind !== 'set') this.#tombstones.add(entry, nowMs)
     if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
   }

@@ -1,7 +1,7 @@
 import type { FailedProbes } from '../evidence/probe-loss.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
-import { type EntryChange, changeBetween, type Entry, expired } from '../maps/entry.js'
+import { type EntryChange, changeBetween, type Entry, expired, neededByMs } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { appendDelta, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/phi.js'
@@ -9,8 +9,9 @@ import type { Address } from '../../lib/address.js'
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import type { PeerState } from '../maps/peer-state.js'
-import type { ExpiryDeadlines, VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn, initialWindowBytes, maxDeclinedRounds } from '../tuning.js'
+import type { ExpiryDeadlines } from '../maps/deadlines.js'
+import type { VersionedMap } from '../maps/versioned-map.js'
+import { entriesPerTurn, initialWindowBytes, maxDeclinedRounds, renewalMarginMs } from '../tuning.js'
 import type { PushTarget } from './push-target.js'
 
 interface Applied {
@@ -18,6 +19,8 @@ interface Applied {
   readonly changes: readonly EntryChange[]
   readonly advanced: boolean
   readonly overKeyLimit: boolean
+  /** Set if all writes were renewals: see `neededByMs`. */
+  readonly neededByMs?: number | undefined
 }
 
 const nothing: Applied = { changes: [], advanced: false, overKeyLimit: false }
@@ -75,6 +78,8 @@ export class Replica implements PeerState {
   backPressure: Backoff | undefined
   /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
   outdatedUntilMs = -Infinity
+  /** When the peer itself last told this node its version, on the monotonic clock: see `renewalChecks`. */
+  confirmedMs = -Infinity
   #merge: Iterator<EntryChange | undefined, void> | undefined
 
   constructor(
@@ -137,6 +142,24 @@ export class Replica implements PeerState {
   /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
   lagMs(nowMs: number): number {
     return Math.min(this.lag?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
+  /** Whether the copy has all that the peer had written by that time of the monotonic clock. */
+  isConfirmedSince(timeMs: number): boolean {
+    return this.confirmedMs >= timeMs && this.lag === undefined
+  }
+
+  /** Whether a value that is about to end may have been renewed or deleted in time. A goodbye tells the last version. */
+  get mayLackRenewals(): boolean {
+    const [hold] = this.deadlines.holds
+    if (hold === undefined && this.status === 'left') return this.lag !== undefined
+    const recentMs = this.environment.now.monotonicMs - renewalMarginMs
+    return !this.isConfirmedSince(Math.max(recentMs, hold?.toMs ?? recentMs))
+  }
+
+  withholds({ deadlineMs }: Entry): boolean {
+    const isEnding = deadlineMs <= this.environment.now.monotonicMs + renewalMarginMs
+    return isEnding && this.deadlines.holds.length > 0 && this.mayLackRenewals
   }
 
   /**
@@ -230,12 +253,15 @@ export class Replica implements PeerState {
     const { gcVersion, maxVersion } = this
     this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
     const changes: EntryChange[] = []
+    let firstNeedMs = Infinity
     const overKeyLimit = appendDelta(this, delta, maxEntries, nowMs, (before, after) => {
+      firstNeedMs = Math.min(firstNeedMs, neededByMs(before, after))
       const change = changeBetween(before, after)
       if (change !== undefined) changes.push(change)
     })
     if (this.maxVersion > maxVersion) this.changedMs = nowMs
-    return { changes, advanced: this.maxVersion > maxVersion || this.gcVersion > gcVersion, overKeyLimit }
+    const advanced = this.maxVersion > maxVersion || this.gcVersion > gcVersion
+    return { changes, advanced, overKeyLimit, neededByMs: Number.isFinite(firstNeedMs) ? firstNeedMs : undefined }
   }
 }
 

@@ -36,6 +36,11 @@ export class Ring<Peer extends { readonly name: PeerName }> {
     this.#peers.forEach(({ name }, index) => this.#ranks.set(name, this.#peers.length - index))
   }
 
+  /** No write takes more hops than the highest rank has digits. */
+  get depth(): number {
+    return this.#peers.length.toString(treeRadix).length
+  }
+
   /** The next peers on the ring, whose losses this node repairs. */
   get successors(): Peer[] {
     return this.#peers.slice(0, repairSuccessors)

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/deadlines.js'
 import type { Entry } from '../../../../src/core/state/maps/entry.js'
 
 setFlagsFromString('--expose-gc')

@@ -1,6 +1,6 @@
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
-import { ExpiryDeadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { ExpiryDeadlines } from '../../../../src/core/state/maps/deadlines.js'
 import { Replica } from '../../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'

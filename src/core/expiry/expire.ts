@@ -1,0 +1,26 @@
+import type { State } from '../state/node-state.js'
+import { emitUpdates } from '../state/peers/status-changes.js'
+import { entriesPerTurn } from '../state/tuning.js'
+
+/** When the next value may expire, on the monotonic clock; `Infinity` for never. */
+export const nextExpiryMs = ({ own, deadlines }: State<'own' | 'deadlines'>): number =>
+  Math.min(own.deadlines.dueMs, deadlines.dueMs)
+
+/**
+ * Replaces a slice of the expired values by their tombstones. Each node does this for its own copies, so an expiry needs no message.
+ * `renewalChecks` makes sure that the copy of a peer is current by then.
+ */
+export const expireDue = (state: State<'own' | 'peers' | 'deadlines'>): void => {
+  const { own, peers, deadlines, now, journal } = state
+  const ownDue = own.deadlines.takeDue(now.monotonicMs, entriesPerTurn)
+  for (const { entry } of ownDue) {
+    own.expire(entry, now.monotonicMs)
+    journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
+  }
+  for (const { owner, map, entry } of deadlines.takeDue(now.monotonicMs, entriesPerTurn - ownDue.length)) {
+    const replica = peers.get(owner)
+    if (replica?.entries !== map) continue
+    const change = peers.trackChange(replica, () => replica.expire(entry))
+    if (change !== undefined) emitUpdates(state, replica, [change])
+  }
+}
