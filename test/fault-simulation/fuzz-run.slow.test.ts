@@ -9,6 +9,12 @@ test('40 fault simulations break no rule', async () => {
   expect(runs).toBe(40)
 }, 900_000)
 
+test('five simulations with leases, a large and a long one among them, break no rule', async () => {
+  const { failed, census } = await fuzz({ from: 1, seeds: 5, leases: true })
+  expect(failed.map(({ seed, violations }) => ({ seed, violations }))).toEqual([])
+  expect(census['expired']).toBeGreaterThan(100)
+}, 900_000)
+
 test.each([43, 48])('fault simulation %i, whose nodes have more than 32 peers, breaks no rule', (seed) => {
   const simulation = drawSimulation(seed)
   expect(simulation.nodes.length).toBeGreaterThan(33)

@@ -11,7 +11,7 @@ export const describeFailure = ({ seed, simulation, violations }: Failed): strin
   return [
     `seed ${seed} fails:`,
     ...violations.map(({ rule, detail }) => `  ${rule}: ${detail}`),
-    `replay: npm run fuzz -- --seeds 1 --from ${seed}${simulation.options.encryptionKeys === undefined ? '' : ' --encrypted'}`,
+    `replay: npm run fuzz -- --seeds 1 --from ${seed}${simulation.options.encryptionKeys === undefined ? '' : ' --encrypted'}${simulation.leases === undefined ? '' : ' --leases'}`,
     `smallest simulation (${smallest.actions.length} of ${simulation.actions.length} actions):`,
     ...describeSimulation(smallest),
     'which fails with:',

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Violation } from '../checkers/index.js'
+import { drawLeaseSimulation } from '../leases/draw.js'
 import { add, type Census, wanted } from '../simulation/census.js'
 import {
   defaultSimulationConfig,
@@ -38,6 +39,8 @@ export interface FuzzRunOptions {
   readonly config?: SimulationConfig
   /** Whether the nodes encrypt their messages. */
   readonly encrypted?: boolean
+  /** Whether to run the simulations with leases instead of the others. */
+  readonly leases?: boolean
   /** Gives up after so many failures. Default 5. */
   readonly mostFailures?: number
   /** Called after each run. */
@@ -46,24 +49,24 @@ export interface FuzzRunOptions {
 
 /** Runs the simulations of a range of seeds. */
 export const fuzz = async (options: FuzzRunOptions): Promise<FuzzRunResult> => {
-  const { from, seeds, config = defaultSimulationConfig, mostFailures = 5, progress } = options
+  const { from, seeds, config = defaultSimulationConfig, mostFailures = 5, leases = false, progress } = options
   const census: Census = {}
   const failed: Failed[] = []
   const slowestMs = { defaults: 0, others: 0 }
   let runs = 0
   for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
-    const drawn = drawSimulation(seed, config)
+    const drawn = leases ? drawLeaseSimulation(seed) : drawSimulation(seed, config)
     const simulation =
       options.encrypted === true ? { ...drawn, options: { ...drawn.options, encryptionKeys: keys } } : drawn
     const outcome = runSimulation(simulation)
     runs += 1
     add(census, outcome.census)
-    const group = hasDefaultOptions(seed) ? 'defaults' : 'others'
+    const group = leases || hasDefaultOptions(seed) ? 'defaults' : 'others'
     slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
     if (outcome.violations.length > 0) failed.push({ seed, simulation, violations: outcome.violations })
     progress?.(runs, failed.length)
     await nextTurn() // until the turn ends, the callbacks of settled promises keep the whole cluster in memory
   }
-  const missing = wanted.filter((what) => (census[what] ?? 0) === 0)
+  const missing = leases ? [] : wanted.filter((what) => (census[what] ?? 0) === 0)
   return { runs, failed, census, missing, slowestMs }
 }

@@ -7,6 +7,7 @@ import type { PeerName } from '../../../src/core/state/messages/message.js'
 import type { Settings } from '../../../src/core/state/settings.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { noFalseFailures, type Step, safetyCheckers, type Violation } from '../checkers/index.js'
+import { runWithLeases } from '../leases/run.js'
 import { FaultInjector } from './apply.js'
 import { convergenceBoundMs } from './bound.js'
 import { type Census, Counter } from './census.js'
@@ -34,6 +35,7 @@ const stepsPerLargeScan = 50
 
 /** Injects the faults of a simulation, and then only observes the cluster until it has converged. `log` sees every step of every node. */
 export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, nowMs: number) => void): Outcome => {
+  if (simulation.leases !== undefined) return runWithLeases(simulation, simulation.leases)
   const hosts = new Map(hostsOf(simulation).map((host) => [host, configOn(simulation, host).settings]))
   const settingsOn = (host: string): Settings => hosts.get(host) as Settings
   const counter = new Counter()

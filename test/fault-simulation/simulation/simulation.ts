@@ -58,6 +58,8 @@ export interface FaultSimulation {
   readonly zones?: Readonly<Record<string, string>>
   /** Whether messages go through the wire format. */
   readonly encode: boolean
+  /** If set, each process holds this many leases, and the run checks those. */
+  readonly leases?: number
   readonly actions: readonly Action[]
   /** When the faults end. */
   readonly endsMs: number
