@@ -6,7 +6,7 @@ import { execaSync } from 'execa'
 import { succeeds } from '../support/processes.js'
 
 /** The tag of the last release, or a full commit id until there is one. docs/internals/releases.md says when it moves. */
-export const previousRelease = 'f1502f3e2a87bbd59b7c3fb54be01e840068974f'
+export const previousRelease = 'a0043c32a716eaf1a9e6a59fc5a8ee7a74c647f3'
 
 export const root = join(__dirname, '../..')
 
