@@ -33,7 +33,16 @@ const subscription = {
 }
 
 export default defineConfig(
-  { ignores: ['**/dist/', 'coverage/', 'examples/nest-and-angular/', 'site/.vitepress/cache/'] },
+  {
+    ignores: [
+      '**/dist/',
+      'coverage/',
+      'examples/nest-and-angular/',
+      'site/.vitepress/{cache,.temp}/',
+      'site/.vitepress/*.timestamp-*',
+      'docs/api/',
+    ],
+  },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
   {

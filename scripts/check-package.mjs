@@ -7,6 +7,7 @@ import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { anchors, isGenerated, links, read, target } from '../test/docs/support.ts'
+import { testsAllVersions } from '../test/support/ci.ts'
 import { checkMissingPeers, checkOldPeers, checkPlatforms, installTools } from './package/platforms.mjs'
 import { Failed, manifest, npmInstall, project, root, run, step } from './package/steps.mjs'
 
@@ -153,7 +154,8 @@ async function main() {
   await step('install the tarball in an empty project', () => install(tarball))
   await step('install Bun, Deno, webpack and ncc', installTools)
   await checkMissingPeers()
-  await step('install beside NestJS 10, Angular 19 and prom-client 14', () => checkOldPeers(tarball))
+  if (testsAllVersions)
+    await step('install beside NestJS 10, Angular 19 and prom-client 14', () => checkOldPeers(tarball))
 
   // The other entry points are for frameworks and tests, whose types need those of Node anyway.
   const plain = entryPoints.filter(({ name }) => name === manifest.name)

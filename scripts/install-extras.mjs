@@ -36,7 +36,8 @@ function link(target, path) {
   }
   mkdirSync(dirname(path), { recursive: true })
   rmSync(path, { force: true })
-  symlinkSync(target, path, 'junction')
+  // With an absolute link, a copy of the repository would load the packages of the original.
+  symlinkSync(relative(dirname(path), target), path, 'junction')
 }
 
 /** On Windows a command is a batch file, and only an administrator may link a file. So a second batch file calls it. */

@@ -11,7 +11,7 @@ permissions:
 
 jobs:
   ci:
-    uses: ./.github/workflows/ci.yml
+    uses: ./.github/workflows/nightly.yml
 
   # The build runs the code of all development dependencies, so it has no right to publish.
   pack:

@@ -18,7 +18,7 @@ export const start = (
   modules: Readonly<Record<string, string>> = {},
 ): RunningProcess => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
-  const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
+  const file = join(folder, 'program.mts')
   writeFileSync(file, code)
   for (const [name, source] of Object.entries(modules)) writeFileSync(join(folder, name), source)
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))

@@ -10,6 +10,6 @@ export default {
   maxWorkers: availableParallelism(),
   testPathIgnorePatterns: ['\\.slow\\.test\\.ts$'],
   testEnvironment: '<rootDir>/test/suites/fast-environment.js',
-  runtime: '<rootDir>/test/suites/fast-runtime.js',
+  runtime: '<rootDir>/test/suites/shared-runtime.js',
   reporters: ['default', '<rootDir>/test/suites/budget-reporter.js'],
 }

@@ -2,7 +2,7 @@ import Sequencer from '@jest/test-sequencer'
 
 /** Short files that wait for minutes, simulate many seeds, or install and build a framework. */
 const longFiles =
-  /\/(old-suite|histories|fuzz-run|fault-simulation|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
+  /\/(old-suite|old-scripts|migration|histories|fuzz-run|fault-simulation|hostile|revalidate|nestjs|contract|angular|upgrade)\.slow\.test\.ts$/
 
 /**
  * Starts the long files first, so that no worker runs one of them alone at the end. Without the times of an earlier run,

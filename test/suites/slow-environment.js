@@ -1,23 +1,42 @@
+import { relative } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { disableStorages } from './async-storages.js'
-import Environment from './environment.js'
 import { keepSuite } from './slow-tag.js'
 
-/** Runs only the slow tests of a file. */
-export default class SlowEnvironment extends Environment {
-  #isSlowFile
+/** Jest waits this long for a worker to exit. */
+const exitTimeoutMs = 500
+const pollMs = 20
 
-  constructor(config, context) {
-    super(config, context)
-    this.#isSlowFile = context.testPath.endsWith('.slow.test.ts')
-  }
-
-  handleTestEvent(event, { rootDescribeBlock }) {
-    if (event.name === 'run_start' && !this.#isSlowFile) keepSuite('slow', rootDescribeBlock)
-    return super.handleTestEvent(event)
-  }
-
-  teardown() {
-    disableStorages()
-    return super.teardown()
-  }
+/** The timers, sockets and processes that keep this process alive, apart from the earlier ones and the worker's own pipes. */
+function resourcesBeyond(earlier) {
+  const resources = process.getActiveResourcesInfo().filter((kind) => kind !== 'PipeWrap')
+  for (const kind of earlier) if (resources.includes(kind)) resources.splice(resources.indexOf(kind), 1)
+  return resources
 }
+
+/** Extends an environment so that it runs only the slow tests of a file, and names a file that would keep its worker from exiting. */
+export const forSlowTests = (Environment) =>
+  class extends Environment {
+    #file
+    #earlierResources = process.getActiveResourcesInfo()
+
+    constructor(config, context) {
+      super(config, context)
+      this.#file = relative('.', context.testPath)
+    }
+
+    handleTestEvent(event, { rootDescribeBlock }) {
+      if (event.name === 'run_start' && !this.#file.endsWith('.slow.test.ts')) keepSuite('slow', rootDescribeBlock)
+      return super.handleTestEvent(event)
+    }
+
+    async teardown() {
+      disableStorages()
+      await super.teardown()
+      for (let waitedMs = 0; waitedMs < exitTimeoutMs; waitedMs += pollMs) {
+        if (resourcesBeyond(this.#earlierResources).length === 0) return
+        await delay(pollMs)
+      }
+      process.stderr.write(`LEFT OPEN by ${this.#file}: ${resourcesBeyond(this.#earlierResources).join(', ')}\n`)
+    }
+  }

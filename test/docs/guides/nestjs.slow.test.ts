@@ -6,7 +6,7 @@ import { blockWith, root } from '../support.js'
 
 const page = 'docs/guides/nestjs.md'
 
-/** Compiles with the tsconfig.json of the page, because tsx emits no metadata of decorators. */
+/** Compiles with the tsconfig.json of the page, because esbuild emits no metadata of decorators. */
 const compile = (code: string): string => {
   const { compilerOptions } = JSON.parse(blockWith(page, 'compilerOptions')) as { compilerOptions: unknown }
   const { options } = ts.convertCompilerOptionsFromJson(compilerOptions, root)

@@ -12,7 +12,7 @@ const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
 
 afterAll(() => rmSync(folder, { recursive: true }))
 
-/** Runs a test of the service with the command of the page. tsx resolves `grapevine-rx` to the sources only in TypeScript files. */
+/** Runs a test of the service with the command of the page. */
 const run = (code: string) => {
   const file = join(folder, 'prices.test.mts')
   writeFileSync(join(folder, 'prices.mts'), blockWith(page, '// prices.mjs'))

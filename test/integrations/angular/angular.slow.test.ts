@@ -12,6 +12,7 @@ import { clusterFeed, createGossip, sendEvents } from '../../../src/index.js'
 import { createPresence } from '../../../src/presence/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { startBrowser } from '../../support/browser.js'
+import { testsAllVersions } from '../../support/ci.js'
 import { install } from '../../support/install.js'
 
 const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-angular-'))
@@ -77,11 +78,12 @@ const serve = async (
 }
 
 // The dashboard runs Angular 20 without zone.js, and the example Angular 21.
-it.each([
+const olderVersions = [
   { version: '20.3.35', hasZone: true },
   { version: '21.2.28', hasZone: true },
-  { version: '22.3.4', hasZone: false },
-])(
+]
+
+it.each([...(testsAllVersions ? olderVersions : []), { version: '22.3.4', hasZone: false }])(
   'Angular $version, zone.js $hasZone: a page from the server shows what the server allows, also after the server was away',
   async ({ version, hasZone }) => {
     const site = buildSite(version, hasZone)

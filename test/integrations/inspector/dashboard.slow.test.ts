@@ -7,11 +7,12 @@ import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { marblesOf, memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
 import { startBrowser } from '../../support/browser.js'
+import { isPackageBuilt } from '../../support/ci.js'
 import { afterIncident } from './incident.js'
 
 let browser: Browser
 beforeAll(async () => {
-  execaSync(process.execPath, [join(__dirname, '../../../scripts/build-dashboard.mjs')])
+  if (!isPackageBuilt) execaSync(process.execPath, [join(__dirname, '../../../scripts/build-dashboard.mjs')])
   browser = await startBrowser()
 }, 300_000)
 afterAll(() => browser.close(), 60_000)

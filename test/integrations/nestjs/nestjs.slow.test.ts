@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { execaSync } from 'execa'
 import type { ClusterFeedMessage } from '../../../src/index.js'
+import { testsAllVersions } from '../../support/ci.js'
 import { install } from '../../support/install.js'
 import { nssocketFlags } from '../../support/node-flags.js'
 import { forkNode, killProcesses, type RunningProcess, startNode } from '../../support/processes.js'
@@ -39,7 +40,7 @@ const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Pr
 
 afterAll(killProcesses)
 
-describe.each([11, 12])('NestJS %i', (major) => {
+describe.each(testsAllVersions ? [11, 12] : [12])('NestJS %i', (major) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
   afterAll(() => rmSync(folder, { recursive: true }))
   beforeAll(() => {

@@ -6,6 +6,7 @@ import { setTimeout } from 'node:timers/promises'
 import { execa } from 'execa'
 import { createGossip } from '../../../src/index.js'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
+import { isPackageBuilt } from '../../support/ci.js'
 import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startNode } from '../../support/processes.js'
 
@@ -30,7 +31,7 @@ beforeAll(async () => {
   mkdirSync(folder, { recursive: true })
   for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
   // `prepack` would also generate the reference, which this test does not need.
-  await execa('npm', ['run', 'build'], { cwd: root })
+  if (!isPackageBuilt) await execa('npm', ['run', 'build'], { cwd: root })
   await execa('npm', ['pack', '--ignore-scripts', '--pack-destination', folder], { cwd: root })
   const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
   writeFileSync(join(folder, 'package.json'), '{"private":true}\n')

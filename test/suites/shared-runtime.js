@@ -15,7 +15,7 @@ const isSource = (from, name) => resolve(dirname(from), name).startsWith(sources
  * Jest's own runtime loads everything for each file, which takes longer than most files run, and discards the code that
  * V8 has optimized.
  */
-export default class FastRuntime extends Runtime {
+export default class SharedRuntime extends Runtime {
   #shared
 
   constructor(config, environment, ...rest) {

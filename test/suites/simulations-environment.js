@@ -1,0 +1,11 @@
+import SharedEnvironment from './shared-environment.js'
+import { forSlowTests } from './slow-environment.js'
+
+/** Gives each test the time limit of the suite, because CI lets a simulation wait for the CPU. */
+export default class SimulationsEnvironment extends forSlowTests(SharedEnvironment) {
+  handleTestEvent(event, state) {
+    if (event.name === 'test_start') event.test.timeout = undefined
+    if (event.name === 'hook_start') event.hook.timeout = undefined
+    return super.handleTestEvent(event, state)
+  }
+}

@@ -1,0 +1,22 @@
+// One half of `npm run test:slow`: the slow tests that only compute.
+import { availableParallelism } from 'node:os'
+import base from '../../jest.config.js'
+import { simulatedFiles } from './slow-files.js'
+
+// These workers run the same code for minutes, so inlining pays.
+process.execArgv.push('--turbo-inlining')
+
+/** @type {import('jest').Config} */
+export default {
+  ...base,
+  rootDir: '../..',
+  maxWorkers: availableParallelism(),
+  workerIdleMemoryLimit: '2GB',
+  testMatch: simulatedFiles,
+  testEnvironment: '<rootDir>/test/suites/simulations-environment.js',
+  runtime: '<rootDir>/test/suites/shared-runtime.js',
+  testSequencer: '<rootDir>/test/suites/long-files-first.js',
+  // In CI, these tests get only the CPU time that all other steps leave.
+  testTimeout: 1_800_000,
+  slowTestThreshold: 0, // prints the time of each file
+}
