@@ -1,3 +1,22 @@
+/**
+ * This node's claim to its name. A process that starts under a name in use must not replace the live node, so it asks first.
+ *
+ * - **new:** no other node knows this process yet. It refuses only later processes with its name.
+ * - **contested** (`claim.incumbent`): an earlier process may hold the name. This node probes it, and sends nobody its values.
+ * - **established** (`claim.isEstablished`): other nodes know this process. It refuses every process with its name.
+ * - **yielded** (`claim.hasYielded`): another process keeps the name, and this node stops.
+ *
+ * | from           | to          | when                                                     | where             |
+ * | -------------- | ----------- | -------------------------------------------------------- | ----------------- |
+ * | new            | contested   | gossip tells of an earlier live process elsewhere        | `checkOwnName`    |
+ * | new            | established | this node has introduced itself in a complete exchange   | `joining.ts`      |
+ * | contested      | established | the earlier process is gone, or does not answer          | `incumbentChecks` |
+ * | new, contested | yielded     | a process with this name refuses this node               | `nameRefusals`    |
+ * | established    | yielded     | a later process with this name refuses this node         | `nameRefusals`    |
+ * | any            | yielded     | the heartbeat of a later process keeps rising            | `laterProcesses`  |
+ * | any            | the same    | a later process has ended, so this node outranks it      | `raiseAbove`      |
+ * | any            | yielded     | this node has outranked others too often within a minute | `raiseAbove`      |
+ */
 import {
   distinctUntilChanged,
   exhaustMap,
@@ -26,16 +45,6 @@ import type { Effect } from '../state/journal.js'
 import type { Delta, DigestRow, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Admitted } from '../state/routing.js'
-
-/**
- * This node's claim to its name.
- *
- * A process that starts under a name in use must not replace the live node. So it asks first: as soon as a peer tells it that another
- * process lives under its name, it probes that process, and sends nobody its own values until the question is settled.
- *
- * The claim is established once other nodes know this process. A node with an established claim refuses every process that asks it under
- * its own name.
- */
 
 /** Another process keeps the name, so this node has to stop. */
 type Yielded = Extract<Effect, { kind: 'yielded' }>
