@@ -3,9 +3,6 @@ import { availableParallelism } from 'node:os'
 import base from '../../jest.config.js'
 import { simulatedFiles } from './slow-files.js'
 
-// These workers run the same code for minutes, so inlining pays.
-process.execArgv.push('--turbo-inlining')
-
 /** @type {import('jest').Config} */
 export default {
   ...base,

@@ -104,11 +104,14 @@ export const startProcess = (program: string, args: readonly string[], options?:
 export const startNode = (args: readonly string[], options?: Options): RunningProcess =>
   startProcess(process.execPath, args, options)
 
-/** The path of a Node that has `node:sqlite`, which Node 20 lacks. */
-export const nodeWithSqlite = (): string =>
-  isBuiltin('node:sqlite')
-    ? process.execPath
-    : execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--print', 'process.execPath']).stdout
+let pathOfNode22: string | undefined
+
+/** The path of a Node that has `node:sqlite`, which Node 20 lacks. The first call may take seconds. */
+export const nodeWithSqlite = (): string => {
+  if (isBuiltin('node:sqlite')) return process.execPath
+  pathOfNode22 ??= execaSync('npx', ['--yes', '--package', 'node@22', 'node', '--print', 'process.execPath']).stdout
+  return pathOfNode22
+}
 
 /** Starts a script with an IPC channel. By default, messages travel as JSON, and the script shares the output of this process. */
 export const forkNode = (
