@@ -50,6 +50,8 @@ export interface RecordedStep {
   /** The peers that have changed, as they are after the step. */
   readonly peers: readonly Peer[]
   readonly events: readonly (MembershipEvent | RecordedUpdate)[]
+  /** `false` in a first line from before `membersKnown$`, and then `true` in the line that brings the last initial values. */
+  readonly knowsMembers?: boolean | undefined
   /** Left out if it would be empty. */
   readonly own?: readonly RecordedWrite[]
 }
@@ -109,6 +111,7 @@ type OwnEntry = Pick<Entry, 'kind' | 'key' | 'value'>
 class Recorder {
   /** The JSON of each peer as it was last recorded. */
   #peers = new Map<string, string>()
+  #knowsMembers = true
 
   constructor(
     private readonly gossip: NodeInternals,
@@ -119,7 +122,7 @@ class Recorder {
     const { gossip } = this
     const { clock } = gossip.namespace('record')
     const start = clock()
-    const header = { format: recordingFormat.version, self: this.#self() }
+    const header = { format: recordingFormat.version, self: this.#self(), knowsMembers: this.#takeKnowsMembers() }
     const ownEntries = [...(gossip.node?.own.entries.snapshot().values((key) => this.#includes(key)) ?? [])]
     const state = { peers: this.#takeChangedPeers(), events: this.#currentValues(start), ownEntries }
     const timeOf = (now: Instant) => ({
@@ -131,8 +134,11 @@ class Recorder {
         peers: effects.some(({ kind }) => kind === 'peers') ? this.#takeChangedPeers() : [],
         events: effects.flatMap((effect) => this.#eventsOf(effect)),
         ownEntries: effects.flatMap((effect) => this.#ownEntriesOf(effect)),
+        knowsMembers: this.#takeKnowsMembers(),
       })),
-      filter(({ peers, events, ownEntries }) => peers.length > 0 || events.length > 0 || ownEntries.length > 0),
+      filter(
+        ({ knowsMembers, ...lists }) => knowsMembers === true || Object.values(lists).some(({ length }) => length > 0),
+      ),
       map((changes) => ({ ...timeOf(clock()), ...changes })),
       startWith({ ...header, ...timeOf(start), ...state }),
       map(({ ownEntries, ...step }) =>
@@ -146,6 +152,13 @@ class Recorder {
     const { members, name, config } = this.gossip
     const self = members.get(name)
     return self && { ...self, roles: config.roles, zone: config.zone ?? self.zone }
+  }
+
+  /** `undefined` unless it has changed. */
+  #takeKnowsMembers(): boolean | undefined {
+    const before = this.#knowsMembers
+    this.#knowsMembers = this.gossip.node?.knowsMembers === true
+    return this.#knowsMembers === before ? undefined : this.#knowsMembers
   }
 
   /** Compares `since` on the monotonic clock, because on the wall clock it varies between two readings. */

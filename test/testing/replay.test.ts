@@ -279,3 +279,24 @@ describe('marblesOf', () => {
     expect(() => marblesOf(incident.replace('"ms":5000', '"ms":1e12'))).toThrow('choose longer columns')
   })
 })
+
+test('in a recording from before the join, the values of the join are initial, and membersKnown$ follows them', () => {
+  const production = new SimulatedCluster()
+  const worker = production.start('worker')
+  worker.set('old', 1)
+  let recording = ''
+  record(production.start('gateway'), { keys: 'all' }).subscribe((line) => {
+    recording += line
+  })
+  production.advanceBy(1000)
+  worker.set('new', 1)
+  production.advanceBy(1000)
+
+  const cluster = new SimulatedCluster()
+  const { updates$, membersKnown$ } = replay(cluster, recording)
+  const seen: string[] = []
+  updates$.subscribe(({ key, isInitial }) => seen.push(isInitial ? `initial ${key}` : key))
+  membersKnown$.subscribe(() => seen.push('known'))
+  cluster.advanceBy(2000)
+  expect(seen).toEqual(['initial old', 'known', 'new'])
+})

@@ -52,6 +52,7 @@ const Step = t.type({
   at: Time,
   peers: t.array(Peer),
   events: t.array(Event),
+  knowsMembers: t.union([t.boolean, t.undefined]),
   own: t.union([t.array(Write), t.undefined]),
 })
 type Step = t.TypeOf<typeof Step>

@@ -28,6 +28,7 @@ export class ReplayedNode extends GossipNode {
   /** The keys that the test has written. The recording no longer changes the node's own values of them. */
   readonly #writtenKeys = new Set<string>()
   #nextIndex = 1
+  #knowsMembers = true
 
   constructor(
     private readonly recording: Recording,
@@ -41,6 +42,10 @@ export class ReplayedNode extends GossipNode {
     for (const peer of recording[0].peers) this.#introduce(peer.name, peer)
     this.#apply(recording[0])
     this.#state.journal.take() // subscribers get the first line as the current state
+  }
+
+  override get knowsMembers(): boolean {
+    return this.#knowsMembers
   }
 
   override get nextWakeMs(): number {
@@ -60,7 +65,9 @@ export class ReplayedNode extends GossipNode {
     return this.#startMs + (this.recording[this.#nextIndex]?.ms ?? Infinity)
   }
 
-  #apply({ ms, at, peers, events, own = [] }: RecordedStep): void {
+  #apply({ ms, at, peers, events, own = [], knowsMembers }: RecordedStep): void {
+    this.#knowsMembers = knowsMembers ?? this.#knowsMembers
+    if (knowsMembers === true) this.#state.journal.emit({ kind: 'members-known' })
     const nowMs = this.#startMs + ms
     const wallToMonotonicMs = nowMs - at
     for (const event of events) {
