@@ -1,7 +1,7 @@
 // Compiles all blocks of TypeScript and JavaScript in the pages as one program, with the project's strict options.
 //
 // Each block is a module. It may use what earlier blocks of its page import or declare, as a reader would. Whatever else it takes
-// for granted, such as `gossip` or the reader's own functions, is declared in context.ts.
+// for granted, such as `gossip` or the reader's own functions, is declared in context.ts. A block of the README stands alone.
 import { dirname, join } from 'node:path'
 import ts from 'typescript'
 import { type Block, blocksOf, pages, read, root } from './support.js'
@@ -29,6 +29,7 @@ const modulesOf = (blocks: readonly Block[]): [file: string, source: string][] =
     givens.map((name) => [name, `import { ${name} } from '${join(root, 'test/docs/context.js')}'`]),
   )
   return blocks.map((block) => {
+    if (block.page === 'README.md') return [fileOf(block), block.code]
     const own = namesIn(block.code)
     const used = [...imports].filter(([name]) => !own.includes(name) && block.code.includes(name))
     const exported = `export { ${own.map((name) => `${name} as _${name}`).join()} }`

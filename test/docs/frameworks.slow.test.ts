@@ -50,7 +50,8 @@ TestBed.initTestEnvironment([BrowserTestingModule, Zoneless], platformBrowserTes
 ${blockWith(angularPage, 'class Fleet')}`
 
 const programs = {
-  'readme-marbles': blockWith('README.md', 'const holdLease') + blockWith('README.md', 'withCluster('),
+  'readme-marbles':
+    blockWith('README.md', 'const holdLease') + blockWith('README.md', 'withCluster(').replace(/.*leases.mjs'/, ''),
   'nest-simulated': nestService + blockWith(nestPage, 'createTestingModule'),
   'nest-replayed': `${nestService}${replayedNode}
 import { Test } from '@nestjs/testing'

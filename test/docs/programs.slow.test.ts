@@ -39,8 +39,7 @@ test('two processes of the README see each other and their values, its command l
 
 test('three processes of the README sell each seat once, through the kill of one and of all', async () => {
   const port = await reservePorts()
-  const node = blockWith('README.md', 'failures$.subscribe').replace('await gossip.start()', '')
-  const code = node.replaceAll('7820-7829', `${port}-${port + 9}`) + blockWith('README.md', 'createEntities(')
+  const code = blockWith('README.md', 'createEntities(').replaceAll('7820-7829', `${port}-${port + 9}`)
   const program = withTemporaryFile(code)
   const startAndBuy = async (name: string, seat: number) => {
     const buyer = start(program, [name])

@@ -13,6 +13,7 @@ test('the gateway of the guide to streams requeues the job of a worker that ends
   const run = (code: string, ...args: string[]) =>
     start(code.replaceAll('7820-7829', `${port}-${port + 9}`), args, {}, { 'leases.mts': leases })
   const gateway = run(`${blockWith(page, '// gateway.mts')}import { map } from 'rxjs'\n${blockWith(page, 'phi$')}`)
+  await gateway.prints('running: 0')
   const worker = run(blockWith(page, '// worker.mts'), 'ada', 'report')
   for (const text of ['running: 1', 'my heartbeat is', 'sent a digest']) await gateway.prints(text)
   // After a crash, the failure could come before the next sample of phi.

@@ -15,6 +15,7 @@ import { createEntities } from '../../../src/entities/index.js'
 import { memoryStore } from '../../../src/testing/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
 import { unhandledDuring } from '../../support/unhandled.js'
 import { firstMessageOf } from './first-message.js'
 
@@ -157,6 +158,14 @@ it('/events streams the members and their values until the inspector closes', as
   expect(message.values).toMatchObject([{ name: 'ada', set: [['load', 0.5]] }])
   await inspector.close()
   while (!(await chunks.next()).done); // closing ends the stream
+})
+
+it('/events shows a node that has not found its cluster', async () => {
+  const gossip = new SimulatedCluster().start('ada', { seeds: ['absent'] })
+  const inspector = await inspect(gossip)
+  const { members } = await firstMessageOf<ClusterFeedMessage>(`${inspector.url}events`)
+  await inspector.close()
+  expect([gossip.status, members]).toMatchObject(['joining', [{ name: gossip.name }]])
 })
 
 it('/events has the values of members, and of shared maps only those that the option "maps" names', async () => {

@@ -1,0 +1,26 @@
+// The one file of pipes that all places of same-results.slow.test.ts run.
+import { type ClusterStreams, ofKey, type ValuesOf } from 'grapevine-rx/operators'
+import * as t from 'io-ts'
+import { map, merge, switchMap } from 'rxjs'
+
+const isDate = (value: unknown): value is Date => value instanceof Date
+const date = new t.Type('Date', isDate, (ms) => t.success(new Date(ms as number)), Number)
+
+export const schema = t.type({ 'lease:*': t.type({ since: date }), 'open:*': t.boolean })
+export type Values = ValuesOf<typeof schema>
+
+export const results$ = (cluster: ClusterStreams<Values>) =>
+  merge(
+    cluster.updates$.pipe(
+      ofKey('lease:*'),
+      map(({ key, kind, isInitial, value, previous }) => {
+        const { since } = kind === 'set' ? value : previous
+        return `${key} of ${since.getUTCFullYear()} ${isInitial ? 'runs' : kind}`
+      }),
+    ),
+    cluster.membersKnown$.pipe(
+      switchMap(() => cluster.values$('open:*')),
+      map((open) => `[${[...open].map(([key, byMember]) => `${key} by ${[...byMember.keys()].join()}`).join()}]`),
+    ),
+    cluster.failures$.pipe(map(({ peer }) => `${peer} failed`)),
+  )
