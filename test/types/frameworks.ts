@@ -23,6 +23,7 @@ export const { updates$ } = injectCluster<Values>()
 export const leases$ = updates$.pipe(ofKey('lease:*'))
 
 export const bothSides: ClusterStreams<Values>[] = [simulated, injectCluster(schema), injectCluster<Values>()]
+export const untyped: ClusterStreams[] = [simulated, injectCluster(schema), injectCluster()]
 
 declare const date: t.Type<Date, number>
 const dated = { twoWay: t.type({ at: date, count: t.number }), oneWay: z.object({ at: z.coerce.date() }) }

@@ -1,4 +1,4 @@
-import type { ValuesOptions } from '../../api/types.js'
+import type { ValuesOptions } from '../../lib/cluster-streams.js'
 import type { MemberView } from '../../feed/message.js'
 import { FamilyTable } from '../../lib/family-table.js'
 import { isFamily, matchesKey } from '../../lib/key-family.js'
