@@ -60,7 +60,7 @@ describe('a recording', () => {
     const { lines } = collect(record(ada, { keys: ['lease:*'], redact: () => 'hidden' }))
     ada.delete('lease:1')
     writeAll()
-    const set = { kind: 'set', key: 'lease:1', value: 'hidden', expiresAt: cluster.now() + 1000 }
+    const set = { kind: 'set', key: 'lease:1', value: 'hidden' }
     cluster.advanceBy(2000)
     const writes = lines.flatMap((line) => (JSON.parse(line) as RecordedStep).own)
     expect(writes).toEqual([set, { kind: 'deleted', key: 'lease:1' }, set, { kind: 'expired', key: 'lease:1' }])
