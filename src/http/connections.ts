@@ -9,6 +9,8 @@ const sweepIntervalMs = 100
 const firstRequestMs = 1000
 /** How long a response counts as running after its client has gone. Many handlers never end such a response. */
 const abandonedGraceMs = 10_000
+/** Each cancelled download leaves such a response. With the next sweep, a shutdown waits at most 2 s for it. */
+const abandonedGetGraceMs = 2000 - sweepIntervalMs
 /** Each one holds its request and the parsed body, and costs its client nothing. */
 const maxAbandonedResponses = 1000
 const maxNamedRequests = 5
@@ -109,7 +111,8 @@ export class HttpConnections {
     if (!isRunning(response)) return
     const [oldest] = this.#abandoned.keys()
     if (oldest !== undefined && this.#abandoned.size >= maxAbandonedResponses) this.#endGrace(oldest)
-    const timer = setTimeout(() => this.#endGrace(response), abandonedGraceMs).unref()
+    const graceMs = response.req.method === 'GET' ? abandonedGetGraceMs : abandonedGraceMs
+    const timer = setTimeout(() => this.#endGrace(response), graceMs).unref()
     this.#abandoned.set(response, timer)
   }
 

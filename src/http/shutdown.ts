@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import {
   exhaustMap,
   filter,
@@ -10,6 +9,7 @@ import {
   onErrorResumeNextWith,
   raceWith,
   take,
+  tap,
   timeout,
   timer,
 } from 'rxjs'
@@ -18,8 +18,9 @@ import { aFlag, aFunction, checkNode, checkOptions, hasMethod, numberIn, where }
 import { ConfigError } from '../lib/errors.js'
 import { stackOf } from '../lib/show.js'
 import { HttpConnections, isHttpServer } from './connections.js'
+import { KillDeadline } from './kill-deadline.js'
 import { exitAfterOutput, ignoreUncaughtLifecycleErrors$ } from './process-exit.js'
-import { defaultDelayMs, defaultSignals$, signal$ } from './signals.js'
+import { defaultDelayMs, defaultSignals$, pm2KillTimeoutMs, signal$ } from './signals.js'
 
 /** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */
 export interface HttpServer {
@@ -28,7 +29,7 @@ export interface HttpServer {
   closeAllConnections(): void
 }
 
-/** How a process ends. All times are in milliseconds, from 0 to one hour. */
+/** How a process ends. All times are in milliseconds, from 0 to one hour. Under PM2, they are shortened to fit its kill timeout. */
 export interface ShutdownOptions {
   /** The HTTP server of the application, if it has one. Pass it before it accepts its first connection. */
   readonly server?: HttpServer | undefined
@@ -53,7 +54,7 @@ export interface ShutdownOptions {
   readonly delayMs?: number | undefined
   /**
    * How long to wait for running requests, the work of the node and the cleanup, after `delayMs`. Longer requests are cut off and
-   * reported. A request whose client has gone counts as running until its response ends, but for at most 10 s after the client went.
+   * reported. A request whose client has gone counts as running until its response ends, for at most 10 s more, or 2 s for a GET.
    *
    * @defaultValue `25000`, so that both times end before Kubernetes kills the process
    */
@@ -123,28 +124,33 @@ export const shutDownOnSignal = (gossip: Gossip, options: ShutdownOptions = {}):
   const { delayMs, timeoutMs = 25_000, eventStreamsMs = 1000, closeServer = () => server && close(server) } = options
   const connections = HttpConnections.of(server)
 
-  const finishRequestsAndLeave = async (): Promise<void> => {
+  const finishRequestsAndLeave = async (withinMs: number): Promise<void> => {
     const closed = Promise.resolve()
       .then(closeServer)
       .finally(() => connections?.untilAnswered())
     gossip.delayLeave('HTTP requests', closed)
     // A node that has stopped on its own waits for nothing, but the requests still get their time.
     const served$ = from(closed).pipe(
-      raceWith(timer(timeoutMs), connections?.finish$(eventStreamsMs) ?? NEVER),
+      raceWith(timer(withinMs), connections?.finish$(eventStreamsMs) ?? NEVER),
       onErrorResumeNextWith(),
     )
-    const left = gossip.leave({ timeoutMs }).catch((cause: unknown) => reportFailure('leave()', stackOf(cause)))
+    const left = gossip
+      .leave({ timeoutMs: withinMs })
+      .catch((cause: unknown) => reportFailure('leave()', stackOf(cause)))
     await Promise.all([served$.forEach(() => undefined), left])
-    connections?.cutOff((message) => print('warning', message))
+    connections?.cutOff(warn)
   }
 
   const shutDown = async (signal: string): Promise<void> => {
+    const kill = new KillDeadline(pm2KillTimeoutMs())
+    const warning = kill.warning$().pipe(tap(warn)).subscribe()
     connections?.endKeepAlive()
-    await Promise.all([gossip.drain(), delay(delayMs ?? defaultDelayMs(gossip, signal))])
+    await kill.drain(gossip, delayMs ?? defaultDelayMs(gossip, signal))
     const deadlineMs = performance.now() + timeoutMs
-    await finishRequestsAndLeave()
-    const remainingMs = Math.round(deadlineMs - performance.now())
-    if (cleanup !== undefined) await runCleanup(cleanup, Math.max(remainingMs, minCleanupMs))
+    await finishRequestsAndLeave(kill.allowedMs('leave', timeoutMs))
+    const remainingMs = Math.max(Math.round(deadlineMs - performance.now()), minCleanupMs)
+    if (cleanup !== undefined) await runCleanup(cleanup, kill.allowedMs('cleanup', remainingMs))
+    warning.unsubscribe()
   }
 
   const handleSignal = async (signal: string): Promise<void> => {
@@ -186,6 +192,8 @@ const reportFailure = (step: string, reason: string): void => {
   print('error', `${step} has failed during the shutdown: ${reason}`)
   process.exitCode = 1
 }
+
+const warn = (message: string): void => print('warning', message)
 
 const print = (severity: 'warning' | 'error', message: string): void => {
   // eslint-disable-next-line no-console -- the node has stopped, so `diagnostics$` has completed

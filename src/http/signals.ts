@@ -37,17 +37,19 @@ export const defaultSignals$ = merge(
   unusedSignal$('SIGHUP'),
 )
 
+/** How long after its signal PM2 kills this process. `undefined` without PM2. */
+export const pm2KillTimeoutMs = (env = process.env): number | undefined =>
+  env.pm_id === undefined ? undefined : Number(env.kill_timeout ?? env.PM2_KILL_TIMEOUT) || pm2DefaultKillTimeoutMs
+
 /** The signals with which a platform replaces a process. In a terminal, SIGINT comes from a person who does not want to wait. */
 export const deploySignals = (): string[] => {
   const hasTerminal = process.platform === 'win32' || [0, 1, 2].some(isatty)
-  return hasTerminal ? ['SIGTERM'] : ['SIGTERM', 'SIGINT']
+  return hasTerminal && pm2KillTimeoutMs() === undefined ? ['SIGTERM'] : ['SIGTERM', 'SIGINT']
 }
 
 /** The default of the option `delayMs`. A lone local node has none, because watchers send SIGTERM at each saved file. */
 export const defaultDelayMs = (gossip: Gossip, signal: string, env = process.env): number => {
   if (!deploySignals().includes(signal) || isLoneLocalNode(gossip)) return 0
-  const isUnderPm2 = env.pm_id !== undefined
-  if (!isUnderPm2) return loadBalancerDelayMs
-  const killTimeoutMs = Number(env.kill_timeout ?? env.PM2_KILL_TIMEOUT) || pm2DefaultKillTimeoutMs
-  return Math.min(pm2DelayShare * killTimeoutMs, keepAliveMs)
+  const killTimeoutMs = pm2KillTimeoutMs(env)
+  return killTimeoutMs === undefined ? loadBalancerDelayMs : Math.min(pm2DelayShare * killTimeoutMs, keepAliveMs)
 }

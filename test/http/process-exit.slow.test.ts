@@ -46,6 +46,25 @@ test('a process with a peer that gets SIGTERM before ready() keeps the delay, le
   await next(peer.peers$, (peers) => [...peers.values()].some(({ status }) => status === 'left'))
 })
 
+test.each([
+  ['worker', 'endless cleanup', 'the cleanup has failed'],
+  ['nest-worker', 'endless work', 'work still runs: export'],
+  ['nest-worker', 'endless hook', 'raise --kill-timeout'],
+])('under PM2, the %s with an %s says goodbye before it is killed', async (program, scenario, report) => {
+  const peer = createGossip({ cluster: 'test' })
+  cleanUp(() => peer.stop())
+  await peer.start()
+  const args = [...sourceFlags, `test/http/${program}.ts`, scenario, `127.0.0.1:${peer.address.port}`]
+  const worker = startNode(args, { env: { pm_id: '0', kill_timeout: '3000' } })
+  await worker.prints('has joined')
+  const ended = next(peer.membership$, ({ kind }) => kind === 'left' || kind === 'failed')
+  const kill = setTimeout(() => worker.kill('SIGKILL'), 3000)
+  await worker.end('SIGINT')
+  clearTimeout(kill)
+  expect(await ended).toMatchObject({ kind: 'left' })
+  expect(worker.output).toContain(report)
+})
+
 test.each(['SIGUSR2', 'SIGHUP'] as const)('%s shuts down a process with two nodes', async (signal) => {
   const worker = startNode([...workerArgs, 'second node'])
   await worker.prints('has joined')

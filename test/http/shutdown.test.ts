@@ -29,6 +29,7 @@ const prepare = async (options?: ShutdownOptions) => {
 }
 
 afterEach(() => jest.restoreAllMocks())
+afterEach(() => void process.removeAllListeners('uncaughtExceptionMonitor'))
 
 test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
   const close = jest.fn(() => Promise.resolve())
@@ -145,6 +146,22 @@ test.each([
   const gossip = createGossip({ cluster: 'test', host: '0.0.0.0' })
   expect(defaultDelayMs(gossip, 'SIGTERM', { pm_id: '0', ...settings })).toBe(delayMs)
 })
+
+test.each<ShutdownOptions>([{}, { delayMs: 60_000, timeoutMs: 60_000 }])(
+  'under PM2, a node with the options %j leaves before the kill timeout, and reports what it cuts off [slow]',
+  async (options) => {
+    jest.replaceProperty(process, 'env', { ...process.env, pm_id: '0', kill_timeout: '3000' })
+    const printed = jest.spyOn(console, 'error').mockImplementation(() => undefined)
+    const { gossip, ended, request } = await prepare(options)
+    const messages = record(gossip.diagnostics$, ({ message }) => message)
+    gossip.delayLeave('export', new Promise(() => undefined))
+    await request()
+    process.emit('SIGURG')
+    expect(await Promise.race([ended.then(() => gossip.status), delay(3000, 'killed', { ref: false })])).toBe('stopped')
+    expect(messages).toEqual([expect.stringContaining('runs: export, HTTP requests;')])
+    expect(printed.mock.calls.join()).toMatch(/raise --kill-timeout.*GET \/pay/)
+  },
+)
 
 test.each<[string, object]>([
   ['must be a server of node:http', { server: () => undefined }],
