@@ -16,6 +16,7 @@ export const embedDashboard = (files) => ({
 })
 
 const peerDependencyPrefix = '\0peer-dependency:'
+const packageOf = (id) => id.split('/', id.startsWith('@') ? 2 : 1).join('/')
 
 /**
  * Loads each optional peer dependency through src/integrations/peer-dependencies.ts, which says what to install. Bundlers accept a
@@ -26,17 +27,18 @@ export const guardPeerDependencies = (names) => ({
   resolveId: {
     order: 'pre',
     handler(id, importer = '') {
-      if (!names.includes(id) || !importer.startsWith(src) || /\.d\.[cm]?ts$/.test(importer)) return
+      if (!names.includes(packageOf(id)) || !importer.startsWith(src) || /\.d\.[cm]?ts$/.test(importer)) return
       return peerDependencyPrefix + id
     },
   },
   load(id) {
     if (!id.startsWith(peerDependencyPrefix)) return
-    const name = JSON.stringify(id.slice(peerDependencyPrefix.length))
+    const path = id.slice(peerDependencyPrefix.length)
+    const name = JSON.stringify(packageOf(path))
     return `const { checkVersion, loadError } = require(${JSON.stringify(join(src, 'integrations/peer-dependencies.ts'))})
       let loaded
       try {
-        loaded = require(${name})
+        loaded = require(${JSON.stringify(path)})
       } catch (cause) {
         throw loadError(${name}, cause)
       }

@@ -227,6 +227,10 @@ describe.each(testsAllVersions ? [11, 12] : [12])('NestJS %i', (major) => {
     })
   })
 
+  it('waits in a shutdown for an intercepted handler whose caller has given up', async () => {
+    expect(await observe('abandonedCallDuringShutdown')).toEqual(['begun', 'abandoned', 'committed by old: open'])
+  })
+
   it.each(['Express', 'Fastify'] as const)(
     'with %s, drains, lets a request and a gateway use the cluster until they end, closes lingering connections, and leaves',
     async (platform) => {

@@ -124,6 +124,17 @@ export const behaviours: Readonly<Record<string, Behaviour>> = {
     },
     expected: [[{ error: { name: 'Error' } }], [1]],
   },
+  'cancels the Observable of a handler whose caller has gone, but lets an interceptor see the end of a promise': {
+    observe: async ({ client, noted, outcomeOf, until }) => {
+      for (const pattern of ['transfer', 'statements']) void outcomeOf(client.send(pattern, {}))
+      await until(() => noted.length === 2)
+      await client.close()
+      await until(() => noted.length === 4)
+      return noted
+    },
+    expected: ['called', 'called', 'cancelled', 'commit'],
+    except: { NATS: null },
+  },
   'gives an event to each @EventPattern, although one throws': {
     observe: async (setup) => [...((await emitting('ordered', 'tea', 2)(setup)) as string[])].sort(),
     expected: ['failing: tea', 'intercepted: tea'],

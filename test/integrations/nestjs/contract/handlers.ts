@@ -12,7 +12,8 @@ import {
 } from '@nestjs/common'
 import { Ctx, EventPattern, MessagePattern, type NatsContext, Payload, RpcException } from '@nestjs/microservices'
 import type { GossipContext } from 'grapevine-rx/nestjs/microservices'
-import { concat, from, map, NEVER, type Observable, of, range, throwError } from 'rxjs'
+import { concat, finalize, from, map, NEVER, type Observable, of, range, tap, throwError } from 'rxjs'
+import { gate } from '../scenarios/support.js'
 
 export const noted: unknown[] = []
 
@@ -22,6 +23,10 @@ export const identity = Symbol('identity')
 const wrapping = {
   intercept: (_: ExecutionContext, next: CallHandler) =>
     next.handle().pipe(map((value: unknown) => ({ wrapped: value }))),
+}
+const transaction = {
+  intercept: (_: ExecutionContext, next: CallHandler) =>
+    next.handle().pipe(tap({ complete: () => noted.push('commit'), unsubscribe: () => noted.push('cancelled') })),
 }
 const onlyAdmin = { canActivate: (context: ExecutionContext) => context.switchToRpc().getData() === 'admin' }
 
@@ -37,6 +42,8 @@ const patternOf = (context: Context): string => ('getSubject' in context ? conte
 
 @Controller()
 export class Handlers {
+  readonly #statementsEnded = gate()
+
   constructor(@Inject(identity) private readonly identity: object) {}
 
   @MessagePattern({ cmd: 'sum', version: 1 })
@@ -106,6 +113,20 @@ export class Handlers {
   never(): Observable<never> {
     noted.push('called')
     return NEVER
+  }
+
+  /** Ends only after the stream of `statements`, and so after their caller has gone. */
+  @MessagePattern('transfer')
+  @UseInterceptors(transaction)
+  async transfer(): Promise<void> {
+    noted.push('called')
+    await this.#statementsEnded.passed
+  }
+
+  @MessagePattern('statements')
+  @UseInterceptors(transaction)
+  async statements(): Promise<Observable<never>> {
+    return this.never().pipe(finalize(this.#statementsEnded.open))
   }
 
   @MessagePattern('mail')

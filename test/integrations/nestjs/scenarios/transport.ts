@@ -14,11 +14,28 @@ import type { Gossip } from 'grapevine-rx'
 import { GossipService, GossipTestingModule } from 'grapevine-rx/nestjs'
 import { GossipClient, type GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { concat, filter, finalize, firstValueFrom, interval, map, type Observable, of, take, throwError } from 'rxjs'
+import {
+  concat,
+  filter,
+  finalize,
+  firstValueFrom,
+  interval,
+  map,
+  type Observable,
+  of,
+  take,
+  tap,
+  throwError,
+} from 'rxjs'
 
 const wrapping = {
   intercept: (_: ExecutionContext, next: CallHandler) =>
     next.handle().pipe(map((value: unknown) => ({ wrapped: value }))),
+}
+
+const transaction = {
+  intercept: (_: ExecutionContext, next: CallHandler<string>) =>
+    next.handle().pipe(tap((who) => events.push(`committed by ${who}`))),
 }
 
 const tenant = new AsyncLocalStorage<string>()
@@ -88,6 +105,15 @@ class Handlers {
   @MessagePattern('slow')
   async slow(): Promise<string> {
     slowCalls += 1
+    await slow.passed
+    return this.who()
+  }
+
+  @MessagePattern('transfer')
+  @UseInterceptors(transaction)
+  async transfer(@Ctx() context: GossipContext): Promise<string> {
+    events.push('begun')
+    context.getSignal()?.addEventListener('abort', () => events.push('abandoned'))
     await slow.passed
     return this.who()
   }
@@ -273,6 +299,25 @@ export const callsDuringShutdown = async () => {
   await closed
   await Promise.all([app.close(), next.close(), seed.leave()])
   return { running: await running, later: later.flat() }
+}
+
+export const abandonedCallDuringShutdown = async () => {
+  const seed = await startSeed()
+  const old = await startService(seed, 'old')
+  const { app, client } = await startCaller(seed, 1)
+  slow = gate()
+  const call = client.send('transfer', {}).subscribe()
+  await until(() => events.includes('begun'))
+  call.unsubscribe()
+  await until(() => events.includes('abandoned'))
+  const closed = old.close()
+  await until(() => seed.peers.get('old')?.isDraining === true)
+  await old.get<GossipService>(GossipService).drain() // without the wait for the handler, the shutdown would go on now
+  await new Promise(setImmediate)
+  slow.open()
+  await closed
+  await Promise.all([app.close(), seed.leave()])
+  return events.splice(0)
 }
 
 export const patternWithLineBreak = async () => {
