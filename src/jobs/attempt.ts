@@ -21,7 +21,7 @@ import { perform } from '../core/lib/operators.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { clockToleranceMs } from '../lib/cluster-clock.js'
 import type { Job, Lease } from './job.js'
-import { interrupted, type RunRecord } from './record.js'
+import { interrupted, reopened, type RunRecord } from './record.js'
 import { type AttemptOutcome, outcome$ } from './work.js'
 
 /** A run that starts later than this is reported. */
@@ -59,7 +59,8 @@ const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortContr
 
   // An abort makes way for the next attempt. So the last one goes on without its lease, unless another node has the same run.
   const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
-  const expired$ = lease.expired$.pipe(filter(() => !isLast))
+  const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
+  const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
   const preempted$ = records
     .changesOf$(job.key)
     .pipe(filter(() => !records.isOwn(job.key) && (!isLast || records.last(job.key)?.atMs === atMs)))

@@ -17,7 +17,7 @@ import {
 import { perform } from '../core/lib/operators.js'
 import { fnv, mixed } from '../core/lib/hash.js'
 import { isoOf, type Job } from './job.js'
-import { hasEnded, isRunning, jobsFormat, predecessorsAfter, type RunRecord } from './record.js'
+import { compareRecords, hasEnded, isRunning, jobsFormat, predecessorsAfter, type RunRecord } from './record.js'
 
 /** Timers are monotonic, so a waiting job checks every 5 to 10 s whether the wall clock has jumped. The key spreads these checks. */
 const maxSleepMs = ({ key }: Job): number => 10_000 - (mixed(fnv(key)) % 5000)
@@ -133,6 +133,9 @@ const claimDelayMs = (job: Job, record: RunRecord | undefined, dueMs: number): n
     .filter((name) => name === gossip.name || replica.replicaSet.live.has(name))
   const isLast = clock.isOwnWrong || !ranking.includes(gossip.name)
   const delayMs = Math.round(staggerMs * Math.log2(1 + (isLast ? ranking.length : ranking.indexOf(gossip.name))))
+  // The node that has ended a lease goes first, because in a restart loop its peers are closer to their next kill.
+  if (record?.state === 'pending' && record.isStored === true && record.interruptions > 0)
+    return compareRecords(record, job.takenOver) === 0 ? 0 : delayMs + 2 * staggerMs
   // A node that works through a backlog of runs does not wait before each one.
   const hasMadeLastRun = record?.processId === replica.id && record.round > 0
   return hasMadeLastRun && !isLast ? Math.max(0, delayMs - lateMs) : delayMs
@@ -144,10 +147,9 @@ const nextClaim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Obser
   const pending = last?.state === 'pending' ? last : undefined
   const { round = 0, attempt = 0, interruptions = 0, failures = 0 } = pending ?? {}
   if (pending !== undefined && !job.hasAttemptAfter(pending)) {
-    return job.failRun$(
-      pending,
-      `attempt ${attempt} was interrupted on ${pending.node}, and "maxAttempts" allows no other`,
-    )
+    const hasLimit = job.options.maxAttempts !== undefined
+    const limit = hasLimit ? '"maxAttempts" allows no other' : `a run fails after ${interruptions} crashes`
+    return job.failRun$(pending, `attempt ${attempt} was interrupted on ${pending.node}, and ${limit}`)
   }
   const atMs = pending?.atMs ?? job.schedule?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
   reportSkipped(

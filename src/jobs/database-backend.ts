@@ -54,9 +54,9 @@ const leaseMs = 20_000
 const takeoverAgeMs = 1.5 * leaseMs
 /**
  * A younger process may be in a restart loop, so it takes over only at its first poll. Otherwise each attempt could begin at the same
- * late point of a short life, and be killed again.
+ * late point of a short life, and be killed again. The length of a life is unknown, so this time doubles with each interruption.
  */
-const minUptimeMs = 15_000
+const minUptime = { firstMs: 15_000, maxMs: 960_000 }
 /** Each renewal also reaches the runner's peers and restarts their watch. So they poll the row only while a renewal is overdue. */
 const overdueMs = 1.5 * renewalIntervalMs
 /** A poll that is a little late still counts in full. */
@@ -124,6 +124,9 @@ export class DatabaseJobBackend implements JobBackend {
     if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
     const { namespace, replica } = this.context
     const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
+    const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
+    const minUptimeMs = backoffMs(running.interruptions + 1, minUptime, () => 0)
+    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it waits for a new process or one that has run for ${minUptimeMs / 1000} s`
     let mustWaitForUptime = false
     const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
       switchMap((row) => {
@@ -131,8 +134,11 @@ export class DatabaseJobBackend implements JobBackend {
         const takeOverIfExpired$ = (): Observable<unknown> => {
           const hasExpired = watch.ageMsOf(renewal) >= takeoverAgeMs
           mustWaitForUptime ||= !hasExpired
+          if (!hasExpired) return EMPTY
           const isTooYoung = mustWaitForUptime && this.#msSince(job.context.createdMs) < minUptimeMs
-          return hasExpired && !isTooYoung ? this.#interrupt$(job, running, row) : EMPTY
+          if (isLastAttempt || !isTooYoung) return this.#interrupt$(job, running, row)
+          job.setRunnerWarning(warning)
+          return EMPTY
         }
         return watch.poll$([renewal]).pipe(
           throwIfEmpty(() => new RetryableError('the age is not saved')),
@@ -158,7 +164,8 @@ export class DatabaseJobBackend implements JobBackend {
 
   #interrupt$(job: Job, running: RunRecord, row: JobRow): Observable<unknown> {
     const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
-    return this.#save$(row, running, this.#withExpiry(job, interrupted(running, { isGraceful })))
+    job.takenOver = interrupted(running, { isGraceful })
+    return this.#save$(row, running, this.#withExpiry(job, job.takenOver))
   }
 
   /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */

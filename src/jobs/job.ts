@@ -69,8 +69,10 @@ export class Job extends Subscription {
   reportedClashMs: number | undefined
   /** The scheduled time of the first run that had not ended, by the last record that this node took for valid. */
   lastDueMs: number | undefined
-  /** The warning that this node has reported about the node that runs the job, for as long as that node is unresponsive. */
-  runnerWarning: string | undefined
+  /** The warning that this node has reported while it waits to replace the node that runs the job. */
+  #runnerWarning: string | undefined
+  /** The record with which this node has last ended an expired lease. */
+  takenOver: RunRecord | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
   readonly #retry: RetryPolicy
@@ -126,7 +128,7 @@ export class Job extends Subscription {
     const { namespace, clock } = this.context
     const failures = running.failures + 1
     if (failures > this.#retry.maxRetries || !this.hasAttemptAfter(running))
-      return this.failRun$({ ...running, failedAtMs: clock.nowMs() }, reason, details)
+      return this.failRun$(running, reason, details)
     const delayMs = this.#retry.delayMs(failures, namespace.random)
     const subject = `attempt ${running.attempt} of "${printable(this.idOf(running.atMs))}"`
     this.report('job-failed', `${subject} failed, and a retry follows in ${formatDuration(delayMs)}: ${details}`)
@@ -138,7 +140,12 @@ export class Job extends Subscription {
   failRun$(last: RunRecord, reason: string, details = reason): Observable<never> {
     const { retryAtMs: _, ...run } = last
     this.report('job-failed', `"${printable(this.idOf(run.atMs))}" failed: ${details}`)
-    return this.write$(last, { ...run, state: 'failed', error: storable(reason) })
+    return this.write$(last, {
+      ...run,
+      state: 'failed',
+      failedAtMs: this.context.clock.nowMs(),
+      error: storable(reason),
+    })
   }
 
   /** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
@@ -146,6 +153,12 @@ export class Job extends Subscription {
     const message = `this node cannot coordinate the job "${this.name}", and tries again: ${messageOf(cause)}`
     this.report('job-failed', printable(message))
     return timer(pauseAfterErrorMs, this.context.namespace.scheduler)
+  }
+
+  /** Reports a warning only once, although each poll or a late write of the runner finds it again. */
+  setRunnerWarning(warning: string | undefined): void {
+    if (warning !== undefined && warning !== this.#runnerWarning) this.report('job-late', warning)
+    this.#runnerWarning = warning
   }
 
   report(kind: Diagnostic['kind'], message: string): void {

@@ -48,7 +48,7 @@ export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown
 const mayReopen = (job: Job, failed: RunRecord): boolean => {
   const { clock, createdMs } = job.context
   const { failedAtMs } = failed
-  if (failedAtMs === undefined || !job.hasRole || !job.hasAttemptAfter(failed)) return false
+  if (failedAtMs === undefined || !job.hasRole || !job.hasAttemptAfter(reopened(failed))) return false
   const isFromWrongClock = failedAtMs > clock.nowMs() + clockToleranceMs
   return failedAtMs < clock.unixMsAt(createdMs) || isFromWrongClock
 }

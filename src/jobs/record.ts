@@ -45,7 +45,7 @@ export const runRecord = t.intersection([
     /** The writer's option `role`. It reveals two services that use one name. */
     role: t.string,
     error: t.string,
-    /** When the work threw or timed out, if that has ended the run. */
+    /** When a node recorded the failure of the run. */
     failedAtMs: unixMs,
     /** The end of the backoff of a pending run whose last attempt has failed. */
     retryAtMs: unixMs,
@@ -67,12 +67,13 @@ export const interrupted = (running: RunRecord, { isGraceful }: { readonly isGra
   interruptions: running.interruptions + (isGraceful ? 0 : 1),
 })
 
-/** The record of a failed run that gets another attempt, and all its retries again. */
+/** The record of a failed run that gets another attempt, and all its retries and interruptions again. */
 export const reopened = ({ error: _error, failedAtMs: _failedAtMs, ...failed }: RunRecord): RunRecord => ({
   ...failed,
   state: 'pending',
   round: failed.round + 1,
   failures: 0,
+  interruptions: 0,
 })
 
 /** The `predecessors` of a claim that follows this record. */

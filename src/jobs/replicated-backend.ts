@@ -105,7 +105,7 @@ const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => 
   const graceMs = job.options.timeoutMs ?? backoffMs(running.interruptions + 1, gracePeriod, noJitter)
   const warning = `${running.node} is unresponsive, but its process may exist: "${job.idOf(running.atMs)}" may block it, so this node waits for up to ${graceMs / 1000} s`
   return runnerStatus$(job, running).pipe(
-    tap((status) => setRunnerWarning(job, status === 'unresponsive' ? warning : undefined)),
+    tap((status) => job.setRunnerWarning(status === 'unresponsive' ? warning : undefined)),
     switchMap((status) => {
       if (status === 'running') return EMPTY
       return status === 'unresponsive'
@@ -119,10 +119,4 @@ const lostRunner$ = (job: Job, running: RunRecord): Observable<RunnerStatus> => 
 const awakeFor$ = (durationMs: number, scheduler: SchedulerLike): Observable<unknown> => {
   const ticks = Math.ceil(durationMs / 1000)
   return interval(Math.ceil(durationMs / ticks), scheduler).pipe(skip(ticks - 1), take(1))
-}
-
-/** Reports a warning only once, although a late write of the runner restarts the watch. */
-const setRunnerWarning = (job: Job, warning: string | undefined): void => {
-  if (warning !== undefined && warning !== job.runnerWarning) job.report('job-late', warning)
-  job.runnerWarning = warning
 }

@@ -156,7 +156,7 @@ export interface JobOptions {
    * fails. With `1`, work that has begun is not repeated. The last attempt goes on if it loses its lease, so the next run can overlap it.
    *
    * @defaultValue A run fails after five attempts whose process has crashed or lost its lease, so that a job cannot kill all
-   * processes in turn. `retry` has its own limit, and graceful shutdowns have none.
+   * processes in turn. A later process gives a failed `once` five more. `retry` has its own limit, and graceful shutdowns have none.
    */
   readonly maxAttempts?: number | undefined
   /**

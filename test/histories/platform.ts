@@ -127,14 +127,14 @@ export class Platform {
     this.history.cluster.crash(process.host)
   }
 
-  /** Starts a process and kills it after 12 s, again and again, until one meets the condition. That one keeps running. */
-  async restartUntil(isHealthy: (process: Process) => boolean): Promise<void> {
+  /** Starts a process and kills it after `lifeMs`, until one meets the condition and keeps running. Returns the number of starts. */
+  async restartUntil(isHealthy: (process: Process) => boolean, lifeMs = shortLifeMs): Promise<number> {
     const process = this.start()
-    await this.history.sleep(shortLifeMs)
-    if (isHealthy(process)) return
+    await this.history.sleep(lifeMs)
+    if (isHealthy(process)) return 1
     this.history.count('kills in a restart loop')
     this.kill(process)
-    await this.restartUntil(isHealthy)
+    return 1 + (await this.restartUntil(isHealthy, lifeMs))
   }
 
   switchOff(machine: string): void {

@@ -21,7 +21,8 @@ export const runHistory = async (workload: Workload, seed: number): Promise<Hist
   return history
 }
 
-const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Workload): Promise<void> => {
+const runWorkload = async (history: History, workload: Workload): Promise<void> => {
+  const { begin, actEveryMs, settleMs, afterDeployWithinMs = phaseWithinMs } = workload
   const { cluster } = history
   const run = begin(history)
   const platform = new Platform(history, run, actEveryMs)
@@ -40,8 +41,8 @@ const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Wo
     history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)
     return
   }
-  if ((await cluster.runUntilAsync(isQuiet, phaseWithinMs, 1000)) === undefined) {
-    history.violate('the fault after the deploy ends', `afterDeploy still runs after ${phaseWithinMs} ms`)
+  if ((await cluster.runUntilAsync(isQuiet, afterDeployWithinMs, 1000)) === undefined) {
+    history.violate('the fault after the deploy ends', `afterDeploy still runs after ${afterDeployWithinMs} ms`)
     return
   }
   await scenario

@@ -11,6 +11,8 @@ export interface Workload {
   readonly actEveryMs: number
   /** The time between the last call of `act` and the call of `check`. No fault lasts into it. */
   readonly settleMs: number
+  /** An `afterDeploy` that takes longer is stuck. Default: three minutes. */
+  readonly afterDeployWithinMs?: number
   /** Called once for each history, before the first process starts. */
   readonly begin: (history: History) => Run
 }

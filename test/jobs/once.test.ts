@@ -1,4 +1,4 @@
-// What a call of `once` does after its work has thrown.
+// What a call of `once` does after its work has thrown, or has crashed too often.
 import type { OnceOptions } from 'grapevine-rx/jobs'
 import { memoryStore } from 'grapevine-rx/testing'
 import { tap } from 'rxjs'
@@ -33,6 +33,18 @@ describe.each([true, false])('a failed once (with a store: %s)', (hasStore) => {
     expect(await fleet.cluster.settle(later)).toEqual(['done', 'done'])
     expect(fleet.calls).toMatchObject([{ attempt: 1 }, { attempt: 2 }])
     expect(fleet.messagesOf('job-repeated')).toEqual([expect.stringContaining('attempt 2')])
+  })
+
+  test('runs again after five crashes, but only on a process that starts after the failure [slow]', async () => {
+    const { fleet, call, resultOn } = setUp({ hasStore, failingAttempts: 0 })
+    fleet.startAll('abcdef', 3000)
+    for (const host of 'abcdef') void call(fleet.on(host))
+    for (let i = 0; i < 5; i++) fleet.crash(fleet.untilNextCall().node)
+    const survivor = fleet.on(fleet.cluster.names[0]!)
+    for (let i = 0; i < 2; i++) expect(await resultOn(survivor)).toContain('a run fails after 5 crashes')
+    expect(await resultOn(fleet.start('limited'), { maxAttempts: 5 })).toContain('JobError')
+    expect(await resultOn(fleet.start('repaired'))).toBe('done')
+    expect(fleet.calls.slice(5)).toMatchObject([{ node: 'repaired', attempt: 6 }])
   })
 
   test('rejects a caller that has waited, even if its clock says that it started later', async () => {

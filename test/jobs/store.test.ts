@@ -185,6 +185,15 @@ describe('a lease', () => {
     expect(kindsOf(fleet.events)).toContain('completed')
   })
 
+  test('also aborts the fifth attempt of a once, because a later process may repeat it [slow]', () => {
+    const { fleet, outage } = withDatabase(({ jobs, work }) => jobs.once('migration', work(600_000)).catch(nothing))
+    for (const host of 'abcde') fleet.start(host, alone)
+    for (let i = 0; i < 4; i++) fleet.crash(fleet.untilNextCall().node)
+    const fifth = fleet.untilNextCall()
+    outage(30_000)
+    expect(fifth.endMs - fifth.startMs).toBeCloseTo(20_000, -2)
+  })
+
   test('ends at the next renewal if the row has a later record', () => {
     const { fleet, cluster, database, stored } = beforeRun('a', 600_000)
     fleet.untilNextCall()

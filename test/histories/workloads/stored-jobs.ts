@@ -12,8 +12,11 @@ import type { Application, Run, Workload } from '../workload.js'
 const periodMs = 5000
 const schedules = { report: {}, payout: { maxAttempts: 1 } }
 const failoverWithinMs = 45_000
-/** A restart loop loses a part of each life, and a flaky database a part of the polls. */
-const restartLoopWithinMs = { sound: 60_000, flaky: 96_000, failing: 144_000 }
+/** The guide promises seven starts. A call to the database that hangs can cost a life, and with it another lease. */
+const maxStarts = { sound: 7, flaky: 7, failing: 14 }
+const longestLifeMs = 45_000
+/** The part of a life before its first claim. */
+const startupMs = 6000
 
 /** One call of the work of a job. */
 interface Attempt {
@@ -28,6 +31,7 @@ export const storedJobs: Workload = {
   name: 'stored-jobs',
   actEveryMs: 2000,
   settleMs: 75_000,
+  afterDeployWithinMs: (maxStarts.failing + 3) * longestLifeMs,
   begin: (history) => new StoredJobsRun(history),
 }
 
@@ -39,8 +43,8 @@ class StoredJobsRun implements Run {
   readonly #pendingCalls = new Set<{ readonly name: string; readonly process: Process }>()
   /** When the store first had a record of each job. */
   readonly #recordedMs = new Map<string, number>()
-  /** Whether new processes are of the release whose first process is killed during its upgrade. */
-  #hasUpgrade = false
+  /** How long the upgrade of the last release takes, whose first process is killed during it. */
+  #upgradeMs: number | undefined
 
   constructor(private readonly history: History) {
     this.#faults = new DatabaseFaults(history)
@@ -60,7 +64,7 @@ class StoredJobsRun implements Run {
     // This work outlasts a lease, but not a graceful shutdown.
     this.#once(process, jobs, 'migration', 22_000)
     if (history.processes.length > history.plan.size) this.#sendInvoices(process, jobs)
-    if (this.#hasUpgrade) this.#once(process, jobs, 'upgrade', 3000)
+    if (this.#upgradeMs !== undefined) this.#once(process, jobs, 'upgrade', this.#upgradeMs)
     return {
       ready: jobs.ready(),
       act: () => this.#once(process, jobs, `task-${Math.floor(history.nowMs / 5000)}`, 800),
@@ -71,23 +75,25 @@ class StoredJobsRun implements Run {
     const { history } = this
     if (history.fault === undefined || history.dice.chance(0.5)) return
     const upgrades = (): Attempt[] => this.#attempts.filter(({ run }) => run.name === 'upgrade')
-    this.#hasUpgrade = true
+    const lifeMs = history.dice.between(startupMs + 6000, longestLifeMs)
+    this.#upgradeMs = history.dice.between(2000, lifeMs - startupMs)
+    history.note(`the upgrade takes ${seconds(this.#upgradeMs)}, and a life ${seconds(lifeMs)}`)
     platform.start()
     while (upgrades().length === 0) await history.sleep(1000)
     history.note('FAULT: all processes are killed')
     history.count('kills of all processes')
     for (const process of history.running) platform.kill(process)
     await history.sleep(history.dice.between(1000, 15_000))
-    const loopStartMs = history.nowMs
-    const restart = () => platform.restartUntil(() => upgrades().some(({ isCompleted }) => isCompleted))
+    const restart = async (): Promise<void> => {
+      await history.sleep(history.dice.one([0, history.dice.between(0, lifeMs)]))
+      const starts = await platform.restartUntil(() => upgrades().some(({ isCompleted }) => isCompleted), lifeMs)
+      history.count(`restart loops of ${starts} starts with a ${this.#faults.kind} database`)
+      if (starts > maxStarts[this.#faults.kind])
+        history.violate('a restart loop completes killed work in time', `after ${starts} starts`)
+    }
     // Over a slow link, two processes would spend most of each life on joining.
     const replicas = history.plan.latencyMs === 1 ? 2 : 1
     await Promise.all(Array.from({ length: replicas }, restart))
-    // An attempt that starts late in a life is killed too, and the next one waits for another lease. That may happen twice.
-    const killedInLoop = upgrades().filter(({ startMs, isCompleted }) => startMs > loopStartMs && !isCompleted)
-    const deadlineMs = loopStartMs + (1 + Math.min(killedInLoop.length, 2)) * restartLoopWithinMs[this.#faults.kind]
-    if (history.nowMs > deadlineMs)
-      history.violate('a restart loop completes killed work in time', `not by ${seconds(deadlineMs)}`)
   }
 
   check(): void {

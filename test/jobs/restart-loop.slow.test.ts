@@ -1,0 +1,40 @@
+// The platform kills each process after the same time, until a migration has completed.
+import type { OnceOptions } from 'grapevine-rx/jobs'
+import { memoryStore } from 'grapevine-rx/testing'
+import { JobFleet, kindsOf } from './fleet.js'
+
+interface Loop extends OnceOptions {
+  readonly lifeMs: number
+  /** Their starts are spread evenly over a life. */
+  readonly replicas?: number
+}
+
+/** Runs up to seven starts of each replica. The work leaves only 2 s of a life unused. */
+const runLoop = async ({ lifeMs, replicas = 1, ...options }: Loop) => {
+  const fleet = new JobFleet(({ jobs, work }) => jobs.once('migration', work(lifeMs - 2000), options).catch(String))
+  const store = memoryStore()
+  fleet.storeFor = () => store
+  const isCompleted = (): boolean => kindsOf(fleet.events).includes('completed')
+  fleet.start('first')
+  fleet.crash(fleet.untilNextCall().node)
+  for (let i = 0; i < 7 * replicas && !isCompleted(); i++) {
+    if (i >= replicas) fleet.crash(`p${i - replicas}`)
+    fleet.start(`p${i}`)
+    await fleet.cluster.advanceByAsync(lifeMs / replicas)
+  }
+  return { fleet, isCompleted: isCompleted() }
+}
+
+test.each<Loop>([
+  ...[10_000, 17_000, 31_000, 70_000, 300_000].map((lifeMs) => ({ lifeMs })),
+  ...[12_000, 18_000, 45_000].map((lifeMs) => ({ lifeMs, replicas: 3 })),
+  { lifeMs: 300_000, maxAttempts: 10 },
+])('work that fits into a life completes within seven starts: %j', async (loop) => {
+  expect((await runLoop(loop)).isCompleted).toBe(true)
+})
+
+test('maxAttempts bounds the attempts of a restart loop, and a process says why it waits', async () => {
+  const { fleet, isCompleted } = await runLoop({ lifeMs: 70_000, maxAttempts: 4 })
+  expect([isCompleted, fleet.calls.length]).toEqual([false, 4])
+  expect(fleet.messagesOf('job-late')).toEqual([expect.stringContaining('has run for 60 s')])
+})
