@@ -46,6 +46,8 @@ export interface Algorithm {
   apply(counter: Counter, writer: Writer, command: Command, nowMs: number): number
 }
 
+/** This writer's share has no hits. Its version rises with each reset, and it expires a window after the last one. */
+const resetWriterId = -2
 const noBlock: HitGroup = { atMs: 0, hits: 0 }
 /** Beyond this many groups, the hits within each hundredth of the window are combined. That bounds a share for any limit. */
 const exactGroups = 100
@@ -95,6 +97,15 @@ export const clear = (counter: Counter): void => {
   }
 }
 
+const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
+  counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
+
+export const reset = (counter: Counter, nowMs: number): void => {
+  const { version } = lastResetOf(counter)
+  clear(counter)
+  write(counter, { id: resetWriterId, version }, nowMs)
+}
+
 /** Keeps each share for as long as it matters to commands with these settings. */
 export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): void => {
   for (const share of counter) {
@@ -105,11 +116,15 @@ export const extendExpiry = (counter: Counter, { windowMs, blockMs }: Command): 
 
 /**
  * Keeps the higher version of each share. If one copy has all of these, the result is that copy itself, preferably `ours`.
+ * A copy that has missed a reset loses as a whole, or an owner that returns from a hang would bring back the old hits.
  *
  * The times of two copies differ by the delay of their messages. So all shares come from one copy where possible, and those of one
  * fixed window still end together.
  */
-export const merge = (ours: Counter, theirs: Counter): Counter => {
+export const merge = (ours: Counter, theirs: Counter, nowMs: number): Counter => {
+  const resetOrder = lastResetOf(ours).version - lastResetOf(theirs).version
+  const later = resetOrder > 0 ? ours : theirs
+  if (resetOrder !== 0 && lastResetOf(later).expiresMs > nowMs) return later
   const sharesNewerThan = (counter: Counter, shares: Counter): Counter =>
     shares.filter(
       (share) => !counter.some(({ writerId, version }) => writerId === share.writerId && version >= share.version),

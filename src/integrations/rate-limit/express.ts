@@ -1,11 +1,11 @@
 import type { Gossip } from '../../index.js'
 import {
   type Algorithm,
-  clear,
   type Command,
   groupsAfter,
   hitsOf,
   latestOf,
+  reset,
   sinceOf,
   withGroup,
   write,
@@ -29,6 +29,10 @@ export interface RateLimitStore extends Closable {
   get(key: string): Promise<ClientInfo | undefined>
   increment(key: string): Promise<ClientInfo>
   decrement(key: string): Promise<void>
+  /**
+   * Settles within `timeoutMs`. This process repeats the reset until an owner confirms it, which also erases the hits up to then.
+   * Rejects with the `RequestError` `OVERLOADED` if 20,000 resets wait already.
+   */
   resetKey(key: string): Promise<void>
 }
 
@@ -50,13 +54,8 @@ export const fixedWindow: Algorithm = {
     share.groups = withGroup(share.groups, { atMs: startMs, hits: Math.max(hits, -hitsOf(open)) }, windowMs)
   },
   apply(counter, writer, command, nowMs) {
-    if (command.kind === 'read') return 0
-    if (command.kind === 'reset') {
-      const cleared = hitsOf(groupsAfter(counter, nowMs - command.windowMs))
-      clear(counter)
-      write(counter, writer, nowMs)
-      return -cleared
-    }
+    if (command.kind === 'reset') reset(counter, nowMs)
+    if (command.kind === 'reset' || command.kind === 'read') return 0
     const hits = command.kind === 'increment' ? 1 : -1
     this.add(counter, writer, { atMs: nowMs, hits }, command)
     return hits
@@ -89,6 +88,9 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
   // The library's memory store also takes a number from a `keyGenerator`, such as the id of a user.
   const count = (key: unknown, kind: Command['kind']) =>
     limiter.count(String(key), { kind, windowMs, limit, blockMs: 0 })
+  const resetKey = async (key: string): Promise<void> => {
+    await count(key, 'reset')
+  }
   return {
     ...closable,
     prefix: name,
@@ -102,8 +104,10 @@ export const createRateLimitStore = (gossip: Gossip, name: string, options: Rate
     decrement: async (key) => {
       await count(key, 'decrement')
     },
-    resetKey: async (key) => {
-      await count(key, 'reset')
+    resetKey: (key) => {
+      const done = resetKey(key)
+      done.catch(() => undefined) // the library declares no promise here, so few callers would catch it
+      return done
     },
   }
 }

@@ -1,6 +1,7 @@
 import { pairwise, Subject } from 'rxjs'
 import { backoffMs } from '../../core/lib/backoff.js'
 import { paced } from '../../core/lib/operators.js'
+import { RequestError } from '../../messages/index.js'
 import type { Cluster, Member } from './cluster.js'
 import {
   type Algorithm,
@@ -38,6 +39,11 @@ interface Usage {
   hasAnswer: boolean
 }
 
+interface PendingReset {
+  readonly usage: Usage
+  isInFlight: boolean
+}
+
 const maxCachedKeys = 10_000
 const maxDirtyKeys = 2 * maxCachedKeys
 const maxDepartures = 1000
@@ -58,6 +64,8 @@ export class Limiter<R> {
   #departuresMs: number[] = []
   /** The keys with unsent hits. */
   readonly #dirty = new Set<Usage>()
+  /** The resets that no owner has confirmed, by key. */
+  readonly #resets = new Map<string, PendingReset>()
   readonly #becameDirty = new Subject<void>()
   /** Writes only to estimates, which never leave this process. */
   readonly #writer: Writer = { id: -1, version: 0 }
@@ -71,29 +79,44 @@ export class Limiter<R> {
     public tolerance: number,
   ) {
     const { node, subscriptions, members$ } = cluster
-    const pace = { delayMs: flushIntervalMs, pauseMs: () => flushIntervalMs, hasWork: () => this.#dirty.size > 0 }
+    const hasWork = (): boolean => this.#dirty.size > 0 || this.#resets.size > 0
+    const pace = { delayMs: flushIntervalMs, pauseMs: () => flushIntervalMs, hasWork }
     subscriptions.add(this.#becameDirty.pipe(paced(pace, node.scheduler)).subscribe(() => this.flush()))
     subscriptions.add(members$.pipe(pairwise()).subscribe(([before]) => this.#recordDepartures(before)))
   }
 
   get isBusy(): boolean {
-    return this.#dirty.size > 0 || this.#runningCalls > 0
+    return this.#dirty.size > 0 || this.#resets.size > 0 || this.#runningCalls > 0
   }
 
-  /** Applies a command to the counter of a client within `timeoutMs`. It never rejects. */
+  /** Applies a command to the counter of a client within `timeoutMs`. Only a reset can fail. */
   count(client: string, command: Command): R | Promise<R> {
     const usage = this.#usageOf(keyOf(client), command)
+    // The owner still has the count from before the reset.
+    if (this.#resets.has(usage.key)) return this.#countLocally(usage, command, { sendsLater: false })
     if (this.router.isCircuitOpen(usage.key)) this.#giveUpOnOwner(usage)
     else if (!this.#isWithinAllowance(usage, command)) return this.#askOwner(usage, command)
     return this.#countLocally(usage, command, { sendsLater: true })
   }
 
-  /** Sends the hits that this process has admitted by itself. */
-  flush(usages: Iterable<Usage> = this.#dirty): void {
-    for (const usage of usages) {
-      if (usage.unsent.length === 0 || this.router.isCircuitOpen(usage.key)) continue
-      void this.#askOwner(usage, { ...usage.command, kind: 'read' })
-    }
+  /** Sends the resets and the hits that this process has applied by itself. */
+  flush(): void {
+    for (const reset of this.#resets.values()) void this.#flushReset(reset)
+    for (const usage of this.#dirty) this.#flushHits(usage)
+  }
+
+  #flushHits(usage: Usage): void {
+    if (usage.unsent.length === 0 || this.router.isCircuitOpen(usage.key)) return
+    void this.#askOwner(usage, { ...usage.command, kind: 'read' })
+  }
+
+  async #flushReset(reset: PendingReset): Promise<void> {
+    const { key, command } = reset.usage
+    if (reset.isInFlight || this.router.isCircuitOpen(key)) return
+    reset.isInFlight = true
+    const outcome = await this.#send(reset.usage, { ...command, kind: 'reset' }, this.cluster.timeoutMs)
+    reset.isInFlight = false
+    if (outcome !== 'later' && outcome !== 'unknown' && this.#resets.get(key) === reset) this.#resets.delete(key)
   }
 
   /**
@@ -175,10 +198,20 @@ export class Limiter<R> {
   }
 
   #countLocally(usage: Usage, command: Command, { sendsLater }: { readonly sendsLater: boolean }): R {
+    if (command.kind === 'reset') this.#enqueueReset(usage)
     const nowMs = this.cluster.nowMs()
     const hits = this.algorithm.apply(usage.estimate, this.#writer, command, nowMs)
     if (sendsLater && hits !== 0) this.#enqueue(usage, { atMs: nowMs, hits })
     return this.present({ counter: usage.estimate, addedHits: hits, nowMs }, command)
+  }
+
+  #enqueueReset(usage: Usage): void {
+    if (this.#resets.size >= maxDirtyKeys) {
+      const facts = { code: 'OVERLOADED', peer: undefined, topic: 'update', isRetrySafe: true } as const
+      throw new RequestError(`${maxDirtyKeys} resets of the rate limit wait for their owners; try again later`, facts)
+    }
+    this.#resets.set(usage.key, { usage, isInFlight: false })
+    this.#becameDirty.next()
   }
 
   #enqueue(usage: Usage, group: HitGroup): void {
@@ -199,7 +232,7 @@ export class Limiter<R> {
       const endsMs = latestOf(groupsAfter(oldest.estimate, -Infinity)) + oldest.command.windowMs
       this.#evictedUntilMs = Math.max(this.#evictedUntilMs, endsMs)
       this.#cache.delete(oldest.key)
-      this.flush([oldest])
+      this.#flushHits(oldest)
     }
     return usage
   }

@@ -81,7 +81,7 @@ export const openRateLimit = <R>(
   const table = new Table(cluster)
   const replication = new Replication(cluster, table)
   const owner = new Owner(cluster, table, replication, algorithm)
-  const limiter = new Limiter(cluster, new Router(cluster, table, owner), algorithm, present, tolerance)
+  const limiter = new Limiter(cluster, new Router(cluster, table, owner, replication), algorithm, present, tolerance)
 
   const started = concat(node.membersKnown$, catchUp$(cluster)).forEach(() => undefined)
   const handover$ = defer(() => handOver$(cluster, limiter, replication))

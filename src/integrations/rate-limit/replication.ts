@@ -74,13 +74,13 @@ export class Replication {
     return [...names].filter((name) => this.cluster.member(name)?.isLeaving === false)
   }
 
-  receive(peer: PeerName, copies: readonly Copy[]): void {
+  receive(peer: PeerName | undefined, copies: readonly Copy[]): void {
     const nowMs = this.cluster.nowMs()
     for (const { key, counter, ageMs } of copies) {
       const received = { text: counter, originMs: nowMs - ageMs }
       const ours = this.table.get(key, nowMs)
       const theirs = liveSharesOf(received, nowMs)
-      const merged = merge(ours, theirs)
+      const merged = merge(ours, theirs, nowMs)
       if (merged === theirs) this.table.set(key, received, peer)
       else if (merged !== ours) this.table.set(key, { text: encode(merged, nowMs), originMs: nowMs }, peer)
     }

@@ -4,6 +4,7 @@ import type { RequestError } from '../../messages/index.js'
 import type { Cluster } from './cluster.js'
 import type { Owner } from './owner.js'
 import type { Answer, Update } from './protocol.js'
+import type { Replication } from './replication.js'
 import type { Table } from './table.js'
 
 /** After `unknown`, the owner may or may not have applied the update. */
@@ -29,6 +30,7 @@ export class Router {
     private readonly cluster: Cluster,
     private readonly table: Table,
     private readonly localOwner: Owner,
+    private readonly replication: Replication,
   ) {}
 
   send(update: Update, timeoutMs: number): Promise<Outcome> {
@@ -75,12 +77,19 @@ export class Router {
   #request(owner: PeerName | undefined, batch: readonly Call[], timeoutMs: number): void {
     const updates = batch.map(({ update }) => update)
     this.cluster.messages.request(owner, 'update', updates, { timeoutMs }).subscribe({
-      next: (answers) => batch.forEach(({ resolve }, i) => resolve(answers[i] ?? 'unknown')),
+      next: (answers) => batch.forEach((call, i) => this.#settle(call, owner, answers[i] ?? 'unknown')),
       error: (error: unknown) => {
         // An owner answers before it replicates. So if it has ended without an answer, no other process has these hits.
         const { isRetrySafe, code } = error as RequestError
         for (const { resolve } of batch) resolve(isRetrySafe || code === 'UNAVAILABLE' ? 'later' : 'unknown')
       },
     })
+  }
+
+  /** The owner may be lost before its backup has a reset, so this process replicates the result, too. */
+  #settle({ update: { key, command }, resolve }: Call, owner: PeerName | undefined, outcome: Outcome): void {
+    if (command.kind === 'reset' && typeof outcome === 'object')
+      this.replication.receive(owner, [{ key, counter: outcome.counter, ageMs: 0 }])
+    resolve(outcome)
   }
 }

@@ -1,12 +1,14 @@
 /**
  * One rate limit, with either algorithm, and with or without a tolerance. After the deploy and its fault, one process is
- * isolated and keeps answering requests. At the end, each client that has used up its limit tries again.
+ * isolated and keeps answering requests. At the end, each client that has used up its limit tries again. Two more limits
+ * have a window of a second, and resets.
  */
-import { kinds, type Limiter, limiters } from '../../integrations/rate-limit/limited-cluster.js'
+import { kinds, type Limiter } from '../../integrations/rate-limit/limited-cluster.js'
 import { isCut, transitMs } from '../disturbance.js'
 import type { Fault, History, Process } from '../history.js'
 import { isClockFault, isCpuFault } from '../plan.js'
 import type { Run, Workload } from '../workload.js'
+import { RefusalChecker, ResetChecker } from './rate-limit-lockouts.js'
 
 const limit = 12
 /** The whole history lies in one window, even if a clock is wrong by a day. */
@@ -37,6 +39,9 @@ class RateLimitRun implements Run {
   readonly #timeoutMs: number
   readonly #limiters = new Map<Process, Limiter>()
   readonly #burstsByClient = new Map<string, Burst[]>()
+  readonly #longWindow: RefusalChecker
+  readonly #shortWindow: RefusalChecker
+  readonly #resets: ResetChecker
   #isQuiet = false
   #isolated: Process | undefined
   #isolation: Fault | undefined
@@ -46,13 +51,18 @@ class RateLimitRun implements Run {
     this.#tolerance = history.dice.one([0, 0.75])
     // The guide recommends a longer timeout for processes in several regions.
     this.#timeoutMs = Math.max(1000, 40 * history.plan.latencyMs)
+    const options = { tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
+    this.#longWindow = new RefusalChecker(history, this.#kind, { ...options, limit, windowMs })
+    this.#shortWindow = new RefusalChecker(history, this.#kind, { ...options, name: 'polls', limit: 3, windowMs: 1000 })
+    this.#resets = new ResetChecker(history, options)
     history.note(`the ${this.#kind} store has a tolerance of ${this.#tolerance}`)
   }
 
   readonly start: Run['start'] = (process) => {
-    const options = { limit, windowMs, tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
-    this.#limiters.set(process, limiters[this.#kind](process.gossip, options))
-    return { ready: Promise.resolve(), act: () => this.#act(process) }
+    this.#limiters.set(process, this.#longWindow.limiterOf(process))
+    this.#resets.start(process)
+    const poll = this.#shortWindow.limiterOf(process)
+    return { ready: Promise.resolve(), act: () => this.#act(process, poll) }
   }
 
   async afterDeploy(): Promise<void> {
@@ -62,21 +72,31 @@ class RateLimitRun implements Run {
     await history.sleep(mergeWithinMs)
     const usedUp = [...this.#burstsByClient].filter(([, bursts]) => bursts.some((burst) => this.#usesUpLimit(burst)))
     await Promise.all(usedUp.map(([client]) => this.#expectRefusal(client)))
+    await this.#resets.check(this.#faults)
+  }
+
+  /** The faults that can delay or lose a message. */
+  get #faults(): Fault[] {
+    return [this.history.fault ?? [], this.#isolation ?? []].flat().filter(({ kind }) => !isClockFault(kind))
   }
 
   readonly check = (): void => {
+    this.#longWindow.check(this.#faults)
+    this.#shortWindow.check(this.#faults)
     for (const [client, bursts] of this.#burstsByClient) {
       this.#checkBound(client, bursts)
       for (const burst of bursts) this.#checkWait(client, burst)
     }
   }
 
-  #act(process: Process): void {
+  #act(process: Process, poll: Limiter): void {
     if (this.#isQuiet) return
     const { dice, nowMs } = this.history
     const newest = Math.floor(nowMs / newClientEveryMs)
     const client = dice.chance(0.5) ? newest : dice.between(0, newest)
     void this.#send(process, `client-${client}`, dice.one([1, 1, 4, limit]))
+    if (dice.chance(0.3)) void poll('poller')
+    if (dice.chance(0.3)) void this.#resets.act(process)
   }
 
   async #send(process: Process, client: string, size: number): Promise<Burst> {
@@ -217,7 +237,8 @@ class RateLimitRun implements Run {
   /** Whether a report of `rate-limit-local` by its own process covers a burst. */
   #hasWarned({ process, sentMs, answeredMs }: Burst): boolean {
     return process.diagnostics.some(
-      ({ kind, atMs }) => kind === 'rate-limit-local' && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
+      ({ kind, key, atMs }) =>
+        kind === 'rate-limit-local' && key === 'api' && sentMs <= atMs + reportIntervalMs && atMs <= answeredMs,
     )
   }
 }

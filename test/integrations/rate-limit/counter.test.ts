@@ -3,9 +3,10 @@ import fc from 'fast-check'
 import {
   type Command,
   type Counter,
+  extendExpiry,
   groupsAfter,
   hitsOf,
-  merge,
+  merge as mergeAt,
   withGroup,
   type Writer,
 } from '../../../src/integrations/rate-limit/counter.js'
@@ -16,11 +17,13 @@ const windowMs = 1000
 const commandOf = (kind: Command['kind']): Command => ({ kind, windowMs, limit: 2, blockMs: 0 })
 const writerOf = (id: number): Writer => ({ id, version: 0 })
 const countAt = (counter: Counter, nowMs = 0): number => hitsOf(groupsAfter(counter, nowMs - windowMs))
+const merge = (ours: Counter, theirs: Counter): Counter => mergeAt(ours, theirs, 0)
 const sent = (counter: Counter, delayMs = 0): Counter => decode(encode(counter, 0), delayMs)
 
 const after = (before: Counter, writer: Writer, kind: Command['kind'], nowMs = 0): Counter => {
   const counter = sent(before)
   fixedWindow.apply(counter, writer, commandOf(kind), nowMs)
+  extendExpiry(counter, commandOf(kind))
   return counter
 }
 
@@ -40,12 +43,17 @@ describe('a merge', () => {
     fc.assert(property)
   })
 
-  test('undoes no reset with an old copy, and keeps a share that has changed since', () => {
+  test('undoes no reset with an old copy, even if that copy has changed since', () => {
     const first = writerOf(1)
     const old = after([], first, 'increment')
     const reset = after(after(old, writerOf(2), 'reset'), writerOf(3), 'reset')
-    expect(countAt(merge(reset, after(old, writerOf(4), 'increment')))).toBe(1)
-    expect(countAt(merge(reset, after(old, first, 'increment')))).toBe(2)
+    expect(countAt(merge(reset, after(old, writerOf(4), 'increment')))).toBe(0)
+    expect(countAt(merge(after(old, first, 'increment'), reset))).toBe(0)
+  })
+
+  test('keeps the hits of a later window, whose owner has forgotten the reset', () => {
+    const reset = after([], writerOf(1), 'reset')
+    expect(countAt(mergeAt(reset, after([], writerOf(2), 'increment', 1000), 1000), 1000)).toBe(1)
   })
 
   test('lets the shares of a fixed window end together, although their copies were delayed', () => {

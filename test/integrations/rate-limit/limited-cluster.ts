@@ -3,6 +3,7 @@ import { createRateLimitStore, createThrottlerStorage, type RateLimitOptions } f
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface Limit extends RateLimitOptions {
+  readonly name?: string
   readonly limit: number
   readonly windowMs: number
 }
@@ -15,16 +16,16 @@ interface Answer {
 export type Limiter = (key: string) => Promise<Answer>
 
 export const limiters = {
-  express: (gossip: Gossip, { limit, windowMs, ...options }: Limit): Limiter => {
-    const store = createRateLimitStore(gossip, 'api', options)
+  express: (gossip: Gossip, { name = 'api', limit, windowMs, ...options }: Limit): Limiter => {
+    const store = createRateLimitStore(gossip, name, options)
     store.init({ windowMs, limit })
     return async (key) => {
       const { totalHits } = await store.increment(key)
       return { isAllowed: totalHits <= limit, hits: totalHits }
     }
   },
-  throttler: (gossip: Gossip, { limit, windowMs, ...options }: Limit): Limiter => {
-    const storage = createThrottlerStorage(gossip, 'api', options)
+  throttler: (gossip: Gossip, { name = 'api', limit, windowMs, ...options }: Limit): Limiter => {
+    const storage = createThrottlerStorage(gossip, name, options)
     return async (key) => {
       const { isBlocked, totalHits } = await storage.increment(key, windowMs, limit, 0, 'default')
       return { isAllowed: !isBlocked, hits: totalHits }
