@@ -93,31 +93,39 @@ test('the server of the Docker guide becomes ready, names no member in its metri
   await ada.prints('pod-bob left')
 })
 
-/** Starts two processes of the PM2 recipe, and lets `run` reload them. Resolves to the way in which a peer saw the old ones end. */
-const underPm2 = async (flags: string[], run: (port: number, reload: () => Promise<unknown>) => Promise<unknown>) => {
-  const port = await reservePorts()
+/** Saves the PM2 recipe for a PM2 of its own. */
+const preparePm2 = (port: number, gossipPorts: string) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
   const code = blockWith('docs/guides/networks.md', '// app.mjs')
-    .replaceAll('7820-7835', `${port + 1}-${port + 6}`)
+    .replaceAll('7820-7835', gossipPorts)
     .replace('3000', `${port}`)
     .replace('${gossip.name}', '${process.pid}')
   writeFileSync(join(folder, 'program.mts'), code)
   writeFileSync(join(folder, 'app.mjs'), "import './program.mts'")
   const env = { ...process.env, PM2_HOME: folder, PM2_DISCRETE_MODE: 'true' }
   const pm2 = (...args: string[]) => execa(join(root, 'node_modules/.bin/pm2'), args, { cwd: root, env })
+  const start = (...flags: string[]) =>
+    pm2('start', join(folder, 'app.mjs'), ...flags, `--node-args=${sourceFlags.join(' ')}`)
+  const kill = () => pm2('kill').then(() => rmSync(folder, { recursive: true }))
+  return { pm2, start, kill }
+}
+
+/** Starts two processes of the PM2 recipe, and lets `run` reload them. Resolves to the way in which a peer saw the old ones end. */
+const underPm2 = async (flags: string[], run: (port: number, reload: () => Promise<unknown>) => Promise<unknown>) => {
+  const port = await reservePorts()
+  const { pm2, start, kill } = preparePm2(port, `${port + 1}-${port + 6}`)
   const peer = createGossip({ cluster: 'shop', port: port + 1, roles: ['tool'] })
   const events = record(peer.membership$, ({ kind }) => kind)
   const areReady = (peers: ReadonlyMap<string, Peer>) =>
     [...peers.values()].filter(({ isReady }) => isReady).length === 2
   try {
     await peer.start()
-    await pm2('start', join(folder, 'app.mjs'), '-i', '2', ...flags, `--node-args=${sourceFlags.join(' ')}`)
+    await start('-i', '2', ...flags)
     await firstValueFrom(peer.peers$.pipe(filter(areReady)))
     await run(port, () => pm2('reload', 'app'))
     return events.filter((kind) => kind === 'left' || kind === 'failed')
   } finally {
-    await Promise.all([pm2('kill'), peer.stop()])
-    rmSync(folder, { recursive: true })
+    await Promise.all([kill(), peer.stop()])
   }
 }
 
@@ -138,6 +146,21 @@ test('the server of the PM2 recipe loses no request in a reload, closes no idle 
 test('with the defaults of PM2, idle processes leave before they are killed', async () => {
   expect(await underPm2([], (_, reload) => reload())).toEqual(['left', 'left'])
 }, 120_000)
+
+test('the program of the PM2 recipe exits if its start fails', async () => {
+  const blocker = createGossip({ cluster: 'other' })
+  await blocker.start()
+  const { pm2, start, kill } = preparePm2(0, `${blocker.address.port}`)
+  try {
+    await start('--no-autorestart')
+    let list = ''
+    while (!list.includes('"status":"stopped"')) list = (await pm2('jlist')).stdout
+    expect(list).toContain('"exit_code":1')
+    expect((await pm2('logs', 'app', '--nostream', '--lines', '100')).stdout).toContain('BindError')
+  } finally {
+    await Promise.all([kill(), blocker.stop()])
+  }
+})
 
 /** Sends a request every 4 s on one connection, until the server closes it. */
 const lastResponseOfSlowClient = async (port: number): Promise<string | undefined> => {
