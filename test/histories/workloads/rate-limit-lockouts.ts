@@ -72,15 +72,16 @@ export class ResetChecker {
     private readonly options: RateLimitOptions,
   ) {}
 
-  start(process: Process): void {
+  /** Returns a function that takes the next step of a user on this process. */
+  start(process: Process): () => Promise<void> {
     const store = createRateLimitStore(process.gossip, 'logins', this.options)
     store.init({ windowMs: 86_400_000, limit: 2 })
     this.#stores.set(process, store)
+    return () => this.#act(process, store)
   }
 
-  async act(process: Process): Promise<void> {
+  async #act(process: Process, store: RateLimitStore): Promise<void> {
     const { history } = this
-    const store = this.#stores.get(process)!
     const locked = this.#lockedOut.shift()
     if (locked === undefined) {
       this.#users += 1

@@ -1,7 +1,7 @@
 /**
  * One rate limit, with either algorithm, and with or without a tolerance. After the deploy and its fault, one process is
- * isolated and keeps answering requests. At the end, each client that has used up its limit tries again. Two more limits
- * have a window of a second, and resets.
+ * isolated and keeps answering requests. At the end, each client that has used up its limit tries again. A second limit
+ * has either resets or a window of a second.
  */
 import { kinds, type Limiter } from '../../integrations/rate-limit/limited-cluster.js'
 import { isCut, transitMs } from '../disturbance.js'
@@ -42,6 +42,7 @@ class RateLimitRun implements Run {
   readonly #longWindow: RefusalChecker
   readonly #shortWindow: RefusalChecker
   readonly #resets: ResetChecker
+  readonly #hasResets: boolean
   #isQuiet = false
   #isolated: Process | undefined
   #isolation: Fault | undefined
@@ -49,6 +50,7 @@ class RateLimitRun implements Run {
   constructor(private readonly history: History) {
     this.#kind = history.dice.one(kinds)
     this.#tolerance = history.dice.one([0, 0.75])
+    this.#hasResets = history.dice.chance(0.5)
     // The guide recommends a longer timeout for processes in several regions.
     this.#timeoutMs = Math.max(1000, 40 * history.plan.latencyMs)
     const options = { tolerance: this.#tolerance, timeoutMs: this.#timeoutMs }
@@ -60,9 +62,10 @@ class RateLimitRun implements Run {
 
   readonly start: Run['start'] = (process) => {
     this.#limiters.set(process, this.#longWindow.limiterOf(process))
-    this.#resets.start(process)
-    const poll = this.#shortWindow.limiterOf(process)
-    return { ready: Promise.resolve(), act: () => this.#act(process, poll) }
+    const useSecondLimit = this.#hasResets
+      ? this.#resets.start(process)
+      : this.#shortWindow.limiterOf(process).bind(undefined, 'poller')
+    return { ready: Promise.resolve(), act: () => this.#act(process, useSecondLimit) }
   }
 
   async afterDeploy(): Promise<void> {
@@ -89,14 +92,13 @@ class RateLimitRun implements Run {
     }
   }
 
-  #act(process: Process, poll: Limiter): void {
+  #act(process: Process, useSecondLimit: () => Promise<unknown>): void {
     if (this.#isQuiet) return
     const { dice, nowMs } = this.history
     const newest = Math.floor(nowMs / newClientEveryMs)
     const client = dice.chance(0.5) ? newest : dice.between(0, newest)
     void this.#send(process, `client-${client}`, dice.one([1, 1, 4, limit]))
-    if (dice.chance(0.3)) void poll('poller')
-    if (dice.chance(0.3)) void this.#resets.act(process)
+    if (dice.chance(0.3)) void useSecondLimit()
   }
 
   async #send(process: Process, client: string, size: number): Promise<Burst> {
