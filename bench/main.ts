@@ -41,6 +41,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./state/main.js'),
   },
+  leases: {
+    description: 'CPU when every process renews leases, beside Redis and Serf (Linux, needs redis-server and serf)',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./leases/main.js'),
+  },
   host: {
     description: 'stalls, heap and HTTP response times with 100,000 entries (needs redis-server)',
     page: 'docs/reference/benchmarks.md',

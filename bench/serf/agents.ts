@@ -1,19 +1,50 @@
+import { connect } from 'node:net'
 import { execa } from 'execa'
-import { startProcess } from '../../test/support/processes.js'
+import { type RunningProcess, startProcess, succeeds } from '../../test/support/processes.js'
 import type { NodeReport } from '../idle/node.js'
 import type { Group } from '../idle/processes.js'
 
-const addressOf = (index: number): string => `127.0.2.${index + 1}:7200`
-const rpcFlagOf = (index: number): string => `-rpc-addr=127.0.2.${index + 1}:7201`
+const rpcPort = 7201
+const hostOf = (index: number): string => `127.0.2.${index + 1}`
+const addressOf = (index: number): string => `${hostOf(index)}:7200`
+const rpcFlagOf = (index: number): string => `-rpc-addr=${hostOf(index)}:${rpcPort}`
 
-/** A cluster of Serf agents with default options. */
-export const serfGroup: Group = {
-  start: (index) => {
-    const identity = [`-node=n${index}`, `-bind=${addressOf(index)}`, rpcFlagOf(index)]
-    return startProcess('serf', ['agent', ...identity, `-retry-join=${addressOf(0)}`, '-retry-interval=1s'], {
-      stdio: 'ignore',
-    })
-  },
+export const requireSerf = (): void => {
+  if (!succeeds('serf', 'version')) throw new Error('this benchmark needs Serf: apt-get install serf')
+}
+
+/** Starts an agent with default options. Its log is its standard output. */
+export const startAgent = (index: number, log: 'pipe' | 'ignore'): RunningProcess => {
+  const identity = [`-node=n${index}`, `-bind=${addressOf(index)}`, rpcFlagOf(index)]
+  return startProcess('serf', ['agent', ...identity, `-retry-join=${addressOf(0)}`, '-retry-interval=1s'], {
+    stdio: ['ignore', log, 'ignore'],
+    buffer: false,
+  })
+}
+
+export const serfGroup: Group = { start: (index) => startAgent(index, 'ignore') }
+
+type RpcValue = number | string | { readonly [key: string]: RpcValue }
+
+/** MessagePack, for numbers below 128, texts below 32 bytes, and maps of those. */
+const pack = (value: RpcValue): number[] => {
+  if (typeof value === 'number') return [value]
+  if (typeof value === 'string') return [0xa0 + value.length, ...Buffer.from(value)]
+  const entries = Object.entries(value)
+  return [0xde, 0, entries.length, ...entries.flat().flatMap(pack)]
+}
+
+/** Sets tags without the cost of a process. A call can last 5 s, so each has its own connection, and nobody waits for it. */
+export const sendTags = (index: number, tags: Readonly<Record<string, string>>): void => {
+  const calls: RpcValue[] = [
+    { Command: 'handshake', Seq: 0 },
+    { Version: 1 },
+    { Command: 'tags', Seq: 1 },
+    { Tags: tags },
+  ]
+  const socket = connect(rpcPort, hostOf(index)).resume()
+  socket.on('error', () => undefined) // the agent is killed during its last calls
+  socket.end(Buffer.from(calls.flatMap(pack)))
 }
 
 /** A tag is Serf's counterpart of a value. */

@@ -1,12 +1,12 @@
 import { writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { killProcesses, type RunningProcess, succeeds } from '../../test/support/processes.js'
+import { killProcesses, type RunningProcess } from '../../test/support/processes.js'
 import { chartsBySize } from '../charts/by-size.js'
 import { colors } from '../charts/chart.js'
 import type { NodeReport } from '../idle/node.js'
 import { costOf, nodeGroup } from '../idle/processes.js'
 import { markdown, mean, milliseconds, paragraphs, progress, ratio, type Run, whole } from '../lib/report.js'
-import { serfGroup, setTag, viewOfAgent } from './agents.js'
+import { requireSerf, serfGroup, setTag, viewOfAgent } from './agents.js'
 
 const title = 'The CPU of one process by cluster size, beside Serf'
 const figure = 'images/serf.svg'
@@ -27,7 +27,7 @@ interface Result {
 }
 
 export const run: Run = async ({ quick, runs, write, nodes = quick ? [3] : [5, 10, 20, 40] }) => {
-  if (!succeeds('serf', 'version')) throw new Error('this benchmark needs Serf: apt-get install serf')
+  requireSerf()
   const durationS = quick ? 3 : 20 * runs
   const results: Result[] = []
   for (const size of nodes) results.push(await measure(size, durationS))
