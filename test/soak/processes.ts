@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { mean, progress, sum } from '../../bench/lib/report.js'
-import { DeployedExample, type Pod, until } from '../chaos/deployment.js'
+import { DeployedExample, type Pod, until, within } from '../chaos/deployment.js'
 import { damageOf, observe, type Outcome, settleMs } from '../chaos/observe.js'
 import { Users } from '../chaos/users.js'
 import { describeSample, replacementMs, type Result, type Sample } from './result.js'
@@ -19,6 +19,8 @@ const warmUpMs = 150_000
 const idleMs = 60_000
 /** With ever more flags, the state of the application itself would grow. */
 const maxFlags = 100
+/** The lease of `probe.cjs`, and a second for its last renewal to arrive. */
+const expiryMs = 11_000
 
 /**
  * Runs the application of the chaos test under its load. One web process and one worker stay for the whole time, because a leak shows only
@@ -38,9 +40,12 @@ export const soakProcesses = async (minutes: number, log: string | undefined): P
   }
 }
 
+const expiredHolder = (line: string): string | undefined => /^expired lease of (.+)/.exec(line)?.[1]
+
 class Soak {
   readonly #staying: readonly Pod[]
   readonly #outcomes: Outcome[] = []
+  readonly #wrongLeases: string[] = []
 
   constructor(
     private readonly deployment: DeployedExample,
@@ -61,14 +66,16 @@ class Soak {
     }
     const durationMs = Date.now() - startMs
     const after = await this.#idle()
+    await this.#killOne()
     const [requests, deliveries, runs] = [0, 1, 2].map((i) => sum(this.#outcomes.map(({ counts }) => counts[i]!.total)))
     const damage = this.#outcomes.flatMap((outcome) => damageOf(outcome).map((text) => `${outcome.title}: ${text}`))
+    damage.push(...this.#wrongLeases)
     return {
       title: `Real processes: ${Math.round(durationMs / 60_000)} minutes, ${samples * replacementsPerSample} replacements`,
       before,
       during,
       after,
-      checked: `${requests} requests, ${deliveries} deliveries of chat messages and ${runs} runs of the job: ${damage.length} went wrong.`,
+      checked: `${requests} requests, ${deliveries} deliveries of chat messages, ${runs} runs of the job and the leases: ${damage.length} went wrong.`,
       damage,
     }
   }
@@ -83,8 +90,30 @@ class Soak {
   async #underLoad(title: string, event: () => Promise<void>): Promise<void> {
     const run = () => event().then(() => undefined)
     this.#outcomes.push(await observe({ title, run }, this.deployment, this.users, settleMs))
-    this.deployment.flushLines(this.log)
+    this.#checkLeases()
     for (const { received } of this.users.residents) received.clear()
+  }
+
+  /** No lease may have expired since the last check, except for that of a killed pod. */
+  #checkLeases(killed?: Pod): void {
+    for (const { pod, text } of this.deployment.lines) {
+      const holder = expiredHolder(text)
+      if (holder === undefined || holder === killed?.name) continue
+      this.#wrongLeases.push(`the lease of the healthy ${holder} has expired on ${pod.name}`)
+    }
+    this.deployment.flushLines(this.log)
+  }
+
+  /** A kill fails the requests of its pod, so it comes after the load. */
+  async #killOne(): Promise<void> {
+    const { pods, lines } = this.deployment
+    const killed = [...pods].at(-1)!
+    this.#checkLeases()
+    await this.deployment.end(killed, 'SIGKILL')
+    const hasNoticed = (pod: Pod) => lines.some((line) => line.pod === pod && expiredHolder(line.text) === killed.name)
+    const isInTime = await within(expiryMs, () => [...pods].every(hasNoticed))
+    if (!isInTime) this.#wrongLeases.push(`the lease of the killed ${killed.name} has not expired on all pods`)
+    this.#checkLeases(killed)
   }
 
   async #idle(): Promise<Sample> {

@@ -6,6 +6,7 @@ import { createMessages, type Messages } from '../../src/messages/index.js'
 import { createPresence, type Presence } from '../../src/presence/index.js'
 import { createSharedMap, type SharedMap } from '../../src/shared-map/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
+import { Leases } from './leases.js'
 import { describeSample, replacementMs, type Result, type Sample } from './result.js'
 
 /** A simulated process with the features that keep something about each peer. */
@@ -46,14 +47,18 @@ export const soakSimulated = async (days: number): Promise<Result> => {
     during.push(await soak.sample(() => soak.steps(measuredSteps)))
   }
   const after = await soak.idle()
-  const { damage, replaced } = soak
-  const checked = `One pod in ${crashOneIn} crashed. Wrong reports of failures, flags or presence lists: ${damage.length}.`
+  const { damage, replaced, leases } = soak
+  const checked = `One pod in ${crashOneIn} crashed, which caused ${leases.expiries} expiries. Wrong reports of failures, leases, flags or presence lists: ${damage.length}.`
   const title = `Simulated: ${days} ${days === 1 ? 'day' : 'days'}, ${replaced} replacements`
   return { title, before, during, after, checked, damage }
 }
 
 class Soak {
   replaced = 0
+  readonly leases: Leases = new Leases(
+    () => this.#cluster.now(),
+    (problem) => this.#wrong.push(problem),
+  )
   readonly #cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
   readonly #pods: Pod[] = []
   readonly #wrong: string[] = []
@@ -82,6 +87,7 @@ class Soak {
 
   async idle(): Promise<Sample> {
     progress('without load')
+    this.leases.releaseAll()
     await this.#advanceBy(replacementMs)
     return this.sample(() => this.#advanceBy(idleMs))
   }
@@ -113,9 +119,9 @@ class Soak {
       messages.requestAny('review', step).subscribe()
     }
     if (replaces) await this.#add()
-    await this.#advanceBy(3000)
+    await this.#renewFor(3000)
     if (replaces) this.#removeOldest()
-    await this.#advanceBy(replacementMs - 3000)
+    await this.#renewFor(replacementMs - 3000)
     for (const { gossip, flags, presence } of this.#pods) {
       const isRight = flags.get(flag) === step && presence.list('lobby').size === podCount
       if (!isRight) this.#wrong.push(`${gossip.name} has a wrong flag or presence list in step ${step}`)
@@ -133,14 +139,26 @@ class Soak {
     messages.of$('chat').subscribe()
     presence.track('lobby', name, {})
     createJobs(gossip).schedule('census', '*/10 * * * *', () => undefined)
+    this.leases.add(gossip)
     this.#pods.push({ host, gossip, messages, presence, flags: createSharedMap(gossip, 'flags') })
   }
 
   #removeOldest(): void {
     const [{ host, gossip }] = this.#pods.splice(1, 1) as [Pod]
-    if (++this.replaced % crashOneIn !== 0) return this.#cluster.leave(host)
+    if (++this.replaced % crashOneIn !== 0) {
+      this.leases.beforeLeave(gossip)
+      return this.#cluster.leave(host)
+    }
+    this.leases.beforeCrash(gossip)
     this.#crashed.add(gossip.name)
     this.#cluster.crash(host)
+  }
+
+  async #renewFor(ms: number): Promise<void> {
+    for (let passedMs = 0; passedMs < ms; passedMs += 1000) {
+      this.leases.renewAll()
+      await this.#advanceBy(1000)
+    }
   }
 
   /** Promises settle once a second. To let them settle after each timer would make the run much slower. */
