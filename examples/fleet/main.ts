@@ -2,14 +2,16 @@
 import { fork } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
 import { createGossip, ofKey, record } from 'grapevine-rx'
-import { distinct, filter, from, type Observable, take } from 'rxjs'
-import { lostJobs$, offers$ } from './gateway.js'
+import { distinct, filter, type Observable, take } from 'rxjs'
+import { jobsWithoutLease$, lostJobs$, offers$ } from './gateway.js'
 import { schema } from './schema.js'
 
+/** The open jobs, which a real gateway reads from its database. */
 const jobs = ['invoice', 'report', 'backup', 'video']
 const [recordingPath] = process.argv.slice(2)
+const encryptionKeys = process.env.GOSSIP_KEY?.split(' ')
 
-await using gateway = createGossip({ cluster: 'fleet', name: 'gateway', schema })
+await using gateway = createGossip({ cluster: 'fleet', name: 'gateway', schema, encryptionKeys })
 gateway.membership$.subscribe(({ peer, kind }) => console.log(`${peer} ${kind}`))
 lostJobs$(gateway).subscribe((job) => console.log(`the gateway requeues ${job}`))
 await gateway.start()
@@ -38,7 +40,7 @@ if (recordingPath !== undefined) {
   record(gateway, { keys: ['lease:*'] }).subscribe({ next: (line) => file.write(line), complete: () => file.end() })
 }
 
-offers$(gateway, from(jobs)).subscribe(gateway.sink())
+offers$(gateway, jobsWithoutLease$(gateway, jobs)).subscribe(gateway.sink())
 const finished = allLeases('deleted', 'has finished')
 await allLeases('set', 'runs')
 

@@ -8,4 +8,5 @@ export const schema = {
   'lease:*': t.string,
 }
 
-export type Fleet = Gossip<ValuesOf<typeof schema>>
+export type FleetValues = ValuesOf<typeof schema>
+export type Fleet = Gossip<FleetValues>

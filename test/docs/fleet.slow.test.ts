@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { lostJobs$ } from '../../examples/fleet/gateway.js'
+import { jobsWithoutLease$, lostJobs$ } from '../../examples/fleet/gateway.js'
 import { schema } from '../../examples/fleet/schema.js'
 import { replay, SimulatedCluster } from '../../src/testing/index.js'
 import { sourceFlags } from '../support/node-flags.js'
@@ -28,6 +28,21 @@ test('the gateway of the fleet requeues the jobs of a killed worker, in a real r
   cluster.advanceBy(150_000)
   expect(replayed).toEqual(requeued)
 }, 180_000)
+
+test('a gateway that starts finds the job of a worker that has crashed before, and no running job', async () => {
+  const cluster = new SimulatedCluster<typeof schema>({ options: { schema }, link: { latencyMs: 20 } })
+  const [ada, bob] = cluster.startMany(['ada', 'bob'])
+  ada.set('lease:invoice', 'invoice', { ttlMs: 60_000 })
+  bob.set('lease:video', 'video', { ttlMs: 60_000 })
+  cluster.advanceBy(2000)
+  cluster.crash('bob')
+  cluster.advanceBy(5000)
+
+  const found: string[] = []
+  jobsWithoutLease$(cluster.start('gateway'), ['invoice', 'video']).subscribe((job) => found.push(job))
+  await cluster.advanceByAsync(5000)
+  expect(found).toEqual(['video'])
+})
 
 test('the marble test of the fleet passes', async () => {
   expect((await run('gateway.test.ts')).stdout).toContain('pass 1')

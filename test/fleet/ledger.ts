@@ -1,0 +1,107 @@
+export const leaseMs = 3000
+/** How long a write, a catch-up or a line of output may take. */
+const slackMs = 2000
+/** A reader that is not disturbed reports a killed job within this time. */
+export const reportMs = leaseMs + slackMs
+
+/** A worker's own account of a job. */
+interface Run {
+  readonly worker: string
+  readonly job: string
+  readonly beganMs: number
+  endedMs: number
+}
+
+interface Report {
+  readonly reader: string
+  readonly kind: string
+  readonly job: string
+  /** Of a lease that the reader `saw`. */
+  readonly worker: string | undefined
+  readonly atMs: number
+}
+
+/** A time in which a reader was blocked or had to reconnect. It has no end for a gateway that has left. */
+interface Absence {
+  readonly reader: string
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** Compares what the gateways and the page report with what has happened to the workers. */
+export class Ledger {
+  readonly runs: Run[] = []
+  readonly absences: Absence[] = []
+  readonly startedMs = new Map<string, number>()
+  readonly killedMs = new Map<string, number>()
+  readonly #reports: Report[] = []
+
+  /** Takes a line of output: the name of a process, a verb, a job, and perhaps a worker. */
+  record(line: string, atMs: number): void {
+    const [name = '', kind = '', job = '', worker] = line.split(' ')
+    if (kind === 'begins') this.runs.push({ worker: name, job, beganMs: atMs, endedMs: Infinity })
+    else if (kind === 'ends') this.runs.findLast((run) => run.worker === name && run.job === job)!.endedMs = atMs
+    else this.#reports.push({ reader: name, kind, job, worker, atMs })
+  }
+
+  reportsOf(kind: 'saw' | 'lost' | 'missed' | 'unleased'): Report[] {
+    return this.#reports.filter((report) => report.kind === kind)
+  }
+
+  get unfinished(): Run[] {
+    return this.runs.filter(({ endedMs }) => endedMs === Infinity)
+  }
+
+  get problems(): string[] {
+    const describe = (what: string) => (report: Report) =>
+      `${new Date(report.atMs).toISOString()} ${report.reader} ${what}: ${report.job}`
+    const falseLosses = this.reportsOf('lost').filter((report) => !this.#wasKilled(report))
+    const falseEnds = this.reportsOf('missed').filter((report) => !this.#hasEnded(report))
+    const overlooked = this.reportsOf('unleased').filter((report) => this.#ranThroughStart(report))
+    const unreported = this.reportsOf('saw').filter((report) => this.#lacksReport(report))
+    return [
+      ...falseLosses.map(describe('reported a healthy job as lost')),
+      ...falseEnds.map(describe('dropped the lease of a healthy job')),
+      ...overlooked.map(describe('found no lease of a healthy job at its start')),
+      ...unreported.map(describe('saw a lease, but did not report in time that its job was killed')),
+    ]
+  }
+
+  #killMsOf({ worker }: Run): number {
+    return this.killedMs.get(worker) ?? Infinity
+  }
+
+  /** Each killed run justifies one report. So does one that ended just before the kill, because its deletion may not have left. */
+  #wasKilled({ reader, job, atMs }: Report): boolean {
+    const killed = this.runs.filter(
+      (run) => run.job === job && this.#killMsOf(run) <= Math.min(atMs, run.endedMs + slackMs),
+    )
+    const reports = this.reportsOf('lost').filter((one) => one.reader === reader && one.job === job && one.atMs <= atMs)
+    return reports.length <= killed.length
+  }
+
+  #hasEnded({ job, atMs }: Report): boolean {
+    return this.runs.some((run) => run.job === job && Math.min(run.endedMs, this.#killMsOf(run)) <= atMs)
+  }
+
+  #ranThroughStart({ reader, job, atMs }: Report): boolean {
+    const earlier = this.runs.filter((run) => run.job === job && run.beganMs < this.startedMs.get(reader)!)
+    return earlier.some((run) => Math.min(run.endedMs, this.#killMsOf(run)) > atMs + slackMs)
+  }
+
+  #lacksReport({ reader, job, worker, atMs: seenMs }: Report): boolean {
+    const run = this.unfinished.find((one) => one.job === job && one.worker === worker)
+    const killedMs = run === undefined ? Infinity : this.#killMsOf(run)
+    // The reader may only have seen an earlier run of the job on that worker.
+    if (killedMs === Infinity || seenMs < run!.beganMs - slackMs) return false
+    const usualMs = killedMs + reportMs
+    let deadlineMs = usualMs
+    for (const { fromMs, toMs } of this.absences.filter((absence) => absence.reader === reader)) {
+      if (fromMs <= deadlineMs) deadlineMs = Math.max(deadlineMs, toMs + reportMs)
+    }
+    // A page that was away may only learn that the lease is gone.
+    const ends = [...this.reportsOf('lost'), ...(deadlineMs > usualMs ? this.reportsOf('missed') : [])]
+    const isInTime = ({ atMs }: Report): boolean => atMs >= killedMs && atMs <= deadlineMs
+    return deadlineMs < Infinity && !ends.some((end) => end.reader === reader && end.job === job && isInTime(end))
+  }
+}
