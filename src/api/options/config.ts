@@ -1,6 +1,6 @@
 import { isObservable, type Observable, of } from 'rxjs'
 import { fixedSettings, type Settings } from '../../core/state/settings.js'
-import { minProbingMs } from '../../core/state/tuning.js'
+import { defaultPauseToleranceMs } from '../../core/state/tuning.js'
 import { portsOf } from '../../lib/ports.js'
 import type { Addresses } from './addresses.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
@@ -46,8 +46,7 @@ export const derivedSettings = ({
 }: Tuning) => {
   const slowestMs = Math.max(roundIntervalMs, heartbeatIntervalMs)
   return {
-    /** By default, a suspected peer has three rounds to refute. */
-    pauseToleranceMs: minProbingMs + 3 * roundIntervalMs,
+    pauseToleranceMs: defaultPauseToleranceMs(roundIntervalMs),
     /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
     roundJitterMs: Math.min(100, Math.floor(roundIntervalMs / 10)),
     /** A silent peer is probed at this phi, well before it can be suspected. */

@@ -14,6 +14,7 @@ import {
   unconfirmedFactor,
 } from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
+import { isOutageTolerated } from './probes.js'
 
 /** Declares a suspect failed when its time to refute is over, and emits it. Each report and evaluation recomputes that time. */
 export const failures = (
@@ -45,7 +46,7 @@ export const failureRumors = (failures$: Observable<Replica>): Observable<Rumor>
 /**
  * When the suspicion of a peer expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
- * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
+ * The short timeout for crashes does not apply soon after an unreachable peer has refuted. That suggests that the network causes false
  * suspicions. When there are many, refutations spread more slowly.
  *
  * An overloaded node waits longer, because its awake time runs slowly and its round trips are long. Declarations of other nodes end
@@ -66,7 +67,8 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, peer: Replica): number 
     const distanceMs = refutationMargin * slowestRefutationMs
     const crashMs = Math.max(time.rounds * roundIntervalMs, distanceMs)
     if (isDeclared && ageMs >= crashMs) return suspicion.sinceMs
-    return suspicion.unreachableSinceMs + Math.max(crashMs, travelMs(state, time))
+    const outageMs = isOutageTolerated(state, peer) ? pauseToleranceMs : 0
+    return suspicion.unreachableSinceMs + Math.max(crashMs, outageMs, travelMs(state, time))
   }
   const pauseMs = pauseToleranceMs - minProbingMs
   if (isDeclared && ageMs >= pauseMs) return suspicion.sinceMs

@@ -12,7 +12,14 @@ import { failedProbesOf, isSilent, silencePhi } from '../state/peers/phi-of-peer
 import type { Replica } from '../state/peers/replica.js'
 import { recover } from '../state/peers/status-changes.js'
 import type { Outgoing } from '../state/routing.js'
-import { maxProbesAtOnce, maxSilentProbes, packetBytes, pushCheckMs, redialDelayMs } from '../state/tuning.js'
+import {
+  defaultPauseToleranceMs,
+  maxProbesAtOnce,
+  maxSilentProbes,
+  packetBytes,
+  pushCheckMs,
+  redialDelayMs,
+} from '../state/tuning.js'
 import type { Evaluation } from './phi-evaluations.js'
 
 const exhaustMapByPeer = <R>(project: (peer: Replica) => Observable<R>) => exhaustMapBy((peer) => peer, project)
@@ -82,6 +89,10 @@ export const largePushTargets = (
     exhaustMapByPeer((peer) => timer(pushCheckMs, scheduler).pipe(map(() => peer))),
   )
 
+/** A raised `pauseToleranceMs` also covers a frozen machine and a short outage. Only a closed port tells a crash from those. */
+export const isOutageTolerated = ({ settings }: State, peer: Replica): boolean =>
+  settings.pauseToleranceMs > defaultPauseToleranceMs(settings.roundIntervalMs) && !peer.isPortClosed
+
 /**
  * The peers in doubt that this node probes again, at most `maxProbesAtOnce` in each `evaluationIntervalMs`. It waits during indirect
  * probes. About `probers` nodes probe a suspect until the suspicion is confirmed.
@@ -90,14 +101,18 @@ export const largePushTargets = (
  */
 export const doubtedPeers = (
   evaluations$: Observable<Evaluation>,
-  { peers, random, settings }: State<'peers'>,
+  state: State<'peers'>,
   scheduler: SchedulerLike,
 ): Observable<Replica> =>
   defer(() => {
+    const { peers, random, settings } = state
     const due = new Set<Replica>()
-    const isProbed = ({ suspicion, failedProbes }: Replica): boolean => {
+    const isProbed = (peer: Replica): boolean => {
+      const { suspicion, failedProbes } = peer
       if (suspicion === undefined) return failedProbes?.areHelpersAsked === false
       if (peers.isFull) return true
+      // The reports do not say whether the port is closed, so each node that needs to know tries it once.
+      if (suspicion.isCrash(peers.live.size) && isOutageTolerated(state, peer)) return !failedProbes?.unreachable
       return !suspicion.isConfirmed(peers.live.size) && random() < settings.probers / peers.live.size
     }
     return evaluations$.pipe(
@@ -149,7 +164,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
   const { peer, purpose } = outcome.request
   const result = resultOf(outcome)
   if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
-  peer.isPortClosed = outcome.kind === 'unreachable' && outcome.isClosed === true
+  peer.isPortClosed = outcome.kind === 'unreachable' ? outcome.isClosed === true : result === 'unreachable'
   const isSample = peer.status === 'alive' && purpose !== 'probe' && outcome.after === undefined
   if (isSample && result !== 'unreachable') lossRate.record(result === 'unanswered')
   if (result === 'ack') recordAck(state, peer, outcome as ExchangeReply)

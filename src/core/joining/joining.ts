@@ -154,6 +154,8 @@ export const inboundJoinRequests = (
   merged$.pipe(
     takeWhile(() => !state.joining.hasJoined),
     filter(({ message }) => message.type === 'digest' && state.seeds.isArbitrated),
+    // Any other sender may belong to another cluster, and look for a crashed peer that had this address.
+    filter(({ message }) => state.seeds.includes(message.sender.address)),
     throttleTime(state.settings.probeTimeoutMs, scheduler),
     handle(({ message, origin }, emit) =>
       emit({ purpose: 'peer', to: message.sender.address, over: origin, digest: takeLargestDigest(state) }),

@@ -8,7 +8,7 @@ import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareLeft, emitUpdates, evictGone, introduce, mergeResync, recover } from '../state/peers/status-changes.js'
-import { outdatedRounds, refutationMargin } from '../state/tuning.js'
+import { defaultPauseToleranceMs, outdatedRounds, refutationMargin } from '../state/tuning.js'
 
 /** One thing that a row or a delta has changed about a peer. */
 export interface PeerChange {
@@ -132,13 +132,14 @@ const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): rea
   peer.heartbeat = heartbeat
   if (peer.suspicion?.isRefutedBy(heartbeat) !== true) return none
   const refutationMs = state.now.awakeMs - peer.suspicion.sinceMs
+  const wasUnreachable = peer.suspicion.unreachableFrom.length > 0
   // A pause or a partition delays a refutation, too, but says nothing about the distance to the peer.
   const showsDistance =
-    peer.suspicion.unreachableFrom.length > 0 && refutationMargin * refutationMs <= state.settings.pauseToleranceMs
+    wasUnreachable && refutationMargin * refutationMs <= defaultPauseToleranceMs(state.settings.roundIntervalMs)
   if (showsDistance) peer.slowestRefutationMs = Math.max(peer.slowestRefutationMs, refutationMs)
   peer.clearDoubts()
   recordFalseAlarm(state, peer)
-  state.peers.refutedMs = state.now.awakeMs
+  if (wasUnreachable) state.peers.refutedMs = state.now.awakeMs
   return [{ kind: 'refuted', peer }]
 }
 

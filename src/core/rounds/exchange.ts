@@ -16,7 +16,7 @@ import {
 import { type Address, formatAddress } from '../lib/address.js'
 import { perform } from '../lib/operators.js'
 import type { Digest } from '../state/digests/digest.js'
-import type { DigestMessage, RefusalMessage, ReplyMessage } from '../state/messages/message.js'
+import type { DigestMessage, PeerName, RefusalMessage, ReplyMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo } from '../state/routing.js'
@@ -29,6 +29,8 @@ export interface Request {
   readonly to: Address
   /** The peer at that address. A missing reply is evidence against it. */
   readonly peer?: Replica | undefined
+  /** The name that has to answer, if there is no `peer`. */
+  readonly name?: PeerName
   readonly digest: Digest
   /** Set if the digest needs a new connection. */
   readonly route?: 'new' | undefined
@@ -44,7 +46,7 @@ export type ExchangeAnswer =
   | ({ readonly kind: 'refused' } & Incoming<RefusalMessage>)
   /** The address led to this node itself. */
   | { readonly kind: 'echoed' }
-  /** No connection could be made. `isClosed`: the host refused it. */
+  /** No connection could be made. `isClosed`: the host refused it, or an unknown node has taken the address. */
   | { readonly kind: 'unreachable'; readonly detail: string; readonly isClosed?: boolean }
   /** This process lacks a resource to send the digest, which says nothing about the peer. */
   | { readonly kind: 'unsent' }
@@ -93,8 +95,12 @@ export const exchangeOver =
     defer(() => {
       const { roundTrips, settings } = state
       const sentMs = scheduler.now()
-      const { timeoutMs, maxMs } = roundTrips
-      const afterMs = { late: timeoutMs, 'timed-out': settings.exchangeTimeoutMs, abandoned: maxMs }
+      const address = formatAddress(request.to)
+      const afterMs = {
+        late: roundTrips.timeoutMsAt(address),
+        'timed-out': settings.exchangeTimeoutMs,
+        abandoned: roundTrips.maxMs,
+      }
       // Most replies come in time, so each timer is set only when the one before has fired.
       const silences$ = of(...silences).pipe(
         concatMap((kind) => timer(sentMs + afterMs[kind] - scheduler.now(), scheduler).pipe(map(() => ({ kind })))),
@@ -103,7 +109,7 @@ export const exchangeOver =
       return merge(send(digestMessage(state, request), request), silences$).pipe(
         map((result): Outcome => ({ ...result, request, elapsedMs: scheduler.now() - sentMs, after: lastSilence })),
         tap(({ kind, elapsedMs }) => {
-          if (kind === 'replied') roundTrips.measured(elapsedMs)
+          if (kind === 'replied') roundTrips.measured(elapsedMs, address)
           else if (kind === 'late' || kind === 'timed-out') lastSilence = kind
         }),
         takeWhile(isOpen, true),
@@ -157,7 +163,7 @@ export interface SendFailure {
 export const pendingExchanges = (
   admitted$: Observable<Admitted>,
   failures$: Observable<SendFailure>,
-  { journal }: State,
+  { journal, peers, seeds }: State<'peers' | 'seeds'>,
 ): { readonly sendDigest: SendDigest; readonly matching$: Observable<never> } => {
   /** `to`: the address as it was dialled. */
   const pending = new Map<
@@ -175,8 +181,23 @@ export const pendingExchanges = (
       return () => pending.delete(message.exchange)
     })
 
+  /** The address of a crashed peer may have passed to a node of another cluster with the same name. Its reply would merge the two. */
+  const isStranger = (sender: Sender, { to, peer, name = peer?.name }: Request): boolean => {
+    if (name === undefined || name === sender.name) return false
+    return peers.get(sender.name)?.generation !== sender.generation && seeds.at(formatAddress(to)) === undefined
+  }
+
+  const matchReply = (message: ReplyMessage, origin: Origin): void => {
+    const waiting = pending.get(message.exchange)
+    waiting?.subscriber.next(
+      isStranger(message.sender, waiting.request)
+        ? { kind: 'unreachable', detail: `${message.sender.name} has that address`, isClosed: true }
+        : { kind: 'replied', message, origin },
+    )
+  }
+
   const matchMessage = ({ kind, message, origin }: Admitted): void => {
-    if (message.type === 'reply') pending.get(message.exchange)?.subscriber.next({ kind: 'replied', message, origin })
+    if (message.type === 'reply') matchReply(message, origin)
     if (message.type === 'refusal') pending.get(message.exchange)?.subscriber.next({ kind: 'refused', message, origin })
     if (kind !== 'echo') return
     const waiting = pending.get(message.exchange)

@@ -66,7 +66,7 @@ export const seedRequest = (state: State<'seeds' | 'joining' | 'peers'>, to: Add
 }
 
 const beginRound = (state: RoundState, view: ActiveView): Request[] => {
-  state.roundTrips.round()
+  state.roundTrips.round(state.peers.live.size)
   const contacts = selectContacts(state, view)
   const digest = contacts.length === 0 ? { complete: false, rows: [] } : roundDigest(state)
   state.journal.emit({ kind: 'round', round: { contacts, digestPeers: digest.rows.length } })

@@ -237,7 +237,7 @@ export const pushCheckMs = 3000
  * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
  *
  * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.
- * - `crashAfterRefutation`: the same, within `recentRefutationRounds` of any refutation.
+ * - `crashAfterRefutation`: the same, within `recentRefutationRounds` of a refutation by an unreachable peer.
  * - `pause`: the peer does not answer. `pauseToleranceMs` takes the place of the rounds.
  */
 export const timeToRefute = {
@@ -252,10 +252,13 @@ export const refutationMargin = 2
 /** A paused peer is suspected after the indirect probes have timed out. So this much of `pauseToleranceMs` has passed by then. */
 export const minProbingMs = 1000
 
+/** By default, a suspected peer has three rounds to refute. */
+export const defaultPauseToleranceMs = (roundIntervalMs: number): number => minProbingMs + 3 * roundIntervalMs
+
 /** Suspicions and catch-ups are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
 export const repeatRoundTrips = 8
 
-/** For this many rounds after any refutation, a suspected crash gets the longer timeout. */
+/** For this many rounds after a refutation by an unreachable peer, a suspected crash gets the longer timeout. */
 export const recentRefutationRounds = 5
 
 /** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */

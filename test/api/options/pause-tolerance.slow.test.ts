@@ -73,3 +73,26 @@ describe.each([2, 3, 10, 30])('in a cluster of %d nodes', (size) => {
     expect(crashDetectionMs()).toBeLessThan(6000)
   })
 })
+
+describe.each([2, 12])('among %d machines', (size) => {
+  test.each(['a frozen machine', 'an outage'])('a raised pauseToleranceMs covers %s, but no later crash', (fault) => {
+    const { cluster, log, crashDetectionMs } = settled(size, 8000)
+    if (fault === 'a frozen machine') cluster.pause('n0')
+    cluster.network.partition(['n0'])
+    cluster.advanceBy(7999)
+    cluster.network.heal()
+    cluster.resume('n0')
+    cluster.advanceBy(15_000)
+    expect(log.of('failed')).toEqual([])
+    expect(crashDetectionMs()).toBeLessThan(2000)
+  })
+
+  test('a raised pauseToleranceMs delays the report of a vanished machine by that time, and keeps its evidence', () => {
+    const { cluster, log } = settled(size, 8000)
+    cluster.pause('n0')
+    cluster.network.partition(['n0'])
+    expect(cluster.runUntil(() => log.of('failed').length === size - 1, 8000 + 5000)).toBeGreaterThan(8000)
+    const evidence = log.seen.flatMap(({ event }) => (event.kind === 'failed' ? event.evidence : []))
+    expect(evidence.filter(({ unreachableFrom }) => unreachableFrom.length === 0)).toEqual([])
+  })
+})

@@ -2,6 +2,7 @@ import { NEVER } from 'rxjs'
 import { catchUps } from '../../../src/core/detection/catch-ups.js'
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 test.each([
   ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
@@ -10,7 +11,7 @@ test.each([
   inFramesOf(500, ({ state, scheduler, peers, network, hot, act, counts, see }) => {
     const { p } = peers('p', 'a', 'b', 'c')
     const { ask, asked$ } = network()
-    state.roundTrips.measured(roundTripMs)
+    measureRoundTrip(state.roundTrips, roundTripMs)
     act('-h-h-h-h-h', { h: () => meet(state, 'p', { heartbeat: p.heartbeat + 1 }) })
 
     const requests$ = catchUps(hot('p', { p }), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler)
@@ -25,8 +26,8 @@ test('a catch-up asks again soon after the round trips have fallen', () =>
     const roundTrips = '-----f----'
     const expected = '  p-----p-p-'
 
-    state.roundTrips.measured(5000)
-    act(roundTrips, { f: () => [1, 1].forEach((ms) => state.roundTrips.measured(ms)) })
+    measureRoundTrip(state.roundTrips, 5000)
+    act(roundTrips, { f: () => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)) })
     see(catchUps(hot('p', peers('p')), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler), '----------')
     see(asked$, expected)
   }))

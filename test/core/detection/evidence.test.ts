@@ -5,6 +5,7 @@ import { failedProbesOf, recordFalseAlarm } from '../../../src/core/state/peers/
 import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { row } from '../support/make.js'
 import { digest, inFramesOf, requestTo, type Scene } from '../support/scene.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 const failed = ({ failedProbes }: Replica) => [failedProbes?.unanswered, failedProbes?.unreachable]
 const counts = { s: [1, 0], u: [0, 1], b: [1, 1] } // silent, unreachable, both
@@ -55,7 +56,7 @@ test.each([
 ])('a node that has probed a peer for another node ignores its failed probes for %s', (_, roundTripsMs, expected) =>
   inFramesOf(1000, (scene) => {
     const { p } = scene.peers('p')
-    for (const ms of roundTripsMs) scene.state.roundTrips.measured(ms)
+    for (const ms of roundTripsMs) measureRoundTrip(scene.state.roundTrips, ms)
     p.helpedMs = 0
     scene.see(doubtsOf(scene, p, 'xxxxxxxxxx', 'u'), expected)
   }),

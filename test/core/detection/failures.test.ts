@@ -5,6 +5,7 @@ import { heardSuspicions, suspectedByOthers } from '../../../src/core/detection/
 import { delta } from '../support/make.js'
 import { inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
 import { meet } from '../support/state.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 const told = (...report: Parameters<typeof suspicion>) => rumor('a', { suspicions: [suspicion(...report)] })
 
@@ -60,7 +61,7 @@ test.each([
   ['declarations count only after a confirmation', '2ab---3-', '------p-'],
 ])('when round trips are long, %s', (_, reports, expected) =>
   inFramesOf(1000, (scene) => {
-    scene.state.roundTrips.measured(2000)
+    measureRoundTrip(scene.state.roundTrips, 2000)
     scene.see(failuresAfter(scene, reports), expected)
   }),
 )

@@ -6,6 +6,7 @@ import type { IndirectProbe, RumorMessage } from '../../../src/core/state/messag
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { inFramesOf, rumor, type Scene } from '../support/scene.js'
 import { generationAt } from '../support/settings.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 const probe = (sender: string, result: IndirectProbe['result'], generation = generationAt(0)) =>
   rumor(sender, { probes: [{ name: 'p', generation, result, version: 0 }] })
@@ -71,8 +72,8 @@ describe('a node whose probe of p has failed', () => {
       const roundTrip = '  -----f---'
       const expected = '   ------n--'
 
-      roundTrips.measured(5000)
-      scene.act(roundTrip, { f: () => [1, 1, 1].forEach((ms) => roundTrips.measured(ms)) })
+      measureRoundTrip(roundTrips, 5000)
+      scene.act(roundTrip, { f: () => [1, 1, 1].forEach((ms) => measureRoundTrip(roundTrips, ms)) })
       const unreached$ = probing(scene, 'abc', 'unanswered', evaluations).pipe(ofKind('unreached'))
       scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
     }))
@@ -82,7 +83,7 @@ describe('a node whose probe of p has failed', () => {
     ['8 round trips if most are slow', 6, '--------n'],
   ])('waits for silent helpers for %s', (_, slowReplies, expected) =>
     inFramesOf(500, (scene) => {
-      for (let i = 0; i < 10; i++) scene.state.roundTrips.measured(i < slowReplies ? 500 : 1)
+      for (let i = 0; i < 10; i++) measureRoundTrip(scene.state.roundTrips, i < slowReplies ? 500 : 1)
       const unreached$ = probing(scene, 'abc', 'unanswered', 'hllllllll').pipe(ofKind('unreached'))
       scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
     }),

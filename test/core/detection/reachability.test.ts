@@ -2,6 +2,7 @@ import { addressFaults, stuckConnections } from '../../../src/core/detection/rea
 import { probeOf } from '../../../src/core/detection/probes.js'
 import { heardSuspicions } from '../../../src/core/detection/suspicions.js'
 import { digest, inFramesOf, report, requestTo, rumor, suspicion } from '../support/scene.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 // s: a suspicion of this node, d: a digest that was sent to its address, m: any other message. Each second has a heartbeat.
 test.each([
@@ -41,7 +42,7 @@ test.each([
 test('a stuck exchange is not reported while round trips take seconds, because a busy peer explains it', () =>
   inFramesOf(1000, ({ state, peers, act, network, see }) => {
     const { p } = peers('p')
-    for (let i = 0; i < 8; i++) state.roundTrips.measured(1500)
+    for (let i = 0; i < 8; i++) measureRoundTrip(state.roundTrips, 1500)
     const answers = { p: '-' }
     const { requests, outcomes$ } = network(answers)
     const probe = (): void => {

@@ -13,6 +13,7 @@ import type { RumorMessage, SuspicionReport } from '../../../src/core/state/mess
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { delta } from '../support/make.js'
 import { digest, inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 const pooled = { from: 'pooled:1', reply: () => undefined }
 const ended = { from: 'ended:1', reply: () => undefined, isOpen: () => false }
@@ -55,7 +56,7 @@ describe('the suspicion of a peer', () => {
 
   test('is repeated only every 8 round trips on a slow network', () =>
     inFramesOf(250, (scene) => {
-      scene.state.roundTrips.measured(125)
+      measureRoundTrip(scene.state.roundTrips, 125)
       const rumors$ = rumorsOf(scene, 's')
       scene.see(rumors$.pipe(map(({ peer }) => peer)), 'p---p---p-')
     }))

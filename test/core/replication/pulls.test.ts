@@ -9,6 +9,7 @@ import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { deltas, reply, rumor } from '../support/scene.js'
 import { delta, set } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
+import { measureRoundTrip } from '../support/round-trips.js'
 
 /** A node that knows a, b, p and q. Its pulls are late after 4 ms, and time out after 10 ms. */
 const node = ({ hot, scheduler }: VirtualTime, arriving: string, arrivals: Record<string, Arrival>) => {
@@ -174,7 +175,7 @@ describe('a pull without an answer', () => {
       const arriving = 'a-------------------------|'
       const expected = 'a---------A---------------|'
       const { state, pulls$ } = node(time, arriving, arrivals)
-      for (const ms of [1, 1, 1, 1, 1, 40, 40, 40, 40]) state.roundTrips.measured(ms)
+      for (const ms of [1, 1, 1, 1, 1, 40, 40, 40, 40]) measureRoundTrip(state.roundTrips, ms)
       time.expectObservable(pulls$).toBe(expected, firstPulls)
     }))
 
@@ -189,8 +190,8 @@ describe('a pull without an answer', () => {
   ])('%s', (_, recovery, expected) =>
     inVirtualTime((time) => {
       const { state, pulls$ } = node(time, 'a', arrivals)
-      state.roundTrips.measured(5)
-      time.hot(recovery).subscribe(() => [1, 1].forEach((ms) => state.roundTrips.measured(ms)))
+      measureRoundTrip(state.roundTrips, 5)
+      time.hot(recovery).subscribe(() => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)))
       time.expectObservable(pulls$, '^ 41ms !').toBe(expected, firstPulls)
     }))
 

@@ -18,17 +18,26 @@ const maxTimeouts = 8
 /** Load raises all round trips. Those beyond this multiple of the median have probably waited for the end of a fault. */
 const maxMedians = 4
 
+interface Sample {
+  readonly ms: number
+  readonly round: number
+  /** The address that has replied. */
+  readonly from: string
+}
+
 /**
  * The round-trip times of this node's exchanges. They determine the ack timeout and the suspicion timeout.
  *
  * A fixed timeout would be too short on a slow network or for overloaded processes. Each exchange would count as unanswered then, and
- * lead to more probes.
+ * lead to more probes. But one busy peer is no slow network, so the times of the slowest peer lengthen only its own ack timeout.
  */
 export class RoundTripTimes {
   /** The newest times, in the order in which they were measured. */
-  readonly #times: { readonly ms: number; readonly round: number }[] = []
+  #times: readonly Sample[] = []
   #round = 0
-  /** An ack that takes longer is overdue. */
+  /** The last time before those of the latest peer. It does not age, because a node at rest may contact only one peer for minutes. */
+  #ofPreviousPeer: Sample | undefined
+  /** An ack that takes longer is overdue, whichever peer sends it. */
   timeoutMs: number
   /** A typical round trip of the last rounds; 0 if they had none. */
   medianMs = 0
@@ -57,27 +66,49 @@ export class RoundTripTimes {
     return Math.min(this.timeoutMs / timeoutFactor, maxMedians * this.medianMs)
   }
 
-  measured(ms: number): void {
-    this.#times.push({ ms, round: this.#round })
-    if (this.#times.length > remembered) this.#times.shift()
+  /** The ack timeout of one address. */
+  timeoutMsAt(address: string): number {
+    const isSlowest = shortestFirst(this.#times).at(-1)?.from === address
+    return isSlowest ? this.timeoutMs : this.#timeoutFor(longestMs(this.#withoutSlowestPeer(this.#times)))
+  }
+
+  /** The replies that a hang has held back arrive together, so only the last one of each address and round counts. */
+  measured(ms: number, from: string): void {
+    const round = this.#round
+    if (this.#times.at(-1)?.from !== from) this.#ofPreviousPeer = this.#times.at(-1)
+    const others = this.#times.filter((time) => time.from !== from || time.round !== round)
+    this.#times = [...others, { ms, round, from }].slice(-remembered)
     this.#update()
   }
 
   /** Drops old times. Call it with each round, so that a pause of this node ages none of them. */
-  round(): void {
+  round(livePeers: number): void {
     this.#round += 1
-    while (this.#round - (this.#times[0]?.round ?? Infinity) > maxAgeRounds) this.#times.shift()
+    this.#times = this.#times.filter(({ round }) => this.#round - round <= maxAgeRounds)
+    if (livePeers < 2) this.#ofPreviousPeer = undefined
     this.#update()
   }
 
   #update(): void {
-    const sorted = this.#times.toSorted((a, b) => a.ms - b.ms)
-    const recent = sorted.filter(({ round }) => this.#round - round <= medianRounds)
+    const recent = this.#withoutSlowestPeer(this.#times.filter(({ round }) => this.#round - round <= medianRounds))
     this.medianMs = recent[Math.floor(recent.length / 2)]?.ms ?? 0
-    this.timeoutMs = this.#timeoutFor(sorted[Math.max(0, sorted.length - 1 - outliers)]?.ms ?? 0)
+    this.timeoutMs = this.#timeoutFor(longestMs(this.#times))
+  }
+
+  /** Returns the shortest time first. The times of an only peer are all that the node knows about the network, so they stay. */
+  #withoutSlowestPeer(times: readonly Sample[]): readonly Sample[] {
+    const hasOnePeer = new Set(times.map(({ from }) => from)).size === 1
+    const sorted = shortestFirst(hasOnePeer ? times.concat(this.#ofPreviousPeer ?? []) : times)
+    const others = sorted.filter(({ from }) => from !== sorted.at(-1)?.from)
+    return others.length > 0 ? others : sorted
   }
 
   #timeoutFor(roundTripMs: number): number {
     return Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * roundTripMs))
   }
 }
+
+const shortestFirst = (times: readonly Sample[]): Sample[] => times.toSorted((a, b) => a.ms - b.ms)
+
+const longestMs = (times: readonly Sample[]): number =>
+  shortestFirst(times)[Math.max(0, times.length - 1 - outliers)]?.ms ?? 0

@@ -32,7 +32,7 @@ export class PeerTable {
   bytes = 0
   /** When a peer was last added or changed its status, on the monotonic clock. */
   regroupedMs = -Infinity
-  /** When a peer last refuted a suspicion, in awake time. */
+  /** When a peer last refuted a suspicion although a node could not connect to it, in awake time. */
   refutedMs = -Infinity
   /** The name at which the range of the last partial digest has ended. */
   rangeEnd: PeerName = ''

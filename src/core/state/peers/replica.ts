@@ -69,7 +69,7 @@ export class Replica implements PeerState {
    * peer's status changed, and since its own last long pause.
    */
   catchUp: { version: number } | undefined
-  /** Whether the peer's host refused the connection for this node's latest exchange. A timeout does not count. */
+  /** Whether this node's latest exchange found the peer's port closed, or another process there. A timeout does not count. */
   isPortClosed = false
   pushed: PushTarget | undefined
   /** This node may forward this many more bytes of writes to the peer before the peer pulls again. */

@@ -124,6 +124,11 @@ export class Seeds {
     return this.others.find((seed) => formatAddress(seed.address) === address)
   }
 
+  /** Whether the list has the address, with its host as it was written. */
+  includes({ host, port }: Address): boolean {
+    return this.others.some(({ entry }) => (entry.name ?? entry.host) === host && entry.port === port)
+  }
+
   /** Whether the address comes from a registry of running nodes, such as service discovery or a headless service. */
   isListed({ entry, isSelf }: Seed): boolean {
     return !isSelf && (this.isDiscovered || entry.isOneOfSeveral === true)

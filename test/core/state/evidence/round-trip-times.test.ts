@@ -1,8 +1,9 @@
 import { RoundTripTimes } from '../../../../src/core/state/evidence/round-trip-times.js'
+import { measureRoundTrip } from '../../support/round-trips.js'
 
 const after = (...times: readonly number[]): RoundTripTimes => {
   const roundTrips = new RoundTripTimes(250, 2000)
-  for (const ms of times) roundTrips.measured(ms)
+  for (const ms of times) measureRoundTrip(roundTrips, ms)
   return roundTrips
 }
 const many = (count: number, ms: number): number[] => Array<number>(count).fill(ms)
@@ -41,8 +42,8 @@ test('a long round trip follows a few busy peers, but not the replies that a fau
 describe('after a slow network', () => {
   const afterRounds = (count: number, fastReplies = 0): RoundTripTimes => {
     const roundTrips = after(...many(24, 1500))
-    for (let round = 0; round < count; round++) roundTrips.round()
-    for (const ms of many(fastReplies, 2)) roundTrips.measured(ms)
+    for (let round = 0; round < count; round++) roundTrips.round(24)
+    for (const ms of many(fastReplies, 2)) measureRoundTrip(roundTrips, ms)
     return roundTrips
   }
 
@@ -54,5 +55,37 @@ describe('after a slow network', () => {
   test('a few fast replies set the median once the slow ones are older than 15 rounds', () => {
     expect(afterRounds(15, 3).medianMs).toBe(1500)
     expect(afterRounds(16, 3).medianMs).toBe(2)
+  })
+})
+
+describe('a busy peer', () => {
+  const afterBusyRounds = (rounds: number, livePeers: number): RoundTripTimes => {
+    const roundTrips = new RoundTripTimes(250, 2000)
+    roundTrips.measured(2, 'idle:1')
+    for (let round = 0; round < rounds; round++) {
+      roundTrips.round(livePeers)
+      roundTrips.measured(1500, 'busy:1')
+    }
+    return roundTrips
+  }
+
+  it.each([10, 100])(
+    'lengthens only its own ack timeout, although no other peer has replied for %i rounds',
+    (rounds) => {
+      const roundTrips = afterBusyRounds(rounds, 2)
+      expect(roundTrips.medianMs).toBe(2)
+      expect(roundTrips.timeoutMsAt('idle:1')).toBe(250)
+      expect(roundTrips.timeoutMsAt('busy:1')).toBe(3000)
+    },
+  )
+
+  it('counts as a slow network if it is the only peer', () => {
+    expect(afterBusyRounds(16, 1).medianMs).toBe(1500)
+  })
+
+  it('does not displace other times by the replies that one hang has held back', () => {
+    const roundTrips = after(...many(10, 2))
+    for (const ms of many(30, 1500)) roundTrips.measured(ms, 'busy:1')
+    expect(roundTrips.timeoutMs).toBe(250)
   })
 })
