@@ -1,6 +1,8 @@
 import { fuzz } from './fuzz/fuzz-run.js'
 import { describeFailure } from './fuzz/describe.js'
 import { drawSimulation, runSimulation } from './simulation/index.js'
+import { FaultInjector } from './simulation/apply.js'
+import { throttledVariantOf } from './simulation/throttled.js'
 
 // A simulation in which nodes fail takes minutes to shrink on a busy machine, so the limit is generous.
 test('40 fault simulations break no rule', async () => {
@@ -25,6 +27,19 @@ test.each([454, 770])('fault simulation %i, whose clocks are years apart, conver
   const simulation = drawSimulation(seed)
   expect(simulation.family).toBe('far clocks')
   expect(runSimulation(simulation).violations).toEqual([])
+})
+
+test('while the nodes of fault simulation 59 are throttled, only those that lag by more than the tolerance fail', () => {
+  const onlyThrottled = throttledVariantOf(drawSimulation(59))
+  expect(runSimulation(onlyThrottled).violations).toEqual([])
+})
+
+test('a false failure counts during a throttle', () => {
+  const onlyThrottled = throttledVariantOf(drawSimulation(59))
+  const hiddenBacklog = jest.spyOn(FaultInjector.prototype, 'backlogMs').mockReturnValue(0)
+  const { violations } = runSimulation(onlyThrottled)
+  hiddenBacklog.mockRestore()
+  expect(violations[0]).toMatchObject({ rule: 'no false failures' })
 })
 
 test('fault simulation 57, whose nodes are throttled, breaks no rule', () => {

@@ -5,7 +5,7 @@ import { type Checker, only } from './step.js'
 /** Whether this generation of the node is running. */
 export type Runs = (name: PeerName, generation: Generation) => boolean
 
-/** No live node is declared failed. This holds only after the last fault. */
+/** No live node is declared failed. This holds after the last fault, and during a throttle with which the node keeps up. */
 export const noFalseFailures =
   (runs: Runs): Checker =>
   ({ node, effects }) => {

@@ -10,6 +10,7 @@ import {
   type FaultSimulation,
   type SimulationConfig,
 } from '../simulation/index.js'
+import { isOnlyThrottled, throttledVariantOf } from '../simulation/throttled.js'
 
 /** Fixed, so that a seed always gives the same simulation. */
 const keys = [Buffer.from('a key for tests, and not secret.').toString('base64')]
@@ -30,6 +31,12 @@ export interface FuzzRunResult {
   readonly missing: readonly string[]
   /** The longest time to converge, among the simulations with default options and among the others. */
   readonly slowestMs: { readonly defaults: number; readonly others: number }
+}
+
+const failuresUnderThrottle = (seed: number, original: FaultSimulation): Failed[] => {
+  const simulation = throttledVariantOf(original)
+  const violations = isOnlyThrottled(simulation) ? runSimulation(simulation).violations : []
+  return violations.length > 0 ? [{ seed, simulation, violations }] : []
 }
 
 /** The seeds and limits of a fuzz run. */
@@ -64,6 +71,7 @@ export const fuzz = async (options: FuzzRunOptions): Promise<FuzzRunResult> => {
     const group = leases || hasDefaultOptions(seed) ? 'defaults' : 'others'
     slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
     if (outcome.violations.length > 0) failed.push({ seed, simulation, violations: outcome.violations })
+    else failed.push(...failuresUnderThrottle(seed, simulation))
     progress?.(runs, failed.length)
     await nextTurn() // until the turn ends, the callbacks of settled promises keep the whole cluster in memory
   }

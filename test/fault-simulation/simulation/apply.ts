@@ -120,6 +120,11 @@ export class FaultInjector {
     for (const node of cluster.names) this.apply({ kind: 'write', node, keys: ['last'], bytes: 0 })
   }
 
+  /** How long a message to a throttled host would wait for its CPU. */
+  backlogMs(host: string): number {
+    return this.#throttled.get(host)?.lateMs ?? 0
+  }
+
   /** The processes that have stopped although no fault ended them. */
   selfStopped(): GossipNode[] {
     const running = this.cluster.names.map((host) => this.cluster.node(host))

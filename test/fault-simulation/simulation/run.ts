@@ -14,6 +14,7 @@ import { type Census, Counter } from './census.js'
 import { configOn } from './mixed.js'
 import { unsettled } from './settled.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
+import { isOnlyThrottled } from './throttled.js'
 
 /** The result of a simulation. */
 export interface Outcome {
@@ -47,10 +48,12 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     ({ own }) => settingsOn(own.address.host),
     jsonCodec(configOn(simulation, '').settings.maxMessageBytes),
   )
-  const checkQuiet = noFalseFailures((name, generation) => isRunning(cluster, name, generation))
+  // A process whose messages wait for longer than the tolerance cannot be told from one that hangs.
+  const keepsUp = (host: string): boolean => injector.backlogMs(host) <= settingsOn(host).pauseToleranceMs
+  const checkQuiet = noFalseFailures((name, generation) => hostsRunning(cluster, name, generation).some(keepsUp))
   const isScanDue = scanSchedule(simulation.nodes.length > maxDirectPeers ? stepsPerLargeScan : 1)
   const yielded = new Set<Step['node']>()
-  let quietFromMs = Infinity
+  let quietFromMs = isOnlyThrottled(simulation) ? 0 : Infinity
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: simulation.seed,
     settings: simulation.options,
@@ -84,6 +87,7 @@ export const runSimulation = (simulation: FaultSimulation, log?: (step: Step, no
     if (injector.apply(action)) counter.fault(action)
   }
   cluster.scheduler.advanceTo(simulation.endsMs)
+  quietFromMs = Infinity // the end of a throttle empties the backlog that excuses its suspicions
   injector.endFaults()
 
   // The clock starts here. Nothing below changes the cluster.
@@ -131,8 +135,8 @@ export const timeToConverge = (
 const runningNames = (cluster: SimulatedCluster): Set<PeerName> =>
   new Set(cluster.names.map((host) => cluster.node(host).own.name))
 
-const isRunning = (cluster: SimulatedCluster, name: PeerName, generation: Generation): boolean =>
-  cluster.names.some((host) => {
+const hostsRunning = (cluster: SimulatedCluster, name: PeerName, generation: Generation): string[] =>
+  cluster.names.filter((host) => {
     const { own } = cluster.node(host)
     return own.name === name && own.generation === generation
   })
