@@ -1,5 +1,4 @@
-import type { ClusterStreams } from 'grapevine-rx'
-import { ofKey } from 'grapevine-rx/operators'
+import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
 import { endWith, filter, map, merge, mergeMap, type Observable, share, switchMap, take, takeUntil, timer } from 'rxjs'
 import type { Fleet, FleetValues } from './schema.js'
 

@@ -1,5 +1,4 @@
-import type { ClusterStreams } from 'grapevine-rx'
-import { ofKey } from 'grapevine-rx/operators'
+import { type ClusterStreams, ofKey } from 'grapevine-rx/operators'
 import { filter, map, merge, type Observable } from 'rxjs'
 import { lostJobs$ } from '../../examples/fleet/gateway.js'
 import type { FleetValues } from '../../examples/fleet/schema.js'
