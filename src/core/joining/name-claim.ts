@@ -251,6 +251,5 @@ const yieldName = ({ own, claim, journal }: State<'own' | 'claim'>, rival: Addre
 const rivalProbe = (state: State<'own' | 'budget'>, to: Address): Request => ({
   purpose: 'probe',
   to,
-  name: state.own.name,
   digest: digestOf(state, []),
 })

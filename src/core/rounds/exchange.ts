@@ -16,7 +16,7 @@ import {
 import { type Address, formatAddress } from '../lib/address.js'
 import { perform } from '../lib/operators.js'
 import type { Digest } from '../state/digests/digest.js'
-import type { DigestMessage, PeerName, RefusalMessage, ReplyMessage, Sender } from '../state/messages/message.js'
+import type { DigestMessage, RefusalMessage, ReplyMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo } from '../state/routing.js'
@@ -29,8 +29,6 @@ export interface Request {
   readonly to: Address
   /** The peer at that address. A missing reply is evidence against it. */
   readonly peer?: Replica | undefined
-  /** The name that has to answer, if there is no `peer`. */
-  readonly name?: PeerName
   readonly digest: Digest
   /** Set if the digest needs a new connection. */
   readonly route?: 'new' | undefined
@@ -182,8 +180,8 @@ export const pendingExchanges = (
     })
 
   /** The address of a crashed peer may have passed to a node of another cluster with the same name. Its reply would merge the two. */
-  const isStranger = (sender: Sender, { to, peer, name = peer?.name }: Request): boolean => {
-    if (name === undefined || name === sender.name) return false
+  const isStranger = (sender: Sender, { to, peer }: Request): boolean => {
+    if (peer === undefined || peer.name === sender.name) return false
     return peers.get(sender.name)?.generation !== sender.generation && seeds.at(formatAddress(to)) === undefined
   }
 
