@@ -1,5 +1,5 @@
 import { map, merge, type Observable, Subject } from 'rxjs'
-import { withoutStaleLeases } from './detection/local-health.js'
+import { withoutStaleLeases } from './expiry/stale-leases.js'
 import { recordJoinProgress } from './joining/joining.js'
 import { checkOwnName } from './joining/name-claim.js'
 import { filterMap, perform } from './lib/operators.js'
@@ -13,7 +13,7 @@ import type { Admitted } from './state/routing.js'
  *
  * 1. `gate` refuses it, answers it, or lets it pass.
  * 2. A reply or a refusal goes to the exchange that waits for it (`pendingExchanges`), and returns here as the outcome of that exchange.
- * 3. `withoutStaleLeases` cuts the expiring values that may have waited during a pause of this node.
+ * 3. `withoutStaleLeases` cuts the expiring values that may be out of date after a pause of this node.
  * 4. `incomingDeltas` merges the message into the replicas.
  * 5. `checkOwnName` and `recordJoinProgress` complete the state.
  * 6. The parts on `control$` see the message.

@@ -1,10 +1,9 @@
 import { buffer, filter, map, merge, type Observable, tap } from 'rxjs'
 import { perform } from '../lib/operators.js'
-import type { Arrival } from '../replication/incoming-deltas.js'
-import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { goneGossipMs } from '../state/peers/forgotten-peers.js'
 import type { Settings } from '../state/settings.js'
+import { maxAnswerDelayMs } from '../state/tuning.js'
 
 /** What a node does about its own pauses. Its timeouts need nothing, because they run on the awake time of `NodeScheduler`. */
 
@@ -48,7 +47,8 @@ export const ownPauses = (
     tap(({ idleMs }) => {
       if (idleMs < longestIdleMs(settings)) return
       health.backlogUntilMs = now.awakeMs + settings.evaluationIntervalMs
-      health.lastRequest = requests.last
+      // A process that runs one long job after another reads each answer after a pause, and needs those answers.
+      if (idleMs > maxAnswerDelayMs) health.lastRequest = requests.last
     }),
     map(({ lostMs }) => lostMs),
     perform(report('this node was paused for', 'look for what blocks the event loop')),
@@ -68,26 +68,4 @@ export const ownPauses = (
     }),
   )
   return merge(pauses$, overload$, absences$)
-}
-
-/**
- * Cuts the deltas of a message that may have been queued during a pause of this node. The remaining time of an expiring entry is then
- * out of date, so each delta ends before its first such entry. The node pulls the rest. The answer to an exchange or a pull that began
- * after the pause stays whole.
- */
-export const withoutStaleLeases = ({ health, now }: State<'health'>, arrival: Arrival): Arrival => {
-  const { message } = arrival
-  if (now.awakeMs >= health.backlogUntilMs || !('deltas' in message)) return arrival
-  const request = message.type === 'reply' ? message.exchange : message.type === 'deltas' ? message.pull : undefined
-  if (request !== undefined && request > health.lastRequest) return arrival
-  return { ...arrival, message: { ...message, deltas: message.deltas.map(untilOneExpires) } }
-}
-
-/** The delta up to its first entry that expires. The peer's status stays, because a goodbye may not be repeated. */
-const untilOneExpires = (delta: Delta): Delta => {
-  const index = delta.entries.findIndex(({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)
-  const first = delta.entries[index]
-  return first === undefined
-    ? delta
-    : { ...delta, toVersion: first.version - 1, entries: delta.entries.slice(0, index) }
 }

@@ -1,7 +1,6 @@
 import {
   defer,
   filter,
-  finalize,
   ignoreElements,
   merge,
   mergeMap,
@@ -83,7 +82,7 @@ const writersOfEndingValues = ({ peers, deadlines, now }: State<'peers' | 'deadl
 
 /** Decides when the node asks for renewals, and which peers. */
 class RenewalChecker {
-  /** The peers that have not answered yet. They get no further request, so a slow peer gets no more load. */
+  /** The peers that may still answer in time. They get no further request, so a slow cluster gets little more load. */
   readonly #awaited = new Set<Replica>()
   #lastCheckMs = -Infinity
   #lastOverdue = new Set<Replica>()
@@ -101,7 +100,7 @@ class RenewalChecker {
     return Math.min(checkMs, deadlines.holds[0]?.timeoutMs ?? Infinity)
   }
 
-  /** Asks a few of the overdue writers, and helpers if that is not enough. A value that simply runs out costs one exchange. */
+  /** Asks a few of the overdue writers, and helpers if that is not enough. A value that simply runs out usually costs this node one exchange. */
   check$(): Observable<never> {
     const { state } = this
     const overdue = writersOfEndingValues(state).filter(({ mayLackRenewals }) => mayLackRenewals)
@@ -143,9 +142,12 @@ class RenewalChecker {
   #reply$(peer: Replica, writers: readonly Replica[]): Observable<ExchangeReply> {
     this.#awaited.add(peer)
     return this.ask({ purpose: 'probe', to: peer.address, digest: digestOf(this.state, writers) }).pipe(
+      // The request may have entered a connection that had closed during a pause, so a late peer is asked again.
+      tap(({ after }) => {
+        if (after === undefined) this.#awaited.delete(peer)
+      }),
       takeWhile(({ kind }) => kind !== 'timed-out'),
       ofKind('replied'),
-      finalize(() => this.#awaited.delete(peer)),
     )
   }
 }

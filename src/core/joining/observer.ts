@@ -108,8 +108,8 @@ class PageReader {
     this.#silentRounds = 0
     this.#untried = []
     const hasAdvanced = mergePage(this.state, message, this.#from)
-    if (this.#from === '') this.#viewMs = askedMs
-    if (message.isJoining === true) this.#viewMs = -Infinity
+    const pageMs = message.isJoining === true ? -Infinity : askedMs - (message.heldMs ?? 0)
+    this.#viewMs = this.#from === '' ? pageMs : Math.min(this.#viewMs, pageMs)
     if (message.next === undefined) this.#holdFrom(this.#viewMs)
     this.#from = message.next ?? ''
     this.#pages.next(message)
@@ -194,11 +194,23 @@ export const answerObserver = (
   const unknown = new RowList(sizes)
   // The observer must not forget a peer that this node has not met yet, or expire a value that this node still holds.
   const knowsMembers = joining.hasJoined && !joining.awaitsMembers
-  const isJoining = !knowsMembers || deadlines.earliestMs <= now.monotonicMs || undefined
+  const isJoining = !knowsMembers || undefined
+  const heldMs = deadlines.earliestMs <= now.monotonicMs ? Math.ceil(now.monotonicMs - deadlines.earliestMs) : undefined
+  if (heldMs !== undefined) budget -= sizes.entry('held', heldMs)
   for (const { name } of digest.rows)
     if (knowsMembers && peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
   const page = packPage(state, members, digest, budget - unknown.bytes)
-  return { type: 'reply', cluster, sender, exchange: digest.exchange, isJoining, why, rows: unknown.rows, ...page }
+  return {
+    type: 'reply',
+    cluster,
+    sender,
+    exchange: digest.exchange,
+    isJoining,
+    heldMs,
+    why,
+    rows: unknown.rows,
+    ...page,
+  }
 }
 
 /** The page ends when the message is full, or after the last row of a digest that is not complete. */

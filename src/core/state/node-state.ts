@@ -108,7 +108,7 @@ class NameClaim {
 class LocalHealth {
   /** A message that arrives before this awake time may have been queued during the pause. */
   backlogUntilMs = -Infinity
-  /** The number of the last exchange or pull before the pause. */
+  /** The number of the last exchange or pull before a pause above `maxAnswerDelayMs`. */
   lastRequest = 0
   /** Whether the peers may have declared this node failed, and it has not refreshed its view since. */
   isViewStale = false

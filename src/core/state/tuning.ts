@@ -128,6 +128,9 @@ export const renewalCheckFanout = 3
 /** After its own pause, a node holds the values of its peers for at most this awake time. A timer may fire 50 ms late. */
 export const maxHoldMs = 950
 
+/** A node takes the leases in an answer that has waited for a pause of at most this time. They then last that much longer. */
+export const maxAnswerDelayMs = 4000
+
 /** A renewal extends a value by at least this time. Two conversions of the same `expiresAt` differ by less. */
 export const minExtensionMs = 10
 

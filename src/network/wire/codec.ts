@@ -28,6 +28,7 @@ const pullNumber = integer('the number of a pull')
 const rowCount = optional(integer('a number of rows'))
 const flag = optional(t.literal(true))
 const observerText = optional(line(0, wireLimits.maxMessageBytes))
+const held = optional(integer('a number of milliseconds'))
 
 const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
 
@@ -69,14 +70,26 @@ const digest = converted(
   },
 )
 
-const reply = converted(object({ ...exchangeProps, j: flag, next: observerText, deltas: list(delta) }), {
+const reply = converted(object({ ...exchangeProps, j: flag, held, next: observerText, deltas: list(delta) }), {
   decode: (wire): MessageOf<'reply'> => {
-    const { c: cluster, s: sender, x: exchange, next, why, j: isJoining, n: declined, deltas } = wire
-    return { type: 'reply', cluster, sender, exchange, next, why, isJoining, declined, rows: decodeRows(wire), deltas }
+    const { c: cluster, s: sender, x: exchange, next, why, held: heldMs, j: isJoining, n: declined, deltas } = wire
+    return {
+      type: 'reply',
+      cluster,
+      sender,
+      exchange,
+      next,
+      why,
+      heldMs,
+      isJoining,
+      declined,
+      rows: decodeRows(wire),
+      deltas,
+    }
   },
   encode: (message) => {
     const { type, cluster: c, sender: s, exchange: x, next, why, isJoining: j, declined: n, rows, deltas } = message
-    return { v, c, t: type, s, x, j, next, why, n, ...encodeRows(rows, s), deltas }
+    return { v, c, t: type, s, x, j, next, why, held: message.heldMs, n, ...encodeRows(rows, s), deltas }
   },
 })
 

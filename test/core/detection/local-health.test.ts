@@ -1,6 +1,7 @@
 import { filter, map, mergeAll, type Observable } from 'rxjs'
 import { viewRefreshes } from '../../../src/core/detection/catch-ups.js'
-import { ownPauses, withoutStaleLeases } from '../../../src/core/detection/local-health.js'
+import { ownPauses } from '../../../src/core/detection/local-health.js'
+import { withoutStaleLeases } from '../../../src/core/expiry/stale-leases.js'
 import type { Input } from '../../../src/core/inputs.js'
 import { filterMap } from '../../../src/core/lib/operators.js'
 import type { Arrival } from '../../../src/core/replication/incoming-deltas.js'
@@ -84,7 +85,7 @@ describe('a pause of the own process', () => {
 
 const pause = (idleMs: number) => ({ lostMs: 1, idleMs, suspendedMs: 0 })
 
-test('after a long pause, a node cuts deltas before a lease for 250 ms, except in replies to its new exchanges', () =>
+test('after a long pause, a node cuts deltas before a lease for 250 ms, except in replies to its recent exchanges', () =>
   inFramesOf(50, ({ state, hot, see }) => {
     const deltas = [delta({ entries: [set(1, 'lasting'), set(3, 'lease', 3, 9000), set(4, 'later')] })]
     const { last } = state.requests
@@ -94,11 +95,11 @@ test('after a long pause, a node cuts deltas before a lease for 250 ms, except i
       o: reply('p', { deltas, exchange: last }),
       n: reply('p', { deltas, exchange: last + 1 }),
     }
-    const pauses = '  s-l------'
-    const messages = '-mmolnmm-'
-    const expected = '-wcclwcw-'
+    const pauses = '  s-l------x-'
+    const messages = '-mmolnmm--o'
+    const expected = '-wcwlwcw--c-'
 
-    ownPauses(hot(pauses, { s: pause(1249), l: pause(1250) }), hot(''), state).subscribe()
+    ownPauses(hot(pauses, { s: pause(1249), l: pause(1250), x: pause(4001) }), hot(''), state).subscribe()
     const deltas$ = hot(messages, arrivals).pipe(
       map((arrival) => (withoutStaleLeases(state, arrival).message as { deltas?: unknown }).deltas),
     )

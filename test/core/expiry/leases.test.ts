@@ -39,6 +39,36 @@ describe('the lease of a healthy worker', () => {
     expect(ends).toEqual([])
   })
 
+  it('survives a pause in which the connections of its reader were reset', () => {
+    const { cluster, ends, block } = fleet([])
+    cluster.pause('gateway')
+    cluster.advanceBy(3000)
+    cluster.resetConnections('worker')
+    block('gateway', 300)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a pause in which a third node was cut off from the worker', () => {
+    const { cluster, ends, block } = fleet()
+    cluster.network.setLink('worker', 'gateway', { latencyMs: 200 })
+    cluster.pause('gateway')
+    cluster.advanceBy(2000)
+    cluster.network.cut('worker', 'relay')
+    block('gateway', 3500)
+    cluster.advanceBy(2000)
+    expect(ends).toEqual([])
+  })
+
+  it('survives a reader that runs one synchronous job after another', () => {
+    const { cluster, ends, block } = fleet()
+    for (let job = 0; job < 15; job++) {
+      block('gateway', 1500)
+      cluster.advanceBy(1)
+    }
+    expect(ends).toEqual([])
+  })
+
   it('is known to a node that joins through a seed as that wakes', () => {
     const { cluster, worker } = fleet()
     cluster.pause('gateway')
@@ -81,11 +111,11 @@ describe('a lease that is no longer renewed', () => {
     expect([ends, gateway.value(worker.name, 'lease')]).toEqual([['expired'], undefined])
   })
 
-  it('ends on a reader that is always blocked, within eight turns after its deadline', () => {
+  it('ends on a reader that is always blocked, within 20 turns after its deadline', () => {
     const { cluster, ends, block } = fleet()
     cluster.crash('worker')
     block('gateway', 3000)
-    for (let turn = 0; turn < 8; turn++) {
+    for (let turn = 0; turn < 19; turn++) {
       cluster.advanceBy(1)
       block('gateway', 2000)
     }
@@ -111,4 +141,18 @@ describe('an observer invents no expiry, and shows a true one', () => {
     cluster.advanceBy(4200)
     expect(ends).toEqual(['expired'])
   })
+})
+
+test('an observer ends a lease although its overloaded source always holds some value', () => {
+  const { cluster, block } = fleet()
+  const observer = cluster.start('observer', { options: { observer: true } })
+  cluster.advanceBy(1000)
+  expect(observer.value('worker:7000', 'lease')).toBeDefined()
+  cluster.crash('worker')
+  timer(0, 100, cluster.scheduler).subscribe((i) => cluster.gossip('relay').set(`once:${i}`, 1, { ttlMs: 2000 }))
+  for (let turn = 0; turn < 25; turn++) {
+    block('gateway', 400)
+    cluster.advanceBy(20)
+  }
+  expect(observer.value('worker:7000', 'lease')).toBeUndefined()
 })

@@ -28,7 +28,14 @@ test('a value that runs out costs one exchange with its writer', () =>
   inFramesOf(150, (scene) => scene.see(reader(scene, { answers: { p: 'r' } }), '----p-----e---')))
 
 test('while the writer is silent, a node asks another peer, and the value still expires on time', () =>
-  inFramesOf(150, (scene) => scene.see(reader(scene, {}), '----ph----e---')))
+  inFramesOf(150, (scene) => scene.see(reader(scene, {}), '----phphph(pe)')))
+
+test('a node asks nothing about a writer that has failed', () =>
+  inFramesOf(150, (scene) => {
+    const { peers } = scene.state
+    scene.act('--f', { f: () => peers.setStatus(peers.get('p')!, 'failed') })
+    scene.see(reader(scene, {}), '----------e---')
+  }))
 
 test('a node asks again after its own pause, and the answer ends its hold', () =>
   inFramesOf(150, (scene) => {

@@ -8,7 +8,7 @@ const maxLeavingMs = ttlMs - renewMs
 /** The third law: for how long after its own pause a reader may hold a value. */
 const maxHoldMs = 1000
 /** A renewal lasts longer by the time that it has spent in connections: retransmissions, and short pauses of its receivers. */
-const maxDelayMs = 3000
+const maxDelayMs = 4500
 /** Each hop rounds the remaining time. */
 const roundingMs = 5
 

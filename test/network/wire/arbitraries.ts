@@ -183,6 +183,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       type: fc.constant('reply' as const),
       ...envelope,
       exchange: count,
+      heldMs: fc.nat(),
       isJoining: fc.constant(true as const),
       declined,
       rows,

@@ -93,6 +93,8 @@ export interface ReplyMessage extends Envelope {
   readonly next?: PeerName | undefined
   /** For an observer: the last failure of the peer that it asked about, in words. */
   readonly why?: string | undefined
+  /** For an observer: by how long the oldest value that the responder still holds is overdue. */
+  readonly heldMs?: number | undefined
   /** Set while the responder has not joined, or omits members after a long pause. No node joins by such a reply, and no observer expires a value. */
   readonly isJoining?: true | undefined
   /** As in a digest. */

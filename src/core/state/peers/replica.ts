@@ -149,12 +149,13 @@ export class Replica implements PeerState {
     return this.confirmedMs >= timeMs && this.lag === undefined
   }
 
-  /** Whether a value that is about to end may have been renewed or deleted in time. A goodbye tells the last version. */
+  /** Whether a value that is about to end may have been renewed or deleted in time. */
   get mayLackRenewals(): boolean {
     const [hold] = this.deadlines.holds
-    if (hold === undefined && this.status === 'left') return this.lag !== undefined
     const recentMs = this.environment.now.monotonicMs - renewalMarginMs
-    return !this.isConfirmedSince(Math.max(recentMs, hold?.toMs ?? recentMs))
+    if (hold !== undefined) return !this.isConfirmedSince(Math.max(recentMs, hold.toMs))
+    // The rumor of a goodbye or a failure tells the last version.
+    return this.status === 'alive' ? !this.isConfirmedSince(recentMs) : this.lag !== undefined
   }
 
   withholds({ deadlineMs }: Entry): boolean {
