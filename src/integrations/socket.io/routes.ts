@@ -1,4 +1,4 @@
-import { concatWith, EMPTY, exhaustMap, filter, NEVER, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
+import { combineLatest, EMPTY, exhaustMap, filter, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
 import type { PeerName } from '../../index.js'
@@ -20,8 +20,8 @@ const renewalMs = 1000
 /**
  * The routing table for the option `routeByRoom`: it lists the rooms of each server.
  *
- * A server with the option streams its rooms to each other server. A sender leaves a server out only while that stream runs. So a
- * server without the option, a new server, and one whose stream was interrupted all get every packet.
+ * A server with the option says so in gossip, and streams its rooms to each other server. A sender leaves a server out only while that
+ * stream runs. So a server without the option, a new server, and one whose stream was interrupted all get every packet.
  */
 export class RoomRoutes {
   /** Resolves when all live servers know the rooms that this one holds now. `undefined` without the option. */
@@ -48,17 +48,22 @@ export class RoomRoutes {
         ? this.#changes.pipe(startWith<RoomsDelta>({ added: [...this.#refCounts.keys()], removed: [] }))
         : EMPTY,
     )
-    const { scheduler } = servers.gossipNamespace
+    const { gossipNamespace, messagesNamespace: key } = servers
+    const { scheduler } = gossipNamespace
+    if (isEnabled) gossipNamespace.set(key, 'routeByRoom')
+    else if (gossipNamespace.get(key) !== undefined) gossipNamespace.delete(key) // from a closed adapter of this name
     const { peers$ } = servers.messages
     const follow$ = (peer: PeerName) =>
       roomsOf$(peer, undefined).pipe(
         tap({ next: (change) => this.#apply(peer, change), finalize: () => this.#tables.delete(peer) }),
         retry({ delay: () => timer(retryMs, scheduler) }),
-        concatWith(NEVER), // a server without the option is asked only once
         takeUntil(peers$.pipe(filter((live) => !live.has(peer)))),
       )
-    const live$ = peers$.pipe(mapToMany((live) => [...live]))
-    live$.pipe(exhaustMapBy((peer) => peer, follow$)).subscribe()
+    const routing$ = combineLatest([peers$, gossipNamespace.values$(key)]).pipe(
+      mapToMany(([live, flags]) => [...flags.keys()].filter((peer) => live.has(peer))),
+      takeUntil(servers.closed$),
+    )
+    routing$.pipe(exhaustMapBy((peer) => peer, follow$)).subscribe()
   }
 
   /** The live servers that may have selected sockets. `'all'` also includes those that have failed. */

@@ -1,6 +1,7 @@
 import { LifecycleError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
+import { EMPTY } from 'rxjs'
 import { Server } from 'socket.io'
 import type { LocalSockets } from '../../../src/integrations/socket.io/namespaces.js'
 import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
@@ -20,6 +21,23 @@ describe('servers that come and go', () => {
     client.socket.on('connect', () => [a, b, c].forEach((server) => server.emit('x', server.name)))
     await site.advance(1000)
     expect(client.heard.sort()).toEqual(['a', 'b', 'c'])
+  })
+
+  test('an idle server sends no request when another one fails', async () => {
+    const [a] = await start()
+    const before = a.gossip.traffic.requests
+    site.cluster.crash('c')
+    await site.advance(5000)
+    expect([...a.gossip.peers.values()].map(({ status }) => status).sort()).toEqual(['alive', 'failed'])
+    expect(a.gossip.traffic.requests).toEqual(before)
+  })
+
+  test('a server without routeByRoom is not asked for its rooms', async () => {
+    await start({ routeByRoom: true })
+    const rooms = jest.fn(() => EMPTY)
+    createMessages(site.cluster.start('d'), { namespace: 'socket.io:main' }).answerStream('rooms', rooms)
+    await site.advance(1000)
+    expect(rooms).not.toHaveBeenCalled()
   })
 
   test('the operations of a server that has not joined yet reach the other servers in order', async () => {
