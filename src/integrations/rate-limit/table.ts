@@ -1,5 +1,4 @@
-import { isDeepStrictEqual } from 'node:util'
-import { distinctUntilChanged, repeat } from 'rxjs'
+import { repeat } from 'rxjs'
 import { highestScoring } from '../../core/lib/hash.js'
 import type { PeerName } from '../../index.js'
 import { slices$ } from '../../lib/slices.js'
@@ -17,6 +16,8 @@ export interface Slot {
   readonly index: number
   readonly counters: Map<string, StoredCounter>
   owner?: PeerName | undefined
+  /** The members that hold it, which may include this process. */
+  holders: readonly Member[]
   /** The peers to which this process sends its changes of the slot. */
   replicas: Replica[]
 }
@@ -37,16 +38,18 @@ export class Table {
   readonly slots: readonly Slot[] = Array.from({ length: slotCount }, (_, index) => ({
     index,
     counters: new Map(),
+    holders: [],
     replicas: [],
   }))
   /** The number of counters. */
   size = 0
+  /** The members of the last placement. */
+  #members = new Map<PeerName, Member>()
 
   constructor(private readonly cluster: Cluster) {
     const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
     cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
-    const members$ = cluster.members$.pipe(distinctUntilChanged<readonly Member[]>(isDeepStrictEqual))
-    cluster.subscriptions.add(members$.subscribe((members) => this.#place(members)))
+    cluster.subscriptions.add(cluster.members$.subscribe((members) => this.#follow(members)))
   }
 
   *[Symbol.iterator](): Iterator<string> {
@@ -81,28 +84,42 @@ export class Table {
     }
   }
 
-  /** Chooses the owner and the backup of each slot by rendezvous hashing. The backup is in another zone if there is one. */
-  #place(members: readonly Member[]): void {
+  /** While the holders of a slot stay as they are, only a new or changed member can beat them. */
+  #follow(members: readonly Member[]): void {
+    const before = this.#members
+    const added = members.filter((member) => !isUnchanged(member, before.get(member.name)))
+    if (added.length === 0 && members.length === before.size) return
+    this.#members = new Map(members.map((member) => [member.name, member]))
+    for (const slot of this.slots) {
+      const keepsHolders = slot.holders.every((holder) => isUnchanged(holder, this.#members.get(holder.name)))
+      this.#place(slot, keepsHolders ? [...slot.holders, ...added] : members)
+    }
+  }
+
+  /** Chooses the owner and the backup by rendezvous hashing. The backup is in another zone if there is one. */
+  #place(slot: Slot, members: readonly Member[]): void {
     const staying = members.filter(({ isLeaving }) => !isLeaving)
     const ready = staying.filter(({ isReady }) => isReady)
     // A process that starts or leaves owns slots only if there is no better one.
     const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
-    for (const slot of this.slots) {
-      const best = (eligible: readonly Member[]): Member | undefined => {
-        const names = eligible.map(({ name }) => name)
-        return this.cluster.member(highestScoring(String(slot.index), names))
-      }
-      const owner = best(candidates)
-      const others = candidates.filter((member) => member !== owner)
-      const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
-      // A starting process already gets the slots that it will own.
-      const replicas = [owner, backup, best(staying)]
-      const peers = members.filter((member) => replicas.includes(member) && !this.cluster.isSelf(member.name))
-      slot.owner = owner?.name
-      slot.replicas = peers.map(({ name, id }) => slot.replicas.find((replica) => replica.id === id) ?? { name, id })
+    const best = (eligible: readonly Member[]): Member | undefined => {
+      const names = eligible.map(({ name }) => name)
+      return eligible[names.indexOf(highestScoring(String(slot.index), names) ?? '')]
     }
+    const owner = best(candidates)
+    const others = candidates.filter((member) => member !== owner)
+    const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
+    // A starting process already gets the slots that it will own.
+    const holders = [owner, backup, best(staying)]
+    slot.holders = members.filter((member) => holders.includes(member))
+    const peers = slot.holders.filter(({ name }) => !this.cluster.isSelf(name))
+    slot.owner = owner?.name
+    slot.replicas = peers.map(({ name, id }) => slot.replicas.find((replica) => replica.id === id) ?? { name, id })
   }
 }
+
+const isUnchanged = ({ id, zone, isReady, isLeaving }: Member, other: Member | undefined): boolean =>
+  id === other?.id && zone === other.zone && isReady === other.isReady && isLeaving === other.isLeaving
 
 export const liveSharesOf = ({ text, originMs }: StoredCounter, nowMs: number): Counter =>
   decode(text, originMs).filter(({ expiresMs }) => expiresMs + graceMs > nowMs)

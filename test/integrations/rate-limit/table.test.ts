@@ -1,0 +1,32 @@
+import fc from 'fast-check'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { from } from 'rxjs'
+import { Cluster, type Member } from '../../../src/integrations/rate-limit/cluster.js'
+import { Table } from '../../../src/integrations/rate-limit/table.js'
+
+const member = fc.record({
+  name: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),
+  zone: fc.constantFrom('east', 'west', 'north'),
+  restarts: fc.nat(1),
+  isReady: fc.boolean(),
+  isLeaving: fc.constantFrom(false, false, true),
+  isLive: fc.constantFrom(true, true, true, false),
+})
+
+test('the placement of the slots depends only on the members, and not on the changes that led to them', () => {
+  const cluster = new Cluster(new SimulatedCluster().start('a'), 'rate-limit.api', 'api', 100)
+  const placementAfter = (views: readonly Member[][]): string[] => {
+    const { slots } = new Table(Object.assign(cluster, { members$: from(views) }))
+    return slots.map(({ owner, replicas }) => [owner, ...replicas.map(({ name, id }) => `${name}${id}`).sort()].join())
+  }
+  const isOrderless = fc.property(fc.array(member, { minLength: 4, maxLength: 12 }), (changes) => {
+    const views: Member[][] = []
+    for (const changed of changes) {
+      const others = views.at(-1)?.filter(({ name }) => name !== changed.name) ?? []
+      const id = 2 * changed.name.charCodeAt(0) + changed.restarts
+      views.push(changed.isLive ? [...others, { ...changed, id }] : others)
+    }
+    expect(placementAfter(views)).toEqual(placementAfter(views.slice(-1)))
+  })
+  fc.assert(isOrderless, { numRuns: 25 })
+})
