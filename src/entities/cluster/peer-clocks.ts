@@ -2,9 +2,9 @@ import {
   AsyncSubject,
   catchError,
   EMPTY,
-  filter,
   from,
   interval,
+  map,
   mergeMap,
   type Observable,
   share,
@@ -32,6 +32,8 @@ const maxRoundTripMs = 2000
 export class PeerClocks {
   /** The wall clock of each peer minus the monotonic clock of this node. */
   readonly #offsetsMs = new Map<PeerName, number>()
+  /** The peers with an open request. A change of the members leaves it running. */
+  readonly #asked = new Set<PeerName>()
   readonly #clusterClock: ClusterClock
   readonly #compared = new AsyncSubject<void>()
   #isCompared = false
@@ -52,7 +54,8 @@ export class PeerClocks {
     messages.answer(timeTopic, () => namespace.clock().wallMs)
     const rounds$ = interval(clockRefreshMs, namespace.scheduler).pipe(startWith(0))
     this.work$ = messages.peers$.pipe(
-      switchMap((peers) => rounds$.pipe(switchMap(() => this.#round$([...peers])))),
+      switchMap((peers) => rounds$.pipe(map(() => peers))),
+      mergeMap((peers) => this.#round$(peers)),
       share(),
     )
   }
@@ -63,14 +66,21 @@ export class PeerClocks {
     return { monotonicMs: own.monotonicMs, wallMs: this.#clusterClock.nowMs(own) }
   }
 
-  #round$(peers: readonly PeerName[]): Observable<never> {
-    for (const peer of this.#offsetsMs.keys()) if (!peers.includes(peer)) this.#offsetsMs.delete(peer)
-    const answers$ = from(peers).pipe(
-      filter((peer) => this.#clusterClock.isOwnWrong || !this.#offsetsMs.has(peer)),
-      mergeMap((peer) => this.#ask$(peer)),
-      takeUntil(timer(timeoutMs, this.namespace.scheduler)),
-    )
-    return answers$.pipe(tap({ complete: () => this.#endComparison() }))
+  #round$(peers: ReadonlySet<PeerName>): Observable<never> {
+    for (const peer of this.#offsetsMs.keys()) if (!peers.has(peer)) this.#offsetsMs.delete(peer)
+    const wanted = [...peers].filter((peer) => this.#clusterClock.isOwnWrong || !this.#offsetsMs.has(peer))
+    const askOnce$ = (peer: PeerName): Observable<never> => {
+      if (this.#asked.has(peer)) return EMPTY
+      this.#asked.add(peer)
+      // `finalize` would run only after the round has completed.
+      const end = () => this.#asked.delete(peer)
+      const timeout$ = timer(timeoutMs, this.namespace.scheduler)
+      return this.#ask$(peer).pipe(takeUntil(timeout$), tap({ complete: end, unsubscribe: end }))
+    }
+    const complete = (): void => {
+      if (this.#asked.size === 0) this.#endComparison()
+    }
+    return from(wanted).pipe(mergeMap(askOnce$), tap({ complete }))
   }
 
   #ask$(peer: PeerName): Observable<never> {
