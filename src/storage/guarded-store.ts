@@ -1,5 +1,16 @@
 import * as t from 'io-ts'
-import { defaultIfEmpty, map, type Observable, type SchedulerLike, take, throwError, timeout } from 'rxjs'
+import {
+  defaultIfEmpty,
+  interval,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  skip,
+  take,
+  throwError,
+} from 'rxjs'
 import { type Rule, where } from '../lib/arguments.js'
 import { type Awaitable, awaited$ } from '../lib/awaited.js'
 import { show } from '../lib/show.js'
@@ -18,6 +29,12 @@ export interface CallLimits {
   /** Gets the error if the teardown of the store's Observable throws. */
   readonly teardownFailed: (thrown: unknown) => void
 }
+
+/**
+ * A timeout passes in this many steps, and a step that ends late counts no more than another. So a process that is paused or short of CPU
+ * does not blame the store: it gets enough turns of its event loop to connect, and to read the answers to several queries.
+ */
+const timeoutSteps = 20
 
 /** A store may be user code. Each of these calls is cold, and either emits one valid result within the timeout, or errors. */
 export class GuardedStore {
@@ -50,11 +67,12 @@ export class GuardedStore {
     return this.#items$(() => this.store.list(type, afterId, limit)).pipe(map(idsOf))
   }
 
-  /** Errors unless the source emits within the timeout. */
+  /** The first value of the source, or an error after the timeout. */
   inTime$<T>(source$: Observable<T>, timeoutMs = this.limits.timeoutMs): Observable<T> {
     const { scheduler } = this.limits
     const tooLate$ = () => throwError(() => new Error(`it has not answered within ${timeoutMs} ms`))
-    return source$.pipe(timeout({ first: timeoutMs, with: tooLate$, scheduler }))
+    const timeout$ = interval(timeoutMs / timeoutSteps, scheduler).pipe(skip(timeoutSteps - 1), mergeMap(tooLate$))
+    return merge(timeout$, source$).pipe(take(1))
   }
 
   #call$<T>(call$: () => Awaitable<T>, timeoutMs?: number): Observable<T | undefined> {

@@ -1,7 +1,7 @@
 import { ConfigError } from 'grapevine-rx'
 import { postgresStore, sqliteStore, type Store, type StoreRow } from 'grapevine-rx/storage'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { firstValueFrom, NEVER, type Observable } from 'rxjs'
+import { firstValueFrom, interval, NEVER, type Observable, skip } from 'rxjs'
 import { identityFormat, identityType } from '../../src/storage/identity.js'
 import { StoreClient } from '../../src/storage/store-client.js'
 import { neverDue } from '../../src/storage/store.js'
@@ -68,6 +68,17 @@ describe('a new store', () => {
       'store-failed: the notes: "setUp" of the store has failed: it has not answered within 100 ms',
       'store-mismatch: wrong version',
     ])
+  })
+
+  test('is not blamed by a process that is short of CPU, unless it hangs', async () => {
+    // Connecting and each query take a turn of the event loop, and here each turn takes longer than the timeout.
+    const tenRoundTrips$ = () => interval(1, cluster.time('host-0')).pipe(skip(9))
+    const client = clientOf('production', { setUp: tenRoundTrips$, list: () => NEVER })
+    cluster.core.costMs = 150
+    client.identity$.subscribe()
+    cluster.advanceBy(30_000)
+    expect([client.storeId, reports]).toEqual([expect.any(String), []])
+    expect(await resultOf(client.list$('note', '', 1))).toMatchObject({ kind: 'store-failed' })
   })
 
   const sqliteWith = (statement: object) => sqliteStore({ exec: () => undefined, prepare: () => statement as never })
