@@ -171,7 +171,7 @@ const detection = (
     indirect$.pipe(ofKind('send', 'reply')),
     help(probeMessages$, outcomes$, ask, state, scheduler),
     callBacks(probeMessages$, control$, state),
-    catchUps(toCatchUp$, { merged$, probeMessages$ }, ask, state, scheduler),
+    catchUps(toCatchUp$, { merged$, outcomes$, probeMessages$ }, ask, state, scheduler),
     refutations(heard$, state),
     suspicionRumors(suspects$, evaluations$, state),
     failureRumors(failures$),

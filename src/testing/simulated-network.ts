@@ -230,6 +230,7 @@ export class SimulatedTransport implements Transport {
       dialled,
       isKept: () => outbound !== undefined && this.#pool.isKept(outbound),
       received: (content) => {
+        if (outbound !== undefined) this.#pool.received(outbound.address, content)
         this.#received.next({ from, remote, content, reply: gossip.send, isOpen: gossip.isOpen })
         if (isRight(content)) socket.prove()
         // A new route serves one exchange.

@@ -1,3 +1,4 @@
+import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { RecordedCluster } from './recorded-cluster.js'
@@ -29,4 +30,34 @@ test('a requested exchange begins after the reply to a catch-up with the same pe
   namespace.isCurrent$('bob').subscribe()
   cluster.advanceBy(30)
   expect(sent.map(({ message }) => message.type)).toEqual(['digest', 'reply', 'digest', 'reply'])
+})
+
+test('a new node greets more peers than it may dial at once, also beside hung peers [slow]', async () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+  cluster.network.connectionLimits.maxOutboundConnections = 128 // allows 64 unknown addresses at once
+  const names = Array.from({ length: 70 }, (_, i) => `p${i}`)
+  cluster.startMany(names)
+  cluster.runUntilSettled()
+  const warnings: string[] = []
+  const join = (name: string) => {
+    const gossip = cluster.start(name)
+    gossip.diagnostics$.subscribe(({ severity, message }) => severity !== 'info' && warnings.push(message))
+    return gossip
+  }
+
+  const startMs = cluster.now()
+  await cluster.settle(createPresence(join('with-presence')).ready())
+  expect(cluster.now() - startMs).toBeLessThan(1000)
+
+  const gossip = join('with-exchanges')
+  await cluster.settle(gossip.ready())
+  for (const name of names.slice(0, 35)) cluster.pause(name)
+  const greeted = new Set<string>()
+  for (const name of names) {
+    const exchange$ = gossip.namespace('test').exchange$(cluster.gossip(name).name)
+    exchange$.subscribe({ complete: () => greeted.add(name) })
+  }
+  cluster.advanceBy(1500)
+  expect(greeted).toEqual(new Set(names.slice(35)))
+  expect(warnings).toEqual([])
 })

@@ -1,4 +1,5 @@
 import {
+  delayWhen,
   distinctUntilChanged,
   filter,
   finalize,
@@ -24,7 +25,7 @@ import {
 import { ofKind } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import { raiseHeartbeat } from '../replication/upkeep.js'
-import type { Exchange, Request } from '../rounds/exchange.js'
+import { type Exchange, type Outcome, type Request, roomForExchange } from '../rounds/exchange.js'
 import { digestOf, type DigestState, takeLargestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import type { DigestRow } from '../state/messages/message.js'
@@ -33,6 +34,12 @@ import type { Replica } from '../state/peers/replica.js'
 import { repeatRoundTrips } from '../state/tuning.js'
 import { callBackRequests, chooseHelpers, helpRequests, type ProbeMessage } from './indirect-probes.js'
 import { type Delay, exceedsTolerance } from './local-health.js'
+
+interface CatchUpStreams {
+  readonly merged$: Observable<Merged>
+  readonly outcomes$: Observable<Outcome>
+  readonly probeMessages$: Observable<ProbeMessage>
+}
 
 /**
  * Finds out when the copy of a peer is current. A sign of life does not show that: heartbeats overtake writes, and a message may have
@@ -46,9 +53,9 @@ import { type Delay, exceedsTolerance } from './local-health.js'
  */
 export const catchUps = (
   wanted$: Observable<Replica>,
-  { merged$, probeMessages$ }: { merged$: Observable<Merged>; probeMessages$: Observable<ProbeMessage> },
+  { merged$, outcomes$, probeMessages$ }: CatchUpStreams,
   ask: Exchange,
-  state: State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>,
+  state: State<'own' | 'peers' | 'budget' | 'inFlight' | 'lossRate' | 'roundTrips'>,
   scheduler: SchedulerLike,
 ): Observable<Effect> =>
   wanted$.pipe(
@@ -57,6 +64,7 @@ export const catchUps = (
     tap(({ peer, catchUp }) => {
       peer.catchUp = catchUp
     }),
+    delayWhen(() => roomForExchange(outcomes$, state)),
     mergeMap(({ peer, catchUp }) => {
       const ticks$ = attemptTimes(state, scheduler)
       const replies$ = ticks$.pipe(

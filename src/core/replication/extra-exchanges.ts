@@ -16,7 +16,7 @@ import {
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
 import { type Emit, handle } from '../lib/operators.js'
-import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
+import { type Exchange, type Outcome, type Request, roomForExchange } from '../rounds/exchange.js'
 import { digestOf, digestOfRows, type DigestState, takeLargestDigest, requestRow } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
 import { digestRowOf, type PeerState } from '../state/maps/peer-state.js'
@@ -93,7 +93,7 @@ export const requestedExchanges = (
   requested$: Observable<{ readonly peer: PeerName; readonly id: number }>,
   { merged$, outcomes$ }: { merged$: Observable<Merged>; outcomes$: Observable<Outcome> },
   ask: Exchange,
-  state: DigestState,
+  state: DigestState & State<'inFlight'>,
   scheduler: SchedulerLike,
 ): Observable<Effect> => {
   const { own, peers, settings } = state
@@ -129,6 +129,7 @@ export const requestedExchanges = (
         ? timer(0, scheduler).pipe(mergeMap(() => afterCatchUp$(peers.get(name))))
         : timer(settings.rumorDelayMs, scheduler)
     const result$ = due$.pipe(
+      mergeMap(() => roomForExchange(outcomes$, state)),
       tap(() => planned.delete(name)),
       mergeMap(() => exchange$(peers.get(name))),
       share(),

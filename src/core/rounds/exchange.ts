@@ -2,6 +2,7 @@ import {
   concatMap,
   defer,
   filter,
+  finalize,
   map,
   merge,
   Observable,
@@ -9,6 +10,7 @@ import {
   of,
   type SchedulerLike,
   type Subscriber,
+  take,
   takeWhile,
   tap,
   timer,
@@ -20,7 +22,7 @@ import type { DigestMessage, RefusalMessage, ReplyMessage, Sender } from '../sta
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo } from '../state/routing.js'
-import { maxPendingExchanges } from '../state/tuning.js'
+import { maxExchangesInFlight, maxPendingExchanges } from '../state/tuning.js'
 
 /** An exchange that this node starts. */
 export interface Request {
@@ -88,10 +90,14 @@ type SendDigest = (digest: DigestMessage, request: Request) => Observable<Exchan
  * ```
  */
 export const exchangeOver =
-  (send: SendDigest, state: State<'own' | 'peers' | 'requests' | 'roundTrips'>, scheduler: SchedulerLike): Exchange =>
+  (
+    send: SendDigest,
+    state: State<'own' | 'peers' | 'requests' | 'inFlight' | 'roundTrips'>,
+    scheduler: SchedulerLike,
+  ): Exchange =>
   (request) =>
     defer(() => {
-      const { roundTrips, settings } = state
+      const { roundTrips, inFlight, settings } = state
       const sentMs = scheduler.now()
       const address = formatAddress(request.to)
       const afterMs = {
@@ -104,13 +110,16 @@ export const exchangeOver =
         concatMap((kind) => timer(sentMs + afterMs[kind] - scheduler.now(), scheduler).pipe(map(() => ({ kind })))),
       )
       let lastSilence: Silence | undefined
+      inFlight.add(request)
       return merge(send(digestMessage(state, request), request), silences$).pipe(
         map((result): Outcome => ({ ...result, request, elapsedMs: scheduler.now() - sentMs, after: lastSilence })),
         tap(({ kind, elapsedMs }) => {
+          inFlight.delete(request)
           if (kind === 'replied') roundTrips.measured(elapsedMs, address)
           else if (kind === 'late' || kind === 'timed-out') lastSilence = kind
         }),
         takeWhile(isOpen, true),
+        finalize(() => inFlight.delete(request)),
       )
     })
 
@@ -126,6 +135,13 @@ export const askThrough =
       takeWhile(isOpen, true),
       tap({ subscribe: () => requests.next(request) }),
     )
+
+/** Emits once, when few exchanges are in flight. It paces the features of a new node, which ask for an exchange with every peer. */
+export const roomForExchange = (outcomes$: Observable<Outcome>, { inFlight }: State<'inFlight'>): Observable<unknown> =>
+  merge(of('now'), outcomes$).pipe(
+    filter(() => inFlight.size < maxExchangesInFlight),
+    take(1),
+  )
 
 export const isOpen = ({ kind }: Outcome): boolean => kind === 'late' || kind === 'timed-out'
 

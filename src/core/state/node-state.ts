@@ -62,6 +62,8 @@ export const initialState = (
     budget: messageBudget(settings, sizes, own),
     /** The number of the last exchange or pull. It starts with the generation, so a reply to an earlier one matches nothing. */
     requests: { last: identity.generation % 2 ** 16 },
+    /** The requests of the exchanges whose replies are neither here nor late. */
+    inFlight: new Set<object>(),
     /** The figures of `Stats` that only rise. */
     counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },
   }

@@ -102,6 +102,9 @@ export const maxExchangedBytes = 4096
 
 export const maxPendingExchanges = 1024
 
+/** An exchange for a feature waits while this many are in flight. It is well below the unknown addresses that TCP dials at once. */
+export const maxExchangesInFlight = 32
+
 /** For how many nodes this node remembers window and round-trip time. About 12 forward or announce writes to it. */
 export const maxSources = 64
 

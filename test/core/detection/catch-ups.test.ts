@@ -4,6 +4,8 @@ import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
 import { measureRoundTrip } from '../support/round-trips.js'
 
+const silence = { merged$: NEVER, outcomes$: NEVER, probeMessages$: NEVER }
+
 test.each([
   ['with each heartbeat', 1, '                    p-p-p-p-p-', '--n-n-n-n-'],
   ['every 8 round trips if those are long', 250, 'p---p---p-', '----n---n-'],
@@ -14,7 +16,7 @@ test.each([
     measureRoundTrip(state.roundTrips, roundTripMs)
     act('-h-h-h-h-h', { h: () => meet(state, 'p', { heartbeat: p.heartbeat + 1 }) })
 
-    const requests$ = catchUps(hot('p', { p }), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler)
+    const requests$ = catchUps(hot('p', { p }), silence, ask, state, scheduler)
     see(asked$, probes)
     see(counts(requests$), helpRequests, { n: 6 })
   }),
@@ -28,6 +30,6 @@ test('a catch-up asks again soon after the round trips have fallen', () =>
 
     measureRoundTrip(state.roundTrips, 5000)
     act(roundTrips, { f: () => [1, 1].forEach((ms) => measureRoundTrip(state.roundTrips, ms)) })
-    see(catchUps(hot('p', peers('p')), { merged$: NEVER, probeMessages$: NEVER }, ask, state, scheduler), '----------')
+    see(catchUps(hot('p', peers('p')), silence, ask, state, scheduler), '----------')
     see(asked$, expected)
   }))

@@ -1,3 +1,4 @@
+import { left, right } from 'fp-ts/lib/Either.js'
 import { filter, take, toArray } from 'rxjs'
 import { ConnectionPool } from '../../../src/network/transport/tcp/connection-pool.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
@@ -37,4 +38,19 @@ test('a burst of dials that never connect leaves the connections to peers open',
 
   expect(gossip.destroy).not.toHaveBeenCalled()
   expect(pool.add({ address: 'known:1', route: 'any' }, 60_000)).toEqual({})
+})
+
+test('only the first reply from an unknown address lets a node dial another one', () => {
+  const pool = new ConnectionPool(nssocketDefaults)
+  const dials = (port: number) => pool.add({ address: `host:${port}`, route: 'any' }, 0).refusal === undefined
+  for (let port = 1; port <= 128; port++) dials(port)
+  pool.reached('host:1')
+  pool.received('host:1', left({ kind: 'not-admitted', detail: 'a stranger' }))
+  pool.received('host:1', right(message(1)))
+  expect(dials(129)).toBe(false)
+
+  const { cluster, sender } = message(1)
+  for (const exchange of [1, 2])
+    pool.received('host:1', right({ type: 'reply', cluster, sender, exchange, rows: [], deltas: [] }))
+  expect([dials(129), dials(130)]).toEqual([true, false])
 })

@@ -1,5 +1,6 @@
+import { isRight } from 'fp-ts/lib/Either.js'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
-import type { Route } from '../transport.js'
+import type { Received, Route } from '../transport.js'
 import type { NssocketTransportOptions } from './options.js'
 
 /**
@@ -50,6 +51,11 @@ export class ConnectionPool<Connection extends Pooled> {
     this.#unknown.reached(address)
   }
 
+  /** Only a reply shows that the address belongs to a member. Any host may accept a connection, and any cluster may send a refusal. */
+  received(address: string, content: Received['content']): void {
+    if (isRight(content) && content.right.type === 'reply') this.#unknown.refund(address)
+  }
+
   /** Whether the connection stays open while it is idle. */
   isKept(connection: Connection): boolean {
     return [...this.#byAddress.values()].slice(-maxIdle).includes(connection)
@@ -93,10 +99,11 @@ const maxRemembered = 4096
  */
 class UnknownAddresses {
   readonly #allowedUntilMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #charged = new BoundedMap<string, true>(maxRemembered)
   #tokens = 0
   #refilledMs = -Infinity
 
-  /** @param burst How many it may contact at once. The features of a new node greet all its peers. */
+  /** @param burst How many it may contact at once. */
   constructor(private readonly burst: number) {}
 
   tryAcquire(address: string, nowMs: number): boolean {
@@ -105,11 +112,17 @@ class UnknownAddresses {
     this.#refilledMs = nowMs
     if (this.#tokens < 1) return false
     this.#tokens -= 1
+    this.#charged.set(address, true)
     this.#allowedUntilMs.set(address, nowMs + allowedForMs)
     return true
   }
 
   reached(address: string): void {
     this.#allowedUntilMs.set(address, Infinity)
+  }
+
+  /** A member is no third host, so the features of a new node can greet any number of them. */
+  refund(address: string): void {
+    if (this.#charged.delete(address)) this.#tokens += 1
   }
 }

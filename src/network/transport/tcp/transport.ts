@@ -132,6 +132,7 @@ class GossipSender {
 
   #connected(outbound: Outbound, connection: TcpConnection, to: Address): void {
     const emit = (received: Received): void => {
+      this.#pool.received(outbound.address, received.content)
       this.emit(received)
       // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
       if (outbound.route === 'new') setImmediate(() => connection.end('listening'))
