@@ -64,6 +64,19 @@ test('a silent connection is reported as stalled, unless it was closed before', 
   expect(cut.events.problem).not.toHaveBeenCalled()
 })
 
+test('a process that is short of CPU gets several turns for a handshake, however long each one takes', async () => {
+  jest.useRealTimers()
+  const dropped = jest.fn()
+  const socket = new Socket()
+  new InboundLimits({ ...nssocketDefaults, stallTimeoutMs: 20 }, dropped).add(socket)
+  for (let turns = 0; turns < 5; turns++) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 25)
+    await turn()
+  }
+  socket.destroy()
+  expect(dropped).not.toHaveBeenCalled()
+})
+
 test('after a pause of this process, pending data is read before a timeout fires', async () => {
   const { connection, events, says } = newcomer()
   const taken = says(lineOf(message(1)))

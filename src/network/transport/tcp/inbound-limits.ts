@@ -15,6 +15,9 @@ const maxUnprovenBytes = 8 * 1024 * 1024
 /** The same for proven connections. It matters on a node without keys, where anybody can send a valid message. */
 const maxProvenBytes = 256 * 1024 * 1024
 
+/** A handshake takes several round trips, so it gets this many turns of the event loop, however long they take. */
+const handshakeTurns = 20
+
 type InboundLimitOptions = Pick<
   NssocketTransportOptions,
   'maxInboundConnections' | 'maxUnprovenConnections' | 'stallTimeoutMs'
@@ -67,7 +70,9 @@ export class InboundLimits {
     const { maxUnprovenConnections, stallTimeoutMs } = this.limits
     const expire = (): void => this.#drop(socket, `connected, and no valid message for ${stallTimeoutMs} ms`, 'stalled')
     const cancelTimeout =
-      stallTimeoutMs === Infinity ? noop : setIoTimeout(stallTimeoutMs, expire, { keepsAlive: false })
+      stallTimeoutMs === Infinity
+        ? noop
+        : setIoTimeout(stallTimeoutMs, expire, { keepsAlive: false, steps: handshakeTurns })
     this.#unproven.sockets.set(socket, { socket, host: hostOf(remoteOf(socket)), cancelTimeout, bytes: 0 })
     socket.on('close', () => this.#remove(socket))
     if (this.#unproven.sockets.size <= maxUnprovenConnections) return

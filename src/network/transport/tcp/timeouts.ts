@@ -4,13 +4,20 @@ import { toSlot } from '../../../lib/schedulers.js'
  * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
  *
  * After a pause Node runs expired timers before it reads sockets. A plain timeout would then fire although the answer
- * arrived in time.
+ * arrived in time. The time passes in `steps`, so a process that is short of CPU reads its sockets at least that often.
  */
-export const setIoTimeout = (ms: number, onTimeout: () => void, { keepsAlive = true } = {}): (() => void) => {
+export const setIoTimeout = (
+  ms: number,
+  onTimeout: () => void,
+  { keepsAlive = true, steps = 1 } = {},
+): (() => void) => {
   let soon: NodeJS.Immediate | undefined
+  let stepsLeft = steps
   const timer = setTimeout(() => {
-    soon = setImmediate(onTimeout)
-  }, ms)
+    stepsLeft -= 1
+    if (stepsLeft > 0) timer.refresh()
+    else soon = setImmediate(onTimeout)
+  }, ms / steps)
   if (!keepsAlive) timer.unref()
   return () => {
     clearTimeout(timer)
