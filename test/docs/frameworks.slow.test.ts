@@ -27,7 +27,7 @@ production.advanceBy(5000)
 production.restart('worker')
 production.advanceBy(2000)
 const cluster = new SimulatedCluster()
-const node = replay(cluster, lines.join(''), { options: { schema: { memory: z.number(), 'lease:*': z.any(), since: z.coerce.date() } } })
+const node = replay(cluster, lines.join(''), { options: { schema: { memory: z.number(), 'lease:*': z.any() } } })
 `
 
 const nestService = `
@@ -65,10 +65,10 @@ await module.close()`,
   'angular-simulated': angularService + blockWith(angularPage, 'TestBed'),
   'angular-replayed': `${angularService}${replayedNode}
 import { TestBed } from '@angular/core/testing'
-node.set('since', 0)
-TestBed.configureTestingModule({ providers: [provideGossip({ feed$: clusterFeed(node, { keys: ['lease:*', 'since'] }) })] })
+TestBed.configureTestingModule({ providers: [provideGossip({ feed$: clusterFeed(node, { keys: ['lease:*'] }), schema })] })
 const { connection, values } = TestBed.runInInjectionContext(injectCluster)
-expect(values('since')().get(node.name)).toBe('1970-01-01T00:00:00.000Z')
+expect([...values('lease:*')().keys()]).toEqual(['lease:report'])
+expect(() => TestBed.runInInjectionContext(() => injectCluster({}))).toThrow('needs the same schema')
 const lost = []
 TestBed.inject(Fleet).lostJobs$.subscribe((job) => lost.push(job))
 cluster.advanceBy(7000)
