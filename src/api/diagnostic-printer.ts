@@ -11,24 +11,29 @@ interface PrintWindow {
   suppressed: number
 }
 
+/** Where a printer writes. */
+interface Log {
+  /** By default, it takes all diagnostics. */
+  readonly takes?: (diagnostic: Diagnostic) => boolean
+  readonly write: (diagnostic: Diagnostic) => void
+}
+
 /**
- * Prints warnings and errors to stderr, for an application that does not subscribe to `diagnostics$`. Within a minute, it prints
- * each problem once, and at most ten problems of a kind. The first line of the next minute counts the ones that it has left out.
+ * Limits the diagnostics in a log. Within a minute, it prints each problem once, and at most ten problems of a kind. The first line of
+ * the next minute counts the ones that it has left out.
  */
 export class DiagnosticPrinter {
   readonly #windows = new Map<Diagnostic['kind'], PrintWindow>()
 
   constructor(
     private readonly clock: Clock,
-    /** A test causes faults on purpose, so a simulated node prints only the errors of user code. */
-    private readonly isSimulated: boolean,
+    private readonly log: Log,
   ) {}
 
   print(diagnostic: Diagnostic): void {
-    const { kind, severity, message } = diagnostic
-    if (severity === 'info' || (this.isSimulated && !diagnosticKinds[kind].isFromUserCode)) return
+    if (this.log.takes?.(diagnostic) === false) return
     // The clock itself may be the cause of an internal error. The node stops, so there is no repetition to limit.
-    if (kind === 'internal-error' || this.#tryAcquire(diagnostic)) printLine(diagnostic, message)
+    if (diagnostic.kind === 'internal-error' || this.#tryAcquire(diagnostic)) this.log.write(diagnostic)
   }
 
   #tryAcquire(diagnostic: Diagnostic): boolean {
@@ -44,8 +49,10 @@ export class DiagnosticPrinter {
     const nowMs = this.clock().monotonicMs
     const last = this.#windows.get(diagnostic.kind)
     if (last !== undefined && nowMs < last.endsMs) return last
-    if (last !== undefined && last.suppressed > 0)
-      printLine(diagnostic, `suppressed ${last.suppressed} more of this kind; subscribe to diagnostics$ to get all`)
+    if (last !== undefined && last.suppressed > 0) {
+      const message = `suppressed ${last.suppressed} more of this kind; subscribe to diagnostics$ to get all`
+      this.log.write({ ...diagnostic, message })
+    }
     const next = { endsMs: nowMs + windowMs, printed: new Set<string>(), suppressed: 0 }
     this.#windows.set(diagnostic.kind, next)
     return next
@@ -56,6 +63,10 @@ export class DiagnosticPrinter {
 const problemOf = ({ peer, key, message }: Diagnostic): string =>
   JSON.stringify([peer, key, message.replace(/\d+/g, '')])
 
-const printLine = ({ severity, kind }: Diagnostic, message: string): void =>
+/** The log of an application that does not subscribe to `diagnostics$`. */
+export const stderrLog = (isSimulated: boolean): Log => ({
+  // A test causes faults on purpose, so a simulated node prints only the errors of user code.
+  takes: ({ severity, kind }) => severity !== 'info' && (!isSimulated || diagnosticKinds[kind].isFromUserCode === true),
   // eslint-disable-next-line no-console -- unlike `process.stderr`, the console does not end the process if the pipe is closed
-  console.error(`grapevine-rx ${severity} (${kind}): ${message}`)
+  write: ({ severity, kind, message }) => console.error(`grapevine-rx ${severity} (${kind}): ${message}`),
+})

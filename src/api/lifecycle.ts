@@ -23,7 +23,7 @@ import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/peer-state.js'
 import { type AddressChoice, chooseAddress$, needsAddressChoice } from './address-choice.js'
 import type { NodeChannels } from './channels.js'
-import { DiagnosticPrinter } from './diagnostic-printer.js'
+import { DiagnosticPrinter, stderrLog } from './diagnostic-printer.js'
 import {
   addressMoves$,
   advertisedAddress,
@@ -112,7 +112,7 @@ export abstract class Lifecycle implements GossipLifecycle {
     { isSimulated = false } = {},
   ) {
     const values = new TypedValues(config)
-    const printer = new DiagnosticPrinter(environment.clock, isSimulated)
+    const printer = new DiagnosticPrinter(environment.clock, stderrLog(isSimulated))
     const streams = new Streams(this.#queue, values, printer, () => this.node?.own)
     const driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
     const tracker = new StatusTracker(driver, streams)

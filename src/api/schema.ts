@@ -7,6 +7,7 @@ import { ConfigError } from '../lib/errors.js'
 import { isFamily, matchesKey } from '../lib/key-family.js'
 import { isStandardSchema, type Schema, type StandardSchema } from '../lib/schema.js'
 import { messageOf, show } from '../lib/show.js'
+import { refuseDroppedKeys } from './dropped-keys.js'
 
 export { schemaByKey } from '../lib/schema.js'
 export type { GossipSchema, InputsOf, Schema, StandardSchema, TypeOf, TypesOf, ValuesOf } from '../lib/schema.js'
@@ -81,7 +82,9 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
       throw new Error(`the schema wants ${field.type.name} at ${show(field.key)}, not ${show(field.actual)}`)
     }
     try {
-      return codec.encode(value)
+      const encoded = codec.encode(value)
+      refuseDroppedKeys(codec, value, encoded)
+      return encoded
     } catch (cause) {
       throw new Error(`encoding it as ${codec.name} failed: ${messageOf(cause)}`, { cause })
     }

@@ -39,3 +39,28 @@ describe('the error of an io-ts codec names the field', () => {
     expect(() => encode({ id: 1, mail: 1 })).toThrow('at "mail"')
   })
 })
+
+describe('a record of io-ts', () => {
+  const byNumber = t.record(t.number, t.number)
+  const lags = { 0: 12 }
+
+  test.each<[string, t.Mixed, unknown]>([
+    ['as the value', byNumber, lags],
+    ['with literal keys', t.record(t.union([t.literal(0), t.literal(1)]), t.number), lags],
+    ['in a strict object', t.strict({ lags: t.readonly(byNumber) }), { lags }],
+    ['in arrays', t.array(t.readonlyArray(byNumber)), [[{}, lags]]],
+    ['in a tuple', t.tuple([t.string, byNumber]), ['a', lags]],
+    ['in a union', t.union([t.null, byNumber]), lags],
+    ['in an intersection', t.intersection([t.type({}), t.partial({ lags: byNumber })]), { lags }],
+    ['in a recursive record', t.recursion('Lags', () => t.record(t.string, byNumber)), { lags }],
+  ])('that would drop a key is refused %s', (_, codec, value) => {
+    const gossip = createGossip({ cluster: 'test', schema: { lags: codec } })
+    expect(() => gossip.set('lags', value)).toThrow(/would drop the key "0".*use t\.record\(t\.string/)
+    expect(gossip.get('lags')).toBeUndefined()
+  })
+
+  test('that keeps its keys may strip the properties of its values', () => {
+    const { encode } = valueCodecOf(t.record(t.string, t.strict({ lag: t.number })))
+    expect(encode({ 0: { lag: 12, secret: 1 } })).toEqual({ 0: { lag: 12 } })
+  })
+})

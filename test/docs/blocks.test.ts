@@ -86,3 +86,7 @@ const inSpans = pages.flatMap((page) => codeSpans(read(page)).flatMap(commandsIn
 
 // Without flags, a span only names a command.
 test.each([...new Set(inSpans)].filter((command) => / -\S/.test(command)))('the flags are valid in: %s', parseCommand)
+
+test('no recipe subscribes to diagnostics$, which would switch off the limit of the log', () => {
+  expect(pages.filter((page) => /diagnostics\$\s*\.(subscribe|pipe)/.test(read(page)))).toEqual([])
+})

@@ -37,4 +37,4 @@ export const withTemporaryFile = (code: string): string => {
 }
 
 /** Leaves out the lines that a program prints as `severity: message`, because a busy machine may cause some. */
-export const withoutDiagnostics = (output: string): string => output.replace(/^(info|warning): .*\n/gm, '')
+export const withoutDiagnostics = (output: string): string => output.replace(/^grapevine-rx warning .*\n/gm, '')

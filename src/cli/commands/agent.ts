@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline'
 import { merge, takeUntil } from 'rxjs'
+import { DiagnosticPrinter } from '../../api/diagnostic-printer.js'
 import { toolRole } from '../../api/members.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { createGossip, type Gossip } from '../../index.js'
@@ -34,7 +35,10 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
       const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })
-      gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
+      const printer = new DiagnosticPrinter(gossip.namespace('agent').clock, {
+        write: ({ severity, message }) => void stderr.write(`${severity}: ${message}\n`),
+      })
+      gossip.diagnostics$.subscribe((diagnostic) => printer.print(diagnostic))
       for (const assignment of flags.set ?? []) publish(gossip, assignment)
       const events = merge(gossip.updates$, gossip.membership$)
         .pipe(takeUntil(whenAborted(signal)))

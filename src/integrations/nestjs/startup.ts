@@ -2,6 +2,7 @@ import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, merge, type Observable, Subscription, takeUntil } from 'rxjs'
 import { ofKind } from '../../core/lib/operators.js'
 import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../index.js'
+import { DiagnosticPrinter } from '../../api/diagnostic-printer.js'
 import { delayReadyIfStarting } from '../../api/readiness.js'
 import { Gate } from '../gate.js'
 
@@ -44,7 +45,10 @@ export class Startup {
   /** Keeps the node from becoming ready, records its events, and logs its diagnostics. Call it before the node starts. Idempotent. */
   watch(gossip: Gossip): Gossip {
     if (this.#live$ !== undefined) return gossip
-    gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
+    const printer = new DiagnosticPrinter(gossip.namespace('nestjs').clock, {
+      write: ({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`),
+    })
+    gossip.diagnostics$.subscribe((diagnostic) => printer.print(diagnostic))
     const { updates$, membership$, failures$ } = gossip
     this.#live$ = merge(membership$, updates$)
     membership$.pipe(takeUntil(this.#ended)).subscribe((event) => this.#earlier.add(event))

@@ -274,10 +274,16 @@ describe.each(testsAllVersions ? [11, 12] : [12])('NestJS %i', (major) => {
     expect(await runner?.end('SIGTERM')).toEqual({ signal: 'SIGTERM' })
   })
 
-  it('a simulated application is healthy only while its node is ready, survives a handler that throws, and can await a request', () => {
+  it('a simulated application is healthy only while its node is ready, survives a handler that throws, can await a request, and logs a repeated problem once', () => {
     const { stdout: output } = execaSync(process.execPath, [join(folder, 'simulated.mjs')])
     const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']
-    expect(output.trim().split('\n')).toEqual([...lines, ...lines, 'the price is 42', 'the peer sees left'])
+    expect(output.trim().split('\n')).toEqual([
+      'the log has unknown-key',
+      ...lines,
+      ...lines,
+      'the price is 42',
+      'the peer sees left',
+    ])
   })
 
   it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {

@@ -13,7 +13,8 @@ import {
   OnMembership,
 } from 'grapevine-rx/nestjs'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { firstValueFrom } from 'rxjs'
+import * as t from 'io-ts'
+import { firstValueFrom, interval } from 'rxjs'
 
 @Injectable()
 class Journal {
@@ -30,6 +31,20 @@ class Journal {
 
 // A second token for the same instance must not call its handlers twice.
 const providers = [Journal, { provide: 'alias', useExisting: Journal }]
+
+// A canary writes a new key twice a second. This comes first, because a `Logger` keeps the default log once it has used it.
+const deploy = new SimulatedCluster({ options: { schema: { load: t.number } } })
+const warn = (line: string): void => console.log('the log has', line.split(':')[0])
+const old = await Test.createTestingModule({
+  imports: [GossipTestingModule.forRoot(deploy, 'old', { autoAdvance: false })],
+})
+  .setLogger({ log: () => undefined, warn, error: warn })
+  .compile()
+await old.init()
+const canary = deploy.start('canary', { options: { schema: { queue: t.number } } })
+interval(500, deploy.scheduler).subscribe(canary.sink('queue'))
+deploy.advanceBy(10_000)
+await old.close()
 
 const play = async (build: (cluster: SimulatedCluster) => TestingModuleBuilder): Promise<void> => {
   const cluster = new SimulatedCluster()
