@@ -71,9 +71,6 @@ const ofThisNode: readonly ChartOptions[] = [
     minTop: 10,
     lines: [{ label: 'keys', color: 'color-0', read: ({ waitingKeys }) => waitingKeys }],
   },
-]
-
-const ofCommands: readonly ChartOptions[] = [
   {
     title: 'Commands per second',
     summary: 'now',
@@ -119,7 +116,7 @@ const ofCommands: readonly ChartOptions[] = [
       </p>
     }
     <div class="small-charts">
-      @for (options of others(); track options.title) {
+      @for (options of shown(); track options.title) {
         <time-chart [options]="options" />
       }
     </div>
@@ -148,9 +145,14 @@ export class Charts {
     }
   })
 
-  readonly others = computed((): readonly ChartOptions[] => {
-    const own = this.#history.node().entityTypes.length === 0 ? ofThisNode : [...ofThisNode, ...ofCommands]
-    if (this.isOwnPage()) return own
+  /** A chart that has only zeros belongs to an unused feature, or to a problem that has not occurred. */
+  readonly shown = computed(() => {
+    const hasData = ({ read }: Line): boolean => this.#view.samples().some((sample) => (read(sample) ?? 0) > 0)
+    return this.#others().filter(({ lines }) => lines.some(hasData))
+  })
+
+  readonly #others = computed((): readonly ChartOptions[] => {
+    if (this.isOwnPage()) return ofThisNode
     const open = this.#view.peer()
     const isWanted = (peer: string): boolean => open === undefined || peer === open
     const lag: ChartOptions = {
@@ -166,7 +168,7 @@ export class Charts {
         },
       ],
     }
-    return open === undefined ? [members, lag, ...own] : [lag]
+    return open === undefined ? [members, lag, ...ofThisNode] : [lag]
   })
 
   /**

@@ -31,10 +31,11 @@ interface Row {
   readonly events: LoggedEvent[]
 }
 
-/** A diagnostic counts from its last time, so that a problem which goes on stays at the top. A failure counts from the first. */
-const rowAt = ({ first, events }: Row): number => (first.severity ? Math.max(...events.map(lastAtOf)) : first.at)
+/** A diagnostic or an expiry counts from its last time, so that a problem which goes on stays at the top. A failure counts from the first. */
+const rowAt = ({ first, events }: Row): number =>
+  first.severity || first.keys ? Math.max(...events.map(lastAtOf)) : first.at
 
-/** Membership events and diagnostics, latest first. On the page of a member, those about it. */
+/** Membership events, expiries and diagnostics, latest first. On the page of a member, those about it. */
 @Component({
   selector: 'event-list',
   imports: [NodeLink],
@@ -58,6 +59,12 @@ const rowAt = ({ first, events }: Row): number => (first.severity ? Math.max(...
               {{ statusTexts[event.text ?? ''] }}
             } @else if (event.severity) {
               {{ event.kind }} <small>{{ event.severity }}</small>
+            } @else if (event.keys) {
+              {{ formatCount(timesOf(row)) }} {{ timesOf(row) > 1 ? 'values' : 'value' }}
+              @if (row.events.length === 1) {
+                of <node-link [name]="event.peer ?? ''" />
+              }
+              expired
             } @else if (row.events.length > 1) {
               {{ peersOf(row).length }} {{ peersOf(row).length > 1 ? 'nodes' : 'node' }} {{ event.kind }}
             } @else {
@@ -67,7 +74,12 @@ const rowAt = ({ first, events }: Row): number => (first.severity ? Math.max(...
           @if (event.text && event.kind !== 'status') {
             <p>{{ row.events.length > 1 ? 'The first: ' : '' }}{{ event.text }}</p>
           }
-          @if (totalsOf(row); as totals) {
+          @if (event.keys; as keys) {
+            <p>{{ keys.join(', ') }}{{ timesOf(row) > keys.length ? ', …' : '' }}</p>
+            @if (timeOf(event.at) !== timeOf(rowAt(row))) {
+              <p>Since {{ timeOf(event.at) }}.</p>
+            }
+          } @else if (totalsOf(row); as totals) {
             <p>{{ totals }}</p>
           }
           @if (row.events.length > 1 || (event.severity && event.peer && event.peer !== view.peer())) {
@@ -99,6 +111,7 @@ export class Events {
   readonly view = inject(View)
   readonly statusTexts = statusTexts
   readonly rowAt = rowAt
+  readonly formatCount = formatCount
   readonly onlyProblems = signal(false)
   /** The row that shows all its peers. */
   readonly expanded = signal('')
@@ -122,9 +135,13 @@ export class Events {
     return [...new Set(events.flatMap(({ peer }) => peer ?? []))]
   }
 
+  timesOf({ events }: Row): number {
+    return events.reduce((sum, { repeated }) => sum + (repeated?.times ?? 1), 0)
+  }
+
   /** Empty for something that happened once. */
   totalsOf({ first, events }: Row): string {
-    const times = events.reduce((sum, { repeated }) => sum + (repeated?.times ?? 1), 0)
+    const times = this.timesOf({ first, events })
     if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''
     const lost = events.reduce((sum, { lostMessages = 0 }) => sum + lostMessages, 0)
     const when = first.severity ? `since ${this.timeOf(first.at)}` : `until ${this.timeOf(events.at(-1)?.at ?? 0)}`

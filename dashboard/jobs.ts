@@ -52,10 +52,8 @@ import { View } from './view.js'
           </tbody>
         </table>
       </div>
-    } @else if (history.node().hasJobs) {
-      <p class="quiet">{{ view.peer() === undefined ? 'No job is registered.' : 'It made none of the last runs.' }}</p>
     } @else {
-      <p class="quiet">To see the last runs here, give the inspector the option <code>jobs</code>.</p>
+      <p class="quiet">{{ view.peer() === undefined ? 'No job is registered.' : 'It made none of the last runs.' }}</p>
     }
   `,
 })

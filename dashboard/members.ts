@@ -1,24 +1,25 @@
 import { Component, computed, inject, signal, untracked } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
-import { formatDuration } from '../src/core/lib/clock.js'
-import { byUrgency, type Node, Nodes } from './nodes.js'
+import { byUrgency, type Node, NodeLink, Nodes } from './nodes.js'
+import { TimeLeft } from './time-left.js'
 import { type Entry, firstEntries } from './values.js'
 import { View } from './view.js'
 
 /** A row shows at most this many values. The search and the page of the member have the others. */
-const maxValues = 4
-const rowsPerPage = 50
+const maxValues = 8
+const rowsPerPage = 12
 
 /** The members with their first values, the most urgent first, with a search. */
 @Component({
   selector: 'member-table',
+  imports: [NodeLink, TimeLeft],
   template: `
     <div class="heading">
-      <h2>Members</h2>
+      <h2>Members and values</h2>
       <input
         type="search"
         aria-label="Search members"
-        placeholder="Search names, roles, zones and values"
+        placeholder="Search members and values"
         (input)="search.set(field.value.toLowerCase())"
         #field
       />
@@ -28,11 +29,6 @@ const rowsPerPage = 50
         <tr>
           <th scope="col">Name</th>
           <th scope="col">Status</th>
-          <th scope="col" class="optional">Roles</th>
-          <th scope="col" class="optional">Zone</th>
-          <th scope="col" class="optional">Address</th>
-          <th scope="col" class="optional number">Phi</th>
-          <th scope="col" class="optional number">Lag</th>
           <th scope="col" class="values">Values</th>
         </tr>
       </thead>
@@ -41,27 +37,28 @@ const rowsPerPage = 50
           @let node = row.node;
           <tr>
             <th scope="row">
-              <a [href]="view.linkTo('node', node.name)">{{ node.name }}</a>
+              <node-link [name]="node.name" />
+              <small class="optional">{{ placeOf(node) }}</small>
             </th>
-            <td [class]="node.condition"><i class="mark"></i>{{ node.summary }}</td>
-            <td class="optional">{{ node.roles.join(', ') }}</td>
-            <td class="optional">{{ node.zone }}</td>
-            <td class="optional">{{ node.address }}</td>
-            <td class="optional number">{{ node.phi?.toFixed(1) }}</td>
-            <td class="optional number">{{ node.lagMs > 0 ? formatDuration(node.lagMs) : '' }}</td>
+            <td [class]="node.condition">
+              <i class="mark"></i>{{ node.summary }}
+              @if (node.phi !== undefined) {
+                <small class="optional">phi {{ node.phi.toFixed(1) }}</small>
+              }
+            </td>
             <td class="values">
               @let values = row.values();
               @for (value of values.first; track value.key) {
-                <code>{{ value.key }}: {{ value.text }}</code>
+                <code>{{ value.key }}: {{ value.text }} <time-left [member]="node.name" [key]="value.key" /></code>
               }
               @if (values.first.length < values.count) {
-                <span class="quiet">{{ values.first.length }} of {{ values.count }} values</span>
+                <a [href]="view.linkTo('node', node.name)">{{ values.first.length }} of {{ values.count }} values</a>
               }
             </td>
           </tr>
         } @empty {
           <tr>
-            <td colspan="8" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
+            <td colspan="3" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
           </tr>
         }
       </tbody>
@@ -75,7 +72,6 @@ export class Members {
   readonly view = inject(View)
   readonly search = signal('')
   readonly limit = signal(rowsPerPage)
-  readonly formatDuration = formatDuration
   readonly #cluster = injectCluster()
   readonly #nodes = inject(Nodes)
 
@@ -101,6 +97,11 @@ export class Members {
         return found.first.length > 0 ? [{ node, values: () => found }] : []
       })
   })
+
+  /** The default zone is the host, which the address shows already. */
+  placeOf({ roles, zone, address }: Node): string {
+    return [...roles, ...(address.startsWith(`${zone}:`) ? [] : [zone]), address].join(' · ')
+  }
 }
 
 interface Row {

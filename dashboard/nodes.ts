@@ -16,6 +16,7 @@ export const conditions = [
   'starting',
   'draining',
   'recovered',
+  'restarted',
   'ready',
   'left',
 ] as const
@@ -47,8 +48,10 @@ export class Nodes {
     const phis = new Map(measured.phi)
     const lags = new Map(measured.lagMs)
     const { from } = this.#view.period()
+    const restarts = this.#history.events().filter(({ kind, at }) => kind === 'restarted' && at >= from)
+    const restarted = new Set(restarts.map(({ peer }) => peer))
     return this.#sorted().map((member): Node => {
-      const { name, status, since, isReady, lastFailure } = member
+      const { name, status, since, isReady, generation, lastFailure } = member
       const phi = status === 'alive' ? phis.get(name) : undefined
       const lagMs = lags.get(name) ?? 0
       const describe = (): [Condition, string] => {
@@ -57,7 +60,10 @@ export class Nodes {
         if (lagMs >= notableLagMs) return ['behind', `${formatDuration(lagMs)} behind`]
         if (measured.relayedPeers.includes(name)) return ['relayed', 'relayed']
         if (!isReady) return [stateOf(member), stateOf(member)]
-        if (lastFailure && lastFailure.at >= from) return ['recovered', `recovered ${formatAge(now - since)}`]
+        const hasFailed = lastFailure !== undefined && lastFailure.at >= from
+        if (hasFailed && lastFailure.generation === generation)
+          return ['recovered', `recovered ${formatAge(now - since)}`]
+        if (hasFailed || restarted.has(name)) return ['restarted', `restarted ${formatAge(now - since)}`]
         return ['ready', name === measured.name ? 'this node' : 'ready']
       }
       const [condition, summary] = describe()

@@ -74,22 +74,23 @@ export class Summary {
         value: `${formatCount(failuresOf(results))} of ${formatCount(sumOf(results))}`,
         note: failureText(results) || inSpan,
         mark: warningIf(failuresOf(results) > 0),
+        isHidden: sumOf(results) === 0,
       },
       {
         name: 'Relayed peers',
         value: relayedPeers.length,
-        note:
-          relayed.length === 0 ? 'all links are direct' : relayed.join(', ') + (relayedPeers.length > 2 ? ', …' : ''),
-        mark: warningIf(relayed.length > 0),
+        note: relayed.join(', ') + (relayedPeers.length > 2 ? ', …' : ''),
+        mark: 'warning',
+        isHidden: relayed.length === 0,
       },
-      { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: warningIf(lost > 0) },
+      { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: 'warning', isHidden: lost === 0 },
       {
         name: 'Keys',
         value: formatCount(keys),
         note: `${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
         mark: warningIf(stateBytes > 0.9 * maxStateBytes),
       },
-    ]
+    ].filter(({ isHidden }) => isHidden !== true)
   })
 }
 

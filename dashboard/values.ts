@@ -1,6 +1,7 @@
 import { Component, computed, inject, Injector, input, runInInjectionContext, signal, untracked } from '@angular/core'
 import { injectSharedMap } from '../src/integrations/angular/index.js'
 import { History } from './history.js'
+import { TimeLeft } from './time-left.js'
 
 /** A list shows at most this many values. The search finds the others. */
 const maxValues = 100
@@ -28,6 +29,7 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
 /** The first values of a map, with a search. */
 @Component({
   selector: 'value-list',
+  imports: [TimeLeft],
   template: `
     <div class="heading">
       <h3>{{ heading() }} · {{ entries().size }} {{ entries().size === 1 ? 'key' : 'keys' }}</h3>
@@ -44,7 +46,12 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
     <dl class="scroll" tabindex="0">
       @for (entry of shown(); track entry.key) {
         <dt>{{ entry.key }}</dt>
-        <dd>{{ entry.text }}</dd>
+        <dd>
+          {{ entry.text }}
+          @if (member(); as member) {
+            <time-left [member]="member" [key]="entry.key" />
+          }
+        </dd>
       }
     </dl>
     @if (shown().length === ${maxValues} && entries().size > ${maxValues}) {
@@ -57,6 +64,8 @@ export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: stri
 export class ValueList {
   readonly heading = input.required<string>()
   readonly entries = input.required<ReadonlyMap<string, unknown>>()
+  /** The member that has published the values, unless they are those of a shared map. */
+  readonly member = input<string>()
   readonly search = signal('')
   readonly #history = inject(History)
 
@@ -76,11 +85,6 @@ export class ValueList {
     <h2>Shared values</h2>
     @for (map of maps(); track map.name) {
       <value-list [heading]="map.name" [entries]="map.entries()" />
-    } @empty {
-      <p class="quiet">
-        Shared maps are hidden, because they may hold secrets. To see one here, name it in the option
-        <code>maps</code> of the inspector.
-      </p>
     }
   `,
 })

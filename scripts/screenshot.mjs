@@ -8,21 +8,17 @@ import { startBrowser } from '../test/support/browser.ts'
 
 const file = join(import.meta.dirname, '../docs/images/dashboard.png')
 
-const { cluster, inspector } = await afterIncident(12, 60_000)
+const { inspector } = await afterIncident(12, 60_000)
 const browser = await startBrowser()
 try {
   const page = await browser.newPage({ viewport: { width: 1200, height: 800 }, locale: 'en-GB', timezoneId: 'UTC' })
   await page.goto(inspector.url)
   await page.getByText('Live', { exact: true }).waitFor()
-  // The inspector asks other nodes for the dead letters, which takes virtual time.
-  const advancing = cluster.autoAdvance()
-  const listed = page.locator('dead-letters').getByRole('button', { name: 'Refresh' }).waitFor({ timeout: 120_000 })
-  await listed.finally(() => advancing.unsubscribe())
-  // The picture ends above the table of members.
-  const { y: height } = await page.locator('member-table').boundingBox()
+  // The picture ends below the charts.
+  const { y: height } = await page.locator('shared-values').boundingBox()
   const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1200, height } })
-  // 64 colours keep the picture small, because it is part of the package.
-  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '32', '-'], { input }))
+  // Few colours keep the picture small, because it is part of the package.
+  writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '64', '-'], { input }))
 } finally {
   await Promise.all([browser.close(), inspector.close()])
 }

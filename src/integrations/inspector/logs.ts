@@ -8,13 +8,15 @@ import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
 /** Each kind has its own limit, so that neither a deploy nor a flood of one diagnostic displaces the failure that came before. */
 const maxPerMembershipKind = 300
 const maxPerDiagnosticKind = 30
-/** A diagnostic that returns within this time continues its entry. */
+/** A diagnostic or an expiry that returns within this time continues its entry. */
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
+const maxKeysPerEntry = 3
 
-/** The latest membership events, diagnostics and statuses of a node. A diagnostic that repeats has one entry. */
+/** The latest membership events, expiries, diagnostics and statuses of a node. A diagnostic that repeats has one entry. */
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
+  readonly #lastExpiryByPeer = new BoundedMap<string, LoggedEvent>(maxPerMembershipKind)
 
   /** An entry that changes becomes a new object. */
   get all(): readonly LoggedEvent[] {
@@ -32,16 +34,23 @@ export class EventLog {
     this.#set({ id: status, at, kind: 'status', text: status }, maxPerMembershipKind)
   }
 
+  addExpiry(peer: string, key: string, at: number): void {
+    const earlier = repeatedAt(at, this.#lastExpiryByPeer.get(peer))
+    const keys = [...new Set(earlier?.keys).add(key)].slice(-maxKeysPerEntry)
+    const event: LoggedEvent = { id: `${at} expired ${peer}`, at, kind: 'expired', peer, ...earlier, keys }
+    this.#lastExpiryByPeer.set(peer, event)
+    this.#set(event, maxPerMembershipKind)
+  }
+
   addDiagnostic(diagnostic: Diagnostic, at: number): void {
     const { kind, severity, peer, address, key, count = 0 } = diagnostic
     const subject = JSON.stringify([kind, peer ?? address, kind.startsWith('job-') ? key : undefined])
     const latest = [...(this.#byKind.get(kind)?.values() ?? [])].findLast(({ id }) => id.endsWith(subject))
-    const earlier = latest && at - (latest.repeated?.lastAt ?? latest.at) <= repeatWithinMs ? latest : undefined
+    const earlier = repeatedAt(at, latest)
     const isLoss = kind === 'messages-lost' || kind === 'messages-missed'
     const event: LoggedEvent = {
       ...(earlier ?? { id: `${at} ${subject}`, at, kind, severity, peer }),
       text: textOf(diagnostic),
-      ...(earlier && { repeated: { times: (earlier.repeated?.times ?? 1) + 1, lastAt: at } }),
       ...(isLoss && { lostMessages: (earlier?.lostMessages ?? 0) + count }),
     }
     this.#set(event, maxPerDiagnosticKind)
@@ -52,6 +61,12 @@ export class EventLog {
     events.set(event.id, event)
     this.#byKind.set(event.kind, events)
   }
+}
+
+/** The entry with one more repetition. `undefined` if it is too old for that. */
+const repeatedAt = (at: number, event: LoggedEvent | undefined): LoggedEvent | undefined => {
+  if (event === undefined || at - (event.repeated?.lastAt ?? event.at) > repeatWithinMs) return undefined
+  return { ...event, repeated: { times: (event.repeated?.times ?? 1) + 1, lastAt: at } }
 }
 
 const textOf = (diagnostic: Diagnostic): string => {

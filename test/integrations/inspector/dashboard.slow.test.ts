@@ -66,7 +66,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
     .getByText('load: 0.5')
     .waitFor()
   // A phone has no room for this column.
-  await page.locator('member-table td', { hasText: 'east' }).waitFor({ state: 'attached' })
+  await page.locator('member-table th', { hasText: 'east' }).waitFor({ state: 'attached' })
   await page.locator('time-chart', { hasText: /Suspicion.*bob\s+max \d/ }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 
@@ -100,6 +100,28 @@ it('the dashboard shows values and the reasons of a failure on a phone, offers i
   await inspect(ada, { port: Number(new URL(inspector.url).port) })
   await page.getByText('Live', { exact: true }).waitFor()
   await link.waitFor({ state: 'detached' })
+  expect(errors).toEqual([])
+}, 240_000)
+
+it('the dashboard begins with the values and their remaining time, lists expiries and restarts, and hides unused features', async () => {
+  const cluster = new SimulatedCluster()
+  const [gateway, worker] = cluster.startMany(['gateway', 'worker'])
+  await using inspector = await inspect(gateway)
+  for (const job of ['a', 'b']) worker.set(`lease:${job}`, 1, { ttlMs: 3000 })
+  cluster.advanceBy(1000)
+  cluster.crash('worker')
+  cluster.advanceBy(5000)
+  cluster.restart('worker').set('lease:c', 'x'.repeat(200), { ttlMs: 5 * 3_600_000 })
+  cluster.advanceBy(5000)
+  const { page, errors } = await open(inspector.url)
+
+  await page.getByRole('row', { name: /worker restarted .* lease:c: x{200} 5 h left/ }).waitFor()
+  await page.locator('event-list li', { hasText: /2 values\s+of worker\s+expired\s*lease:\w, lease:\w/ }).waitFor()
+  expect(await page.locator('h2').first().textContent()).toBe('Members and values')
+  expect(await page.locator('main').textContent()).not.toMatch(/jobs|shared values|requests|relayed|lost messages/i)
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+  await page.locator('member-table').getByRole('link', { name: 'worker' }).click()
+  await page.locator('value-list').getByText('5 h left').waitFor()
   expect(errors).toEqual([])
 }, 240_000)
 
@@ -225,7 +247,7 @@ it('the dashboard shows the first values of a state of 20 MB behind a login, fin
   const token = 'a-token-of-more-than-sixteen-letters'
   const inspector = await inspect(ada, { token })
   const { page, errors } = await open(inspector.url.replace('//', `//operator:${token}@`))
-  await page.getByText(`4 of ${count} values`).waitFor({ timeout: 120_000 })
+  await page.getByText(`8 of ${count} values`).waitFor({ timeout: 120_000 })
 
   let changes = 0
   timer = setInterval(() => ada.set('a-counter', ++changes), 50)

@@ -4,6 +4,7 @@ import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
 import { createEntities } from '../../../src/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
+import { EventLog } from '../../../src/integrations/inspector/logs.js'
 import {
   addSample,
   emptySeries,
@@ -56,6 +57,28 @@ describe('the history of the inspector', () => {
     const [day] = series!['24h']
     expect(day).toMatchObject({ alive: 1, durationMs: 23_000, sent: cluster.gossip('ada').traffic.sent.messages })
     expect(day!.phi[0]![1]).toBeGreaterThan(3)
+  })
+
+  it('groups the expiries of each member, and lists no deletion and no key of a namespace', () => {
+    const { cluster, ada, bob, history } = inspected()
+    for (const node of [ada, bob]) {
+      for (const i of [1, 2, 3, 4, 5]) node.set(`lease:${i}`, i, { ttlMs: 1000 + 100 * i })
+      node.namespace('feature').set('secret', 1, { ttlMs: 2000 })
+    }
+    cluster.advanceBy(500)
+    for (const node of [ada, bob]) node.delete('lease:5')
+    cluster.advanceBy(3000)
+    const group = { keys: ['lease:2', 'lease:3', 'lease:4'], repeated: { times: 4 } }
+    expect(snapshotOf(history).events.set.filter(({ kind }) => kind === 'expired')).toMatchObject([
+      { peer: 'ada', ...group },
+      { peer: 'bob', ...group },
+    ])
+  })
+
+  it('keeps the last 300 groups of expiries', () => {
+    const log = new EventLog()
+    for (let hour = 0; hour < 400; hour++) log.addExpiry('bob', 'lease', hour * 3_600_000)
+    expect(log.all).toHaveLength(300)
   })
 
   it('counts the requests of the application by their result, and no others', () => {

@@ -1,5 +1,5 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
-import { catchError, EMPTY, interval, mergeMap } from 'rxjs'
+import { catchError, EMPTY, interval, map, mergeMap } from 'rxjs'
 import { createEntities, Refusal } from '../../../src/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
@@ -62,6 +62,12 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   interval(200, cluster.time(inspected)).subscribe((i) => {
     own.baskets.dispatch(String(i % 20), 'add').catch(() => undefined)
   })
+
+  const leases = { 'lease:invoice-17': crashed, 'lease:report': draining, 'lease:video-4': cutOff }
+  for (const [key, name] of Object.entries(leases)) {
+    const progress$ = interval(10_000, cluster.time(name)).pipe(map((percent) => ({ percent })))
+    progress$.subscribe(cluster.gossip(name).sink(key, { ttlMs: 30_000 }))
+  }
 
   cluster.advanceBy(phaseMs)
   cluster.pause(hung)

@@ -1,0 +1,22 @@
+import { Component, computed, inject, input } from '@angular/core'
+import { formatDuration } from '../src/core/lib/clock.js'
+import { injectExpiresAt } from '../src/integrations/angular/signals.js'
+import { History } from './history.js'
+
+/** The time until a member's value expires. Empty if it never does. */
+@Component({ selector: 'time-left', template: `{{ text() }}` })
+export class TimeLeft {
+  readonly member = input.required<string>()
+  readonly key = input.required<string>()
+  readonly #history = inject(History)
+  readonly #expiresAtOf = injectExpiresAt()
+  readonly #expiresAt = computed(() => this.#expiresAtOf(this.member(), this.key()))
+
+  readonly text = computed(() => {
+    const expiresAt = this.#expiresAt()
+    if (expiresAt === undefined) return ''
+    // The time moves with each message of the inspector, so it stands still while the page shows an old state.
+    this.#history.latest()
+    return `${formatDuration(expiresAt - Date.now())} left`
+  })
+}
