@@ -11,12 +11,12 @@ const file = join(import.meta.dirname, '../docs/images/dashboard.png')
 const { inspector } = await afterIncident(12, 60_000)
 const browser = await startBrowser()
 try {
-  const page = await browser.newPage({ viewport: { width: 1200, height: 800 }, locale: 'en-GB', timezoneId: 'UTC' })
+  const page = await browser.newPage({ viewport: { width: 1440, height: 1800 }, locale: 'en-GB', timezoneId: 'UTC' })
   await page.goto(inspector.url)
   await page.getByText('Live', { exact: true }).waitFor()
   // The picture ends below the charts.
   const { y: height } = await page.locator('shared-values').boundingBox()
-  const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1200, height } })
+  const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1440, height } })
   // Few colours keep the picture small, because it is part of the package.
   writeFileSync(file, execFileSync('pngquant', ['--nofs', '--speed', '1', '64', '-'], { input }))
 } finally {

@@ -18,7 +18,7 @@ export const refuseDroppedKeys = (codec: Combinator | undefined, value: unknown,
   for (const key of Object.keys(value)) {
     if (codec.domain?.is(key) === false && !Object.hasOwn(encoded, key)) {
       const advice = 'the keys of an object are strings, so use t.record(t.string, ...), or leave that key out'
-      throw new Error(`${codec.name} would drop the key ${show(key)}; ${advice}`)
+      throw new Error(`a record would drop the key ${show(key)}; ${advice}`)
     }
     refuseDroppedKeys(codecOfPart(codec, key), value[key], encoded[key])
   }

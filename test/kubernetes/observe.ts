@@ -117,7 +117,7 @@ const failuresOf = (requests: readonly Request[], excuseOf: (request: Request) =
   return counts.length === 0 ? total : `${total} (${counts.join(', ')})`
 }
 
-/** The servers of the guides print each diagnostic to the standard error, with its severity first. Node's own warnings go there, too. */
+/** The servers of the guides print their warnings to the standard error. Node's own warnings go there, too. */
 export const warningsSince = (lines: readonly Line[], startMs: number): string[] =>
   lines
     .filter(({ atMs, stream, text }) => atMs >= startMs && stream === 'stderr' && !/^info\b/.test(text))

@@ -32,13 +32,15 @@ class Journal {
 // A second token for the same instance must not call its handlers twice.
 const providers = [Journal, { provide: 'alias', useExisting: Journal }]
 
-// A canary writes a new key twice a second. This comes first, because a `Logger` keeps the default log once it has used it.
+// A canary writes a new key twice a second.
 const deploy = new SimulatedCluster({ options: { schema: { load: t.number } } })
-const warn = (line: string): void => console.log('the log has', line.split(':')[0])
+const log = (line: string): void => {
+  if (line.startsWith('unknown-key')) console.log('the log has unknown-key')
+}
 const old = await Test.createTestingModule({
   imports: [GossipTestingModule.forRoot(deploy, 'old', { autoAdvance: false })],
 })
-  .setLogger({ log: () => undefined, warn, error: warn })
+  .setLogger({ log, warn: log, error: log })
   .compile()
 await old.init()
 const canary = deploy.start('canary', { options: { schema: { queue: t.number } } })
