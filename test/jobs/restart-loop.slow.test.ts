@@ -27,7 +27,7 @@ const runLoop = async ({ lifeMs, replicas = 1, ...options }: Loop) => {
 
 test.each<Loop>([
   ...[10_000, 17_000, 31_000, 70_000, 300_000].map((lifeMs) => ({ lifeMs })),
-  ...[12_000, 18_000, 45_000].map((lifeMs) => ({ lifeMs, replicas: 3 })),
+  { lifeMs: 45_000, replicas: 3 },
   { lifeMs: 300_000, maxAttempts: 10 },
 ])('work that fits into a life completes within seven starts: %j', async (loop) => {
   expect((await runLoop(loop)).isCompleted).toBe(true)

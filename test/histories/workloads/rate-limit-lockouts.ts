@@ -53,10 +53,15 @@ export class RefusalChecker {
   }
 }
 
-interface Reset {
+interface Lockout {
   readonly user: string
-  readonly caller: Process
   readonly firstHitMs: number
+  /** The process that has counted the hits, unless it has got the answer of another one. */
+  readonly countedAloneBy: Process | undefined
+}
+
+interface Reset extends Lockout {
+  readonly caller: Process
   readonly resolvedMs: number
 }
 
@@ -64,12 +69,12 @@ interface Reset {
 export class ResetChecker {
   readonly #stores = new Map<Process, RateLimitStore>()
   readonly #resets: Reset[] = []
-  readonly #lockedOut: Pick<Reset, 'user' | 'firstHitMs'>[] = []
+  readonly #lockedOut: Lockout[] = []
   #users = 0
 
   constructor(
     private readonly history: History,
-    private readonly options: RateLimitOptions,
+    private readonly options: RateLimitOptions & { readonly timeoutMs: number },
   ) {}
 
   /** Returns a function that takes the next step of a user on this process. */
@@ -88,7 +93,9 @@ export class ResetChecker {
       const next = { user: `user-${this.#users}`, firstHitMs: history.nowMs }
       await Promise.all([store.increment(next.user), store.increment(next.user)])
       history.trace(process, `has locked out ${next.user} since ${next.firstHitMs} ms`)
-      this.#lockedOut.push(next)
+      const waitedMs = history.nowMs - next.firstHitMs
+      const isAlone = waitedMs === 0 || waitedMs > this.options.timeoutMs / 2
+      this.#lockedOut.push({ ...next, countedAloneBy: isAlone ? process : undefined })
       return
     }
     await store.resetKey(locked.user)
@@ -101,7 +108,8 @@ export class ResetChecker {
     await Promise.all(this.#resets.map((reset) => this.#checkReset(reset, faults)))
   }
 
-  async #checkReset({ user, caller, firstHitMs, resolvedMs }: Reset, faults: readonly Fault[]): Promise<void> {
+  async #checkReset(reset: Reset, faults: readonly Fault[]): Promise<void> {
+    const { user, caller, firstHitMs, resolvedMs, countedAloneBy = caller } = reset
     const { history } = this
     const { totalHits = 0 } = (await this.#stores.get(history.dice.one(history.running))!.get(user)) ?? {}
     if (totalHits === 1) return history.count('exact resets')
@@ -117,6 +125,7 @@ export class ResetChecker {
       else history.violate('a hit after a reset counts', user)
     } else if (fault !== undefined && caller.endMs <= fault.untilMs + delayedHitsMs)
       history.count('resets that have ended with their process')
+    else if (fault !== undefined && countedAloneBy !== caller) history.count('resets that have overtaken delayed hits')
     else history.violate('a reset takes effect', `${user} has ${totalHits} hits`)
   }
 }

@@ -73,7 +73,9 @@ class RateLimitRun implements Run {
     if (history.fault !== undefined) await this.#isolate(history.dice.one(history.running))
     this.#isQuiet = true
     await history.sleep(mergeWithinMs)
-    const usedUp = [...this.#burstsByClient].filter(([, bursts]) => bursts.some((burst) => this.#usesUpLimit(burst)))
+    const usedUp = [...this.#burstsByClient].filter(([, bursts]) =>
+      bursts.some((burst) => this.#usesUpLimit(burst, bursts)),
+    )
     await Promise.all(usedUp.map(([client]) => this.#expectRefusal(client)))
     await this.#resets.check(this.#faults)
   }
@@ -136,11 +138,14 @@ class RateLimitRun implements Run {
   }
 
   /** Whether a burst has reached the limit by itself, and the guide allows no loss of its hits. */
-  #usesUpLimit(burst: Burst): boolean {
+  #usesUpLimit(burst: Burst, bursts: readonly Burst[]): boolean {
     const { wasIsolated, size, allowed, sentMs, answeredMs } = burst
     if (size < limit || this.#hasTimedOut(burst)) return false
-    // The throttler does not count refused requests, and the isolated side may continue from zero.
-    if (wasIsolated && this.#kind === 'throttler' && allowed < limit) return false
+    // The throttler does not count refused requests. The isolated side may continue from zero, and hits that time out may be lost.
+    const followsTimeout = bursts.some(
+      (other) => other.process === burst.process && other.answeredMs <= answeredMs && this.#hasTimedOut(other),
+    )
+    if ((wasIsolated || followsTimeout) && this.#kind === 'throttler' && allowed < limit) return false
     const { fault, plan } = this.history
     if (fault === undefined || sentMs > fault.untilMs + mergeWithinMs) return true
     // Both replicas of a counter may have been cut off, and then replaced by the deploy.
