@@ -7,9 +7,13 @@ import { keepSuite } from './slow-tag.js'
 const exitTimeoutMs = 500
 const pollMs = 20
 
-/** The timers, sockets and processes that keep this process alive, apart from the earlier ones and the worker's own pipes. */
+// Node opens these pipes at their first use, for which a test file would get the blame.
+void process.stdout
+void process.stderr
+
+/** The timers, sockets and processes that keep this process alive, apart from the earlier ones. */
 function resourcesBeyond(earlier) {
-  const resources = process.getActiveResourcesInfo().filter((kind) => kind !== 'PipeWrap')
+  const resources = process.getActiveResourcesInfo()
   for (const kind of earlier) if (resources.includes(kind)) resources.splice(resources.indexOf(kind), 1)
   return resources
 }
