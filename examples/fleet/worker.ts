@@ -1,7 +1,7 @@
 // A process that runs the jobs which a gateway offers to it. main.ts starts it with its name and the gateway's address.
 import { setTimeout as delay } from 'node:timers/promises'
 import { createGossip, ofKey } from 'grapevine-rx'
-import { EMPTY, endWith, filter, interval, map, mergeMap, startWith, takeUntil } from 'rxjs'
+import { EMPTY, endWith, filter, finalize, interval, map, mergeMap, NEVER, startWith, takeUntil } from 'rxjs'
 import { schema } from './schema.js'
 
 const [name, ...seeds] = process.argv.slice(2)
@@ -22,13 +22,14 @@ const work = async (job: string): Promise<void> => {
 /** Begins a job, and returns the commands that hold its lease. Gateways may repeat an offer until they see that lease. */
 const run$ = (job: string) => {
   if (running.has(job)) return EMPTY
-  const finished = work(job)
-  gossip.delayLeave(job, finished)
+  // A leave must also wait for the deletion of the lease. Otherwise the finished job would count as lost.
+  const leaveDelay = gossip.delayLeave(job, NEVER)
   return interval(1000).pipe(
     startWith(0),
     map(() => ({ key: `lease:${job}`, value: job, ttlMs: Number(LEASE_MS) }) as const),
-    takeUntil(finished),
+    takeUntil(work(job)),
     endWith({ key: `lease:${job}`, value: undefined } as const),
+    finalize(() => leaveDelay.unsubscribe()),
   )
 }
 
