@@ -54,27 +54,31 @@ describe('updates$ of a browser', () => {
     expect(updates).toEqual(['lost expired', 'done deleted', 'renewed set'])
   })
 
-  test.each(['has collected the tombstone', 'never saw the worker', 'knows only an earlier end'])(
-    'reports an end as missed if the next server %s',
-    (cause) => {
-      const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
-      const [server, worker] = cluster.startMany(['server', 'worker', 'next'])
-      worker.set('x', 0, { ttlMs: 500 })
-      cluster.advanceBy(1000)
-      if (cause === 'knows only an earlier end') cluster.network.partition(['next'])
-      worker.set('x', 1)
-      cluster.advanceBy(500)
-      const { updates$, disconnect, connectTo } = browserOf(server)
-      const updates = record(updates$, textOf)
-      disconnect()
-      worker.delete('x')
-      if (cause === 'never saw the worker') cluster.leave('worker')
-      cluster.advanceBy(cause === 'has collected the tombstone' ? 30_000 : 3000)
-      connectTo(cause === 'never saw the worker' ? cluster.restart('next') : cluster.gossip('next'))
-      cluster.advanceBy(1000)
-      expect(updates).toEqual(['x set initial', 'x deleted missed'])
-    },
-  )
+  test.each([
+    'has collected the tombstone',
+    'never saw the worker',
+    'knows a newer worker',
+    'knows only an earlier end',
+  ])('reports an end as missed if the next server %s', (cause) => {
+    const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
+    const [server, worker] = cluster.startMany(['server', 'worker', 'next'])
+    worker.set('x', 0, { ttlMs: 500 })
+    cluster.advanceBy(1000)
+    if (cause === 'knows only an earlier end') cluster.network.partition(['next'])
+    worker.set('x', 1)
+    cluster.advanceBy(500)
+    const { updates$, disconnect, connectTo } = browserOf(server)
+    const updates = record(updates$, textOf)
+    disconnect()
+    worker.delete('x')
+    if (cause === 'never saw the worker') cluster.leave('worker')
+    cluster.advanceBy(500)
+    if (cause === 'knows a newer worker') cluster.restart('worker')
+    cluster.advanceBy(cause === 'has collected the tombstone' ? 30_000 : 3000)
+    connectTo(cause === 'never saw the worker' ? cluster.restart('next') : cluster.gossip('next'))
+    cluster.advanceBy(1000)
+    expect(updates).toEqual(['x set initial', 'x deleted missed'])
+  })
 
   test('ends nothing when the only seed restarts, whose first snapshot is initial for a new page', () => {
     const cluster = new SimulatedCluster()
@@ -125,7 +129,7 @@ describe('updates$ of a browser', () => {
       timeline(actions, { n: () => cluster.restart('worker').set('x', 1), d: disconnect, r: reconnect })
       expectStream(updates$).toMatchObject(updates, {
         s: { kind: 'set', previous: undefined },
-        e: { reason: 'restarted' },
+        e: { reason: 'missed' },
       })
     }))
 

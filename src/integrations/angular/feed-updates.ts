@@ -32,8 +32,8 @@ const updatesOfPeer = (peer: string, before: FeedState, after: FeedState): AnyUp
   const generation = after.members.get(peer)?.generation
   const isSameProcess = generation === before.members.get(peer)?.generation
   const reason = generation === undefined ? 'forgotten' : 'restarted'
-  // A new server never sees a peer that has left before its start, and that peer may have deleted its values.
-  const loss: End = reason === 'forgotten' && after.isSnapshot ? missed : { kind: 'expired', reason }
+  // A process that ended while the browser was disconnected may have deleted its values first.
+  const loss: End = after.isSnapshot ? missed : { kind: 'expired', reason }
   const endOf = ({ key, version }: Write): End => {
     const end = after.ends.get(peer)?.get(key)
     // A server that is behind may know only the end of an earlier value.
