@@ -29,11 +29,8 @@ interface Follower {
   readonly read: () => unknown
 }
 
-/** A published value has changed. `peer` is `undefined` for this node. */
-export interface KeyChange {
-  readonly peer?: string
-  readonly key: string
-}
+/** A published value of a peer or of this node has changed. */
+type KeyChange = Update<UnknownValues> | Extract<Effect, { kind: 'own-update' }>
 
 /** The entries that a peer had at one moment. */
 export interface PeerSnapshot {

@@ -22,7 +22,7 @@ export interface FeedMap {
 interface ChangedMap extends FeedMap {
   readonly isWhole: boolean
   /** Only keys that the subscriber may see. `undefined` stands for all keys. */
-  readonly changedKeys?: Set<string>
+  readonly changedKeys?: Map<string, ValueDetails | undefined>
 }
 
 /** The keys that have changed since the last message to one subscriber. The next message reads their latest values. */
@@ -35,9 +35,10 @@ export class Backlog {
   readonly #sentMembers = new Map<string, string>()
   readonly #maps = new Map<string, ChangedMap>()
 
-  addKey(map: FeedMap, key: string): void {
-    const changed = this.#maps.get(idOf(map)) ?? { ...map, isWhole: false, changedKeys: new Set<string>() }
-    changed.changedKeys?.add(key)
+  /** @param end How the value has ended. The node may have dropped its tombstone before the next message. */
+  addKey(map: FeedMap, key: string, end?: ValueDetails): void {
+    const changed: ChangedMap = this.#maps.get(idOf(map)) ?? { ...map, isWhole: false, changedKeys: new Map() }
+    changed.changedKeys?.set(key, end)
     this.#maps.set(idOf(map), changed)
   }
 
@@ -155,11 +156,11 @@ function* pagesOf(
   for (const map of maps) page.addMap(map, map.isWhole)
   let readCount = 0
   for (const map of maps) {
-    for (const key of map.changedKeys ?? map.keys()) {
+    for (const key of map.changedKeys?.keys() ?? map.keys()) {
       if (readCount > 0 && readCount % entriesPerTurn === 0) yield 'end of turn'
       readCount += 1
       const value = map.get(key)
-      const details = map.detailsOf?.(key, value !== undefined)
+      const details = map.detailsOf?.(key, value !== undefined) ?? map.changedKeys?.get(key)
       if (value === undefined && details === undefined && map.changedKeys === undefined) continue
       if (page.isFull) {
         yield { ...page.message, hasMore: true }

@@ -72,7 +72,9 @@ export const followMembers$ = (
     gossip.members$.pipe(tap(addMembers)),
     gossip.changedKeys$(exactKeys).pipe(
       filter(({ key }) => isShown(key)),
-      tap(({ peer, key }) => backlog.addKey(valuesOf(peer), key)),
+      tap(({ peer, key, kind, version }) =>
+        backlog.addKey(valuesOf(peer), key, kind === 'set' ? undefined : { key, kind, version }),
+      ),
     ),
   )
 }

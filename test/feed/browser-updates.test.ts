@@ -38,6 +38,19 @@ describe('updates$ of a browser', () => {
     expect(ofBrowser).toEqual(ofServer)
   })
 
+  test.each(['server', 'worker'])('emits the expiry of a value of the %s that leaves no tombstone', (writer) => {
+    const cluster = new SimulatedCluster({ options: { tuning: { tombstoneGraceMs: 10_000 } } })
+    const [server] = cluster.startMany(['server', 'worker'])
+    cluster.gossip(writer).set('stuck', 1, { ttlMs: 20_000 })
+    // Once this later tombstone is collected, the nodes keep no earlier one.
+    cluster.gossip(writer).set('done', 1)
+    cluster.gossip(writer).delete('done')
+    cluster.advanceBy(5000)
+    const updates = record(browserOf(server).updates$, textOf)
+    cluster.advanceBy(16_000)
+    expect(updates).toEqual(['stuck set initial', 'stuck expired'])
+  })
+
   test('keeps its values while the connection is lost, and then gets their true ends', () => {
     const cluster = new SimulatedCluster()
     const [, worker] = cluster.startMany(['server', 'worker'])
