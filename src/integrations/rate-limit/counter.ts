@@ -28,6 +28,8 @@ export interface HitGroup {
 export interface Writer {
   readonly id: number
   version: number
+  /** The Unix time at which an owner took over its keys. */
+  readonly claimedAtMs?: number
 }
 
 export interface Command {
@@ -100,8 +102,9 @@ export const clear = (counter: Counter): void => {
 const lastResetOf = (counter: Counter): Pick<Share, 'version' | 'expiresMs'> =>
   counter.find(({ writerId }) => writerId === resetWriterId) ?? { version: 0, expiresMs: -Infinity }
 
-export const reset = (counter: Counter, nowMs: number): void => {
-  const { version } = lastResetOf(counter)
+/** A new owner lacks the earlier resets if all their holders hang. The time of its claim still puts its own after them. */
+export const reset = (counter: Counter, { claimedAtMs = 0 }: Writer, nowMs: number): void => {
+  const version = Math.max(lastResetOf(counter).version, 2 * Math.floor(claimedAtMs))
   clear(counter)
   write(counter, { id: resetWriterId, version }, nowMs)
 }

@@ -54,7 +54,7 @@ export const fixedWindow: Algorithm = {
     share.groups = withGroup(share.groups, { atMs: startMs, hits: Math.max(hits, -hitsOf(open)) }, windowMs)
   },
   apply(counter, writer, command, nowMs) {
-    if (command.kind === 'reset') reset(counter, nowMs)
+    if (command.kind === 'reset') reset(counter, writer, nowMs)
     if (command.kind === 'reset' || command.kind === 'read') return 0
     const hits = command.kind === 'increment' ? 1 : -1
     this.add(counter, writer, { atMs: nowMs, hits }, command)

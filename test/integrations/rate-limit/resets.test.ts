@@ -14,7 +14,7 @@ const start = async () => {
     const infos = await cluster.settle(Promise.all(users.map((user) => fleet.on(host).increment(user))))
     return [...new Set(infos.map(({ totalHits }) => totalHits))]
   }
-  const reset = () => cluster.settle(Promise.all(users.map((user) => fleet.on('b').resetKey(user))), 1010)
+  const reset = (host = 'b') => cluster.settle(Promise.all(users.map((user) => fleet.on(host).resetKey(user))), 1010)
   await hit('b')
   await cluster.advanceByAsync(500)
   await hit('b')
@@ -30,6 +30,19 @@ test.each([0, 15_000])('a reset takes effect if the owner hangs for %i ms after 
   cluster.resume('c')
   await cluster.advanceByAsync(5000)
   expect([await hit('a'), await hit('b')]).toEqual([[1], [2]])
+})
+
+test('a second reset takes effect if all processes that know the first one hang [slow]', async () => {
+  const { cluster, hit, reset } = await start()
+  await reset('c')
+  await hit('c')
+  await cluster.advanceByAsync(500)
+  for (const host of 'ac') cluster.pause(host)
+  await reset()
+  await cluster.advanceByAsync(15_000)
+  for (const host of 'ac') cluster.resume(host)
+  await cluster.advanceByAsync(5000)
+  expect(await hit('a')).toEqual([1])
 })
 
 test('a reset takes effect if the owner crashes before it has told its backup', async () => {
