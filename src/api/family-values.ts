@@ -4,7 +4,7 @@ import type { Effect } from '../core/state/journal.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import { type FamilyReader, FamilyTable } from '../lib/family-table.js'
 import { matchesKey } from '../lib/key-family.js'
-import type { NodeParts } from './lifecycle.js'
+import type { NodeParts } from './node-parts.js'
 import { isReserved } from './typed-values.js'
 
 interface FamilyQuery extends Pick<FamilyReader<PeerState>, 'jsonOf'> {

@@ -39,6 +39,7 @@ import { Driver } from './driver.js'
 import { Encryption } from './encryption.js'
 import type { GossipEnvironment } from './environment.js'
 import type { DrainOptions, GossipLifecycle, LeaveOptions, NodeStatus, StatusDetails } from './lifecycle-types.js'
+import type { NodeParts } from './node-parts.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { followSeeds } from './seed-lookup.js'
@@ -71,15 +72,6 @@ const transportOwners = new WeakMap<Transport, object>()
 export type CreateNode = (...parts: ConstructorParameters<typeof GossipNode>) => GossipNode
 
 const createGossipNode: CreateNode = (...parts) => new GossipNode(...parts)
-
-export interface NodeParts {
-  readonly driver: Driver
-  readonly streams: Streams
-  readonly tracker: StatusTracker
-  readonly values: TypedValues
-  readonly own: OwnValues
-  readonly draining: Draining
-}
 
 /** The part of `GossipInstance` that puts a node together, starts it and stops it. */
 export abstract class Lifecycle implements GossipLifecycle {

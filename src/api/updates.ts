@@ -15,7 +15,7 @@ import { type Instant, wallTimeOf } from '../core/lib/clock.js'
 import type { JsonUpdate } from '../core/state/events.js'
 import { entriesPerTurn } from '../core/state/tuning.js'
 import type { Driver } from './driver.js'
-import type { NodeParts } from './lifecycle.js'
+import type { NodeParts } from './node-parts.js'
 import type { Loss, PeerSnapshot } from './streams.js'
 import type { UnknownValues, Update } from './types.js'
 
