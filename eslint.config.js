@@ -105,14 +105,10 @@ export default defineConfig(
     },
   },
   {
-    name: 'integrations',
+    name: 'features and integrations',
     files: [
-      'src/entities/**/*.ts',
-      'src/jobs/**/*.ts',
-      'src/messages/**/*.ts',
-      'src/shared-map/**/*.ts',
-      'src/storage/**/*.ts',
-      'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,rate-limit,socket.io}/**/*.ts',
+      'src/features/{entities,jobs,messages,rate-limit,shared-map,storage}/**/*.ts',
+      'src/integrations/{gossiper,graphql,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
     ],
     // The streams of a node never error.
     rules: { 'rxjs-x/no-ignored-error': 'off' },
@@ -128,7 +124,7 @@ export default defineConfig(
     files: [
       'src/integrations/nestjs/**/*.ts',
       'src/integrations/angular/**/*.ts',
-      'src/cli/**/*.ts',
+      'src/tools/cli/**/*.ts',
       'dashboard/**/*.ts',
       'site/playground/**/*.ts',
     ],
@@ -162,7 +158,7 @@ export default defineConfig(
   },
   {
     name: 'pure core',
-    files: ['src/core/**/*.ts'],
+    files: ['src/gossip/core/**/*.ts', 'src/lib/pure/**/*.ts'],
     rules: {
       'no-restricted-imports': [
         'error',
@@ -203,14 +199,14 @@ export default defineConfig(
   },
   {
     name: 'functions of streams',
-    files: ['src/{core,protocol}/**/*.ts'],
+    files: ['src/gossip/{core,protocol}/**/*.ts', 'src/lib/pure/**/*.ts'],
     // The rule takes a constant function that returns a stream, such as `gossipRounds`, for a stream.
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
     name: 'the subscription of the core',
     // A `KeyedSubject` and an operator only pass their subscriber on.
-    files: ['src/core/node.ts', 'src/core/lib/{keyed-subject,operators}.ts'],
+    files: ['src/gossip/core/node.ts', 'src/lib/pure/{keyed-subject,operators}.ts'],
     rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },
   },
 

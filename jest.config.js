@@ -2,6 +2,7 @@
 import { availableParallelism } from 'node:os'
 import nssocketPatches from './scripts/nssocket-patches.cjs'
 
+const foldersWithEntryPoints = ['gossip', 'features', 'integrations', 'tools']
 const patched = `(${nssocketPatches.files.join('|')})$`
 
 // Jest starts its workers with the flags of this process. The simulations make much short-lived garbage, and the workers
@@ -30,8 +31,8 @@ export default {
     // Each test file loads all of its modules again. This build of RxJS is one module instead of two hundred.
     '^rxjs$': `${import.meta.dirname}/node_modules/rxjs/dist/bundles/rxjs.umd.js`,
     '^rxjs/testing$': '<rootDir>/test/support/rxjs-testing.cjs',
-    '^grapevine-rx$': '<rootDir>/src/index.ts',
-    '^grapevine-rx/(.+)$': ['<rootDir>/src/$1/index.ts', '<rootDir>/src/integrations/$1/index.ts'],
+    '^grapevine-rx$': '<rootDir>/src/gossip/index.ts',
+    '^grapevine-rx/(.+)$': foldersWithEntryPoints.map((folder) => `<rootDir>/src/${folder}/$1/index.ts`),
     // Sources import each other as `./x.js`, the name of the emitted file.
     '^(\\.{1,2}/.*)\\.js$': ['$1.ts', '$1.js'],
   },

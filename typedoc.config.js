@@ -10,7 +10,7 @@ const { name, exports } = JSON.parse(readFileSync(new URL('package.json', import
 const nameModulesAsImported = ({ converter }) =>
   converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children) {
-      module.name = module.name === 'index' ? name : `${name}/${module.name.replace('integrations/', '')}`
+      module.name = module.name.replace(/^[^/]+/, name)
     }
   })
 

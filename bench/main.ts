@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { execaSync } from 'execa'
-import { integerIn } from '../src/cli/command.js'
+import { integerIn } from '../src/tools/cli/command.js'
 import { clusterKinds, type Run, type RunOptions } from './lib/report.js'
 
 interface Benchmark {

@@ -1,7 +1,7 @@
 import { Component, computed, inject } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
 import type { LoggedRun } from '../src/integrations/inspector/message.js'
-import { formatAge, formatNextRun, overdueMs } from '../src/lib/words.js'
+import { formatAge, formatNextRun, overdueMs } from '../src/features/common/words.js'
 import { byName, formatTime } from './format.js'
 import { History } from './history.js'
 import { NodeLink } from './nodes.js'

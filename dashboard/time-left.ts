@@ -1,5 +1,5 @@
 import { Component, computed, inject, input } from '@angular/core'
-import { formatDuration } from '../src/core/lib/clock.js'
+import { formatDuration } from '../src/lib/pure/clock.js'
 import { injectExpiresAt } from '../src/integrations/angular/signals.js'
 import { History } from './history.js'
 

@@ -1,5 +1,5 @@
 // Compares the declarations in dist/ with etc/grapevine-rx.api.md, so that a review shows each change of the public API.
-// `--update` rewrites the report instead. Both fail if a class of src/core is part of the declarations.
+// `--update` rewrites the report instead. Both fail if a class of src/gossip/core is part of the declarations.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -24,7 +24,7 @@ const classesIn = (folder) =>
     .map(([, name]) => name)
 
 const published = new Set(classesIn('dist'))
-const leaked = classesIn('src/core').filter((name) => published.has(name))
+const leaked = ['src/gossip/core', 'src/lib/pure'].flatMap(classesIn).filter((name) => published.has(name))
 if (leaked.length > 0)
   fail(
     `Classes of the core are in the declarations: ${leaked.join(', ')}. Use an interface, or mark the member @internal.`,

@@ -1,6 +1,6 @@
 // Bundles the entry points of package.json (`exports` and `bin`) into dist/, with their declarations.
 //
-// The entry point `grapevine-rx/NAME` lives in src/NAME or src/integrations/NAME. Entry points share their common code as chunks.
+// The entry point `grapevine-rx/NAME` lives in a folder such as src/features/NAME. Entry points share their common code as chunks.
 // The code for Node exists once, as CommonJS in dist/cjs, with named exports that ES modules can import. So `import` and `require`
 // get the same classes. Entry points for browsers and for the edge runtime of Next.js are ES modules in dist/browser.
 import { readFileSync, rmSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { embedDashboard, guardPeerDependencies, patchNssocket } from './build-pl
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const { exports, bin, peerDependenciesMeta } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
-/** `./dist/cjs/testing/index.cjs` is built from src/testing/index.ts. */
+/** `./dist/cjs/tools/testing/index.cjs` is built from src/tools/testing/index.ts. */
 const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|browser)\//, '').replace(/\.c?js$/, '')
 const entryPointsIn = (folder) =>
   Object.values(exports)
@@ -28,7 +28,7 @@ const commands = Object.values(bin).map(nameOf)
 const bundled = ['nssocket', 'eventemitter2']
 
 /** Whether the entry point `grapevine-rx` imports this module directly. */
-const isImportedByCore = (id, graph) => graph.getModuleInfo(id)?.importers.includes(join(root, 'src/index.ts'))
+const isImportedByCore = (id, graph) => graph.getModuleInfo(id)?.importers.includes(join(root, 'src/gossip/index.ts'))
 
 const outDir = join(root, 'dist')
 for (const folder of ['cjs', 'browser']) rmSync(join(outDir, folder), { recursive: true, force: true })

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { defaultSetup, type Measures, quantile, runSimulation } from '../../src/cli/simulation.js'
+import { defaultSetup, type Measures, quantile, runSimulation } from '../../src/tools/cli/simulation.js'
 import { kilobytes, markdown, medianAndMax, paragraphs, progress, type Run, whole } from '../lib/report.js'
 import { axes, type Axis, type Box, colors, curve, legend, linearAxis, logAxis, roundSteps } from './chart.js'
 import { drawing, type Svg } from './svg.js'

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { defaultSetup, runSimulation } from '../../src/cli/simulation.js'
+import { defaultSetup, runSimulation } from '../../src/tools/cli/simulation.js'
 import { markdown, paragraphs, progress, type Run, seconds, sum, whole } from '../lib/report.js'
 import { Scenarios } from './scenarios.js'
 

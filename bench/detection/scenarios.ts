@@ -1,5 +1,5 @@
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
-import type { SimulatedClusterOptions } from '../../src/testing/simulated-cluster-options.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
+import type { SimulatedClusterOptions } from '../../src/tools/testing/simulated-cluster-options.js'
 import { median } from '../lib/report.js'
 
 /** The time from a fault until half of the other nodes, and all of them, have reported the failure. */

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { createEntities } from '../../src/entities/index.js'
-import { createGossip } from '../../src/index.js'
-import { postgresStore } from '../../src/storage/index.js'
+import { createEntities } from '../../src/features/entities/index.js'
+import { createGossip } from '../../src/gossip/index.js'
+import { postgresStore } from '../../src/features/storage/index.js'
 import { markdown, median } from '../lib/report.js'
 
 const samples = 100

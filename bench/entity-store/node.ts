@@ -1,8 +1,8 @@
 // One node with counters in PostgreSQL, in its own process. `main.ts` calls its commands.
 import pg from 'pg'
-import { createEntities } from '../../src/entities/index.js'
-import { postgresStore } from '../../src/storage/index.js'
-import { createGossip } from '../../src/index.js'
+import { createEntities } from '../../src/features/entities/index.js'
+import { postgresStore } from '../../src/features/storage/index.js'
+import { createGossip } from '../../src/gossip/index.js'
 import { serve } from '../lib/commands.js'
 
 export type System = 'entities' | 'by hand'

@@ -1,6 +1,6 @@
 import { exhaustMap, Subscription, timer } from 'rxjs'
-import type { Diagnostic, Gossip } from '../../src/index.js'
-import type { Store } from '../../src/storage/index.js'
+import type { Diagnostic, Gossip } from '../../src/gossip/index.js'
+import type { Store } from '../../src/features/storage/index.js'
 import { Features } from './features.js'
 
 /** These warnings mean that a process has reached a limit. `transport` includes the limits on connections. */

@@ -1,14 +1,14 @@
 import { firstValueFrom, retry } from 'rxjs'
 import { Server } from 'socket.io'
-import { createEntities } from '../../src/entities/index.js'
-import type { Gossip } from '../../src/index.js'
-import { createRateLimitStore } from '../../src/integrations/rate-limit/index.js'
+import { createEntities } from '../../src/features/entities/index.js'
+import type { Gossip } from '../../src/gossip/index.js'
+import { createRateLimitStore } from '../../src/features/rate-limit/index.js'
 import { createAdapter } from '../../src/integrations/socket.io/index.js'
-import { createJobs } from '../../src/jobs/index.js'
-import { createMessages } from '../../src/messages/index.js'
-import { createPresence } from '../../src/presence/index.js'
-import { createSharedMap } from '../../src/shared-map/index.js'
-import type { Store } from '../../src/storage/index.js'
+import { createJobs } from '../../src/features/jobs/index.js'
+import { createMessages } from '../../src/features/messages/index.js'
+import { createPresence } from '../../src/features/presence/index.js'
+import { createSharedMap } from '../../src/features/shared-map/index.js'
+import type { Store } from '../../src/features/storage/index.js'
 
 const maxRetries = 2
 const usersPerProcess = 5

@@ -1,7 +1,7 @@
 // A real process with every feature. `processes.ts` calls its commands.
 import pg from 'pg'
-import { createGossip, type GossipOptions } from '../../src/index.js'
-import { postgresStore } from '../../src/storage/index.js'
+import { createGossip, type GossipOptions } from '../../src/gossip/index.js'
+import { postgresStore } from '../../src/features/storage/index.js'
 import { serve } from '../lib/commands.js'
 import { Application } from './application.js'
 

@@ -1,6 +1,6 @@
 import { readdirSync, rmSync, statSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
-import { generateKey } from '../../src/network/security/keyring.js'
+import { generateKey } from '../../src/gossip/network/security/keyring.js'
 import { PostgresServer } from '../../test/support/postgres-server.js'
 import { forkNode, killProcesses, type RunningProcess } from '../../test/support/processes.js'
 import { callerOf } from '../lib/commands.js'

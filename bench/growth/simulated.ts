@@ -1,5 +1,5 @@
-import type { Store } from '../../src/storage/index.js'
-import { memoryStore } from '../../src/testing/index.js'
+import type { Store } from '../../src/features/storage/index.js'
+import { memoryStore } from '../../src/tools/testing/index.js'
 import { SimulatedDeployment } from '../../test/support/simulated-deployment.js'
 import { Application } from './application.js'
 import { type Platform, type Result, Scenario } from './scenario.js'

@@ -1,6 +1,6 @@
 // A process with one node. It sends a report when it listens, and in answer to each message.
 // If the message is a number, it first writes that number.
-import type { GossipOptions } from '../../src/index.js'
+import type { GossipOptions } from '../../src/gossip/index.js'
 import { loadLibrary, type Variant } from '../lib/systems.js'
 
 export interface NodeSetup extends Variant {

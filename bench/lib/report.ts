@@ -1,4 +1,4 @@
-import { columns } from '../../src/cli/text.js'
+import { columns } from '../../src/tools/cli/text.js'
 
 /** The clusters of `--growth`: the simulated core, a simulation with every feature, and real processes with every feature. */
 export const clusterKinds = ['core', 'features', 'processes'] as const

@@ -2,7 +2,7 @@ import { type EventEmitter, once } from 'node:events'
 import { createRequire } from 'node:module'
 import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
-import type * as Library from '../../src/index.js'
+import type * as Library from '../../src/gossip/index.js'
 
 /** A build of this library, and its certificates. */
 export interface Variant {

@@ -1,7 +1,7 @@
 import { type EventEmitter, once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
-import { createGossip } from '../../src/index.js'
+import { createGossip } from '../../src/gossip/index.js'
 import { type AdapterFactory, type AdapterOptions, createAdapter } from '../../src/integrations/socket.io/index.js'
 import { loadClient } from './broker-clients.js'
 

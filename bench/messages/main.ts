@@ -1,5 +1,5 @@
-import { createMessages } from '../../src/messages/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createMessages } from '../../src/features/messages/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { forkNode, killProcesses } from '../../test/support/processes.js'
 import { callerOf } from '../lib/commands.js'
 import { markdown, paragraphs, progress, type Run, sum } from '../lib/report.js'

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 import { markdown, median, medianAndMax, paragraphs, progress, type Run, whole } from '../lib/report.js'
 
 const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`)

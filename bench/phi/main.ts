@@ -1,5 +1,5 @@
 import { writeFileSync } from 'node:fs'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { card } from '../charts/card.js'
 import { element, line, polyline, type Svg, text } from '../charts/svg.js'
 import type { Run } from '../lib/report.js'

@@ -1,4 +1,4 @@
-import { generateKey } from '../../src/network/security/keyring.js'
+import { generateKey } from '../../src/gossip/network/security/keyring.js'
 import { makeAuthority } from '../../test/network/security/certificates.js'
 import type { NodeSetup } from '../idle/node.js'
 import { measureIdle, nodeGroup } from '../idle/processes.js'

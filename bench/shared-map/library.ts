@@ -1,8 +1,8 @@
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import type * as Library from '../../src/index.js'
-import type * as Maps from '../../src/shared-map/index.js'
-import type * as Testing from '../../src/testing/index.js'
+import type * as Library from '../../src/gossip/index.js'
+import type * as Maps from '../../src/features/shared-map/index.js'
+import type * as Testing from '../../src/tools/testing/index.js'
 
 export interface Plan {
   /** The folder of a built checkout. */

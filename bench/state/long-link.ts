@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { key, valueOf } from './values.js'
 
 /** How long a new node takes to copy the entries of three others, in virtual time. Each entry has 120 bytes. */

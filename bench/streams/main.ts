@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import { distinctUntilChanged, map, type Observable } from 'rxjs'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { card, cardWidth } from '../charts/card.js'
 import { element, line, type Svg, text } from '../charts/svg.js'
 import type { Run } from '../lib/report.js'

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Gossip } from '../../src/index.js'
+import type { Gossip } from '../../src/gossip/index.js'
 import { inChildProcess } from '../lib/child.js'
 import { megabytes, milliseconds, paragraphs, type Run, seconds, sideBySide, whole } from '../lib/report.js'
 import { loadLibrary } from '../lib/systems.js'

@@ -1,5 +1,5 @@
 // The state behind `values$` of a family, on a node and in a browser.
-import { type Json, jsonEqual } from '../core/lib/json.js'
+import { type Json, jsonEqual } from './pure/json.js'
 import { SortedMap } from './sorted-map.js'
 
 /** Reads the keys of one family from a `Source`, which holds the values of one member. */

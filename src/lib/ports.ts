@@ -1,4 +1,4 @@
-import { type Address, formatAddress } from '../core/lib/address.js'
+import { type Address, formatAddress } from './pure/address.js'
 import { BindError } from './errors.js'
 
 const maxPorts = 1000

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { uniformInt } from 'pure-rand/distribution/uniformInt'
 import { xoroshiro128plus } from 'pure-rand/generator/xoroshiro128plus'
-import type { Random } from '../core/lib/random.js'
+import type { Random } from './pure/random.js'
 
 export const systemRandom: Random = () => Math.random()
 

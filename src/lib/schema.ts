@@ -1,6 +1,6 @@
 // The forms and types of a schema. Browsers get this file, too, so it loads neither Node nor io-ts.
 import type * as t from 'io-ts'
-import type { Json } from '../core/lib/json.js'
+import type { Json } from './pure/json.js'
 import { type KeysOf, matchesKey } from './key-family.js'
 
 /**

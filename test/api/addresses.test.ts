@@ -1,6 +1,6 @@
-import type { Address } from '../../src/core/lib/address.js'
-import { createGossip } from '../../src/api/gossip.js'
-import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
+import type { Address } from '../../src/lib/pure/address.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import { SimulatedNetwork } from '../../src/tools/testing/simulated-network.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

@@ -1,8 +1,8 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import { firstValueFrom, of } from 'rxjs'
-import { admitted, isNamed } from '../../src/api/admission.js'
-import type { Admit } from '../../src/api/options/options.js'
-import type { Received } from '../../src/network/transport/transport.js'
+import { admitted, isNamed } from '../../src/gossip/node/runtime/admission.js'
+import type { Admit } from '../../src/gossip/node/options/options.js'
+import type { Received } from '../../src/gossip/network/transport/transport.js'
 import { rumor } from '../core/support/scene.js'
 
 const fromB: Received = { from: '10.0.0.2:40000', content: right(rumor('b').message), reply: () => undefined }

@@ -1,8 +1,8 @@
 import * as t from 'io-ts'
 import { map, merge, take } from 'rxjs'
 import { z } from 'zod'
-import type { Schema } from '../../src/index.js'
-import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
+import type { Schema } from '../../src/gossip/index.js'
+import { SimulatedCluster, withCluster } from '../../src/tools/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 /** `b` holds a lease, which `a` has received. */

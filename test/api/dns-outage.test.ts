@@ -1,5 +1,5 @@
 import { BehaviorSubject } from 'rxjs'
-import { createGossip, nssocketTransport, type Transport } from '../../src/index.js'
+import { createGossip, nssocketTransport, type Transport } from '../../src/gossip/index.js'
 import { message } from '../network/transport/messages.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 

@@ -1,6 +1,6 @@
-import type { Diagnostic } from '../../src/api/diagnostic.js'
-import { createGossip } from '../../src/api/gossip.js'
-import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
+import type { Diagnostic } from '../../src/gossip/node/contract/diagnostic.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import { nssocketTransport } from '../../src/gossip/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
 
 afterEach(closeAll)

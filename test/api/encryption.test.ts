@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
 import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } from 'rxjs'
-import { createGossip, type GossipInstance } from '../../src/api/gossip.js'
-import type { Diagnostic } from '../../src/api/diagnostic.js'
+import { createGossip, type GossipInstance } from '../../src/gossip/node/gossip.js'
+import type { Diagnostic } from '../../src/gossip/node/contract/diagnostic.js'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
-import type { EncryptionKeys } from '../../src/api/options/options.js'
-import { generateKey, readKey } from '../../src/network/security/keyring.js'
+import type { EncryptionKeys } from '../../src/gossip/node/options/options.js'
+import { generateKey, readKey } from '../../src/gossip/network/security/keyring.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
-import type { AnyValues } from '../../src/api/types.js'
+import type { AnyValues } from '../../src/gossip/node/contract/types.js'
 
 const key = generateKey()
 const tooShort = key.slice(4)

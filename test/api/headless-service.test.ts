@@ -1,6 +1,6 @@
-import { createGossip } from '../../src/api/gossip.js'
-import type { Transport } from '../../src/network/transport/transport.js'
-import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import type { Transport } from '../../src/gossip/network/transport/transport.js'
+import { nssocketTransport } from '../../src/gossip/network/transport/tcp/transport.js'
 import { next } from '../network/transport/sockets.js'
 
 /** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */

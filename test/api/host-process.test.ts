@@ -1,8 +1,8 @@
 // The library never ends or hangs its host process, whatever the application's values, callbacks and streams do.
 import { NEVER, Observable, of, Subject } from 'rxjs'
-import { createGossip, LifecycleError, nssocketTransport, type Transport, ValueError } from '../../src/index.js'
-import { generateKey } from '../../src/network/security/keyring.js'
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { createGossip, LifecycleError, nssocketTransport, type Transport, ValueError } from '../../src/gossip/index.js'
+import { generateKey } from '../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 import { unhandledDuring } from '../support/unhandled.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 

@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import { z } from 'zod'
-import { valueCodecOf } from '../../src/api/schema.js'
-import { createGossip } from '../../src/index.js'
+import { valueCodecOf } from '../../src/gossip/node/contract/schema.js'
+import { createGossip } from '../../src/gossip/index.js'
 
 test('the properties of a t.type or a t.partial are the keys of a node', () => {
   for (const schema of [t.type({ load: t.number }), t.partial({ load: t.number })]) {

@@ -1,8 +1,8 @@
 import * as t from 'io-ts'
 import { of, withLatestFrom } from 'rxjs'
-import { ConfigError, createGossip, ofKey, UnknownKeyError, ValueError } from '../../src/index.js'
-import { createSharedMap } from '../../src/shared-map/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { ConfigError, createGossip, ofKey, UnknownKeyError, ValueError } from '../../src/gossip/index.js'
+import { createSharedMap } from '../../src/features/shared-map/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 const cluster = 'test'

@@ -1,5 +1,5 @@
-import { createSharedMap } from '../../src/shared-map/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createSharedMap } from '../../src/features/shared-map/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 test.each([

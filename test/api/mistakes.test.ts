@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import type { Gossip } from '../../src/api/types.js'
+import type { Gossip } from '../../src/gossip/node/contract/types.js'
 import { GossipError, LifecycleError, UnknownKeyError, ValueError } from '../../src/lib/errors.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 

@@ -1,6 +1,6 @@
 import { firstValueFrom } from 'rxjs'
-import { createGossip } from '../../src/api/gossip.js'
-import type { Diagnostic } from '../../src/api/diagnostic.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import type { Diagnostic } from '../../src/gossip/node/contract/diagnostic.js'
 import { NameConflictError } from '../../src/lib/errors.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 

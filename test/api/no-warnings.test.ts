@@ -1,4 +1,4 @@
-import { createGossip } from '../../src/index.js'
+import { createGossip } from '../../src/gossip/index.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)

@@ -1,9 +1,9 @@
 import * as t from 'io-ts'
-import type { Diagnostic } from '../../src/api/diagnostic.js'
+import type { Diagnostic } from '../../src/gossip/node/contract/diagnostic.js'
 import { ConfigError } from '../../src/lib/errors.js'
-import { createGossip } from '../../src/api/gossip.js'
-import type { Gossip } from '../../src/api/types.js'
-import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import type { Gossip } from '../../src/gossip/node/contract/types.js'
+import { nssocketTransport } from '../../src/gossip/network/transport/tcp/transport.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

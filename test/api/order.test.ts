@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
 import { filter, map, merge, type Observable, skip, withLatestFrom } from 'rxjs'
-import type { Gossip, Peer } from '../../src/index.js'
-import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
+import type { Gossip, Peer } from '../../src/gossip/index.js'
+import { SimulatedCluster, withCluster } from '../../src/tools/testing/index.js'
 
 const pair = { nodes: ['a', 'b'], columnMs: 1000 }
 

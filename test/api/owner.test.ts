@@ -1,7 +1,7 @@
 import * as fc from 'fast-check'
-import type { GossipEnvironment } from '../../src/api/environment.js'
-import { VersionedMap } from '../../src/core/state/maps/versioned-map.js'
-import { rankedByScore } from '../../src/core/lib/hash.js'
+import type { GossipEnvironment } from '../../src/gossip/node/runtime/environment.js'
+import { VersionedMap } from '../../src/gossip/core/state/maps/versioned-map.js'
+import { rankedByScore } from '../../src/lib/pure/hash.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 const highestScoring = (key: string, names: readonly string[]): string | undefined => rankedByScore(key, names)[0]

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

@@ -1,6 +1,6 @@
 import { Server } from 'node:net'
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { silentSeedMs } from '../../src/core/state/peers/seeds.js'
+import { silentSeedMs } from '../../src/gossip/core/state/peers/seeds.js'
 import { closeAll, rawServer, unusedAddress } from '../network/transport/sockets.js'
 import { reservePorts } from '../support/ports.js'
 import { record } from '../support/virtual-cluster.js'

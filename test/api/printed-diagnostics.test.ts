@@ -1,7 +1,7 @@
-import { ConfigError, createGossip } from '../../src/index.js'
+import { ConfigError, createGossip } from '../../src/gossip/index.js'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
-import { createJobs } from '../../src/jobs/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createJobs } from '../../src/features/jobs/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 let lines: string[]
 beforeEach(() => {

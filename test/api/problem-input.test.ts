@@ -1,5 +1,5 @@
-import { problemInput } from '../../src/api/driver.js'
-import type { TransportProblem } from '../../src/network/transport/transport.js'
+import { problemInput } from '../../src/gossip/node/runtime/driver.js'
+import type { TransportProblem } from '../../src/gossip/network/transport/transport.js'
 
 const problem = (kind: TransportProblem['kind'], refused = false): TransportProblem => ({
   kind,

@@ -1,6 +1,6 @@
 import { defer, interval, NEVER, Subject, take, timer } from 'rxjs'
 import { LifecycleError, ValueError } from '../../src/lib/errors.js'
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

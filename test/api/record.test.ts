@@ -1,8 +1,8 @@
 import * as t from 'io-ts'
 import { concatMap, firstValueFrom, type Observable, take } from 'rxjs'
-import type { RecordedStep } from '../../src/api/record.js'
-import { record, type RecordOptions } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import type { RecordedStep } from '../../src/gossip/node/record.js'
+import { record, type RecordOptions } from '../../src/gossip/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()

@@ -1,6 +1,6 @@
 // Real sockets. `STARTS=400 npx jest test/api/shared-seed` repeats each start that often.
 import { randomInt } from 'node:crypto'
-import { createGossip, type Gossip, nssocketTransport } from '../../src/index.js'
+import { createGossip, type Gossip, nssocketTransport } from '../../src/gossip/index.js'
 import { tcpProxy } from '../network/transport/proxies.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 

@@ -1,7 +1,7 @@
 import * as v from 'valibot'
 import { z } from 'zod'
-import { createGossip, type Gossip, ValueError } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createGossip, type Gossip, ValueError } from '../../src/gossip/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 import type { Equal, Expect } from '../types/expect.js'
 

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 const settled = () => {
   const cluster = new SimulatedCluster({ link: { latencyMs: 20 } })

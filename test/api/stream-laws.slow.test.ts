@@ -2,8 +2,8 @@
 import * as fc from 'fast-check'
 import * as t from 'io-ts'
 import { merge, skip, take } from 'rxjs'
-import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../src/gossip/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 const writers = ['a', 'b']

@@ -1,8 +1,8 @@
-import { createGossip } from '../../src/api/gossip.js'
-import type { Json } from '../../src/core/lib/json.js'
-import type { Update } from '../../src/api/types.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import type { Json } from '../../src/lib/pure/json.js'
+import type { Update } from '../../src/gossip/node/contract/types.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
+import { SimulatedNetwork } from '../../src/tools/testing/simulated-network.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

@@ -1,7 +1,7 @@
 import { type Platform, Scenario } from '../../bench/growth/scenario.js'
 import { simulatedPlatform } from '../../bench/growth/simulated.js'
-import type { Store } from '../../src/storage/index.js'
-import { memoryStore } from '../../src/testing/index.js'
+import type { Store } from '../../src/features/storage/index.js'
+import { memoryStore } from '../../src/tools/testing/index.js'
 import { runNode } from '../support/processes.js'
 
 const run = (platform: Platform) => new Scenario(platform, 3, 2000).run()

@@ -1,5 +1,5 @@
 /** Counts what the users have noticed of an event. It reads only what they get, and what the job prints. */
-import type { ClusterFeedMessage } from '../../src/index.js'
+import type { ClusterFeedMessage } from '../../src/gossip/index.js'
 import type { Line, Pod } from './deployment.js'
 import { type Activity, type Exchange, type Resident, rooms, type Users } from './users.js'
 

@@ -1,5 +1,5 @@
-import type { GossipNode } from '../../src/core/node.js'
-import type { Effect } from '../../src/core/state/journal.js'
+import type { GossipNode } from '../../src/gossip/core/node.js'
+import type { Effect } from '../../src/gossip/core/state/journal.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { unhandledDuring } from '../support/unhandled.js'
 import { delta } from './support/make.js'

@@ -53,6 +53,6 @@ test('a page of the package links only to files of the package', () => {
 describe('docs/internals/architecture.md', () => {
   it('has every folder of the core', () => {
     const named = rowsUnder(read('docs/internals/architecture.md'), /^folder/).map(([folder]) => folder)
-    expect(named).toEqual(expect.arrayContaining(foldersIn('src/core')))
+    expect(named).toEqual(expect.arrayContaining(foldersIn('src/gossip/core')))
   })
 })

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createGossip } from '../../src/index.js'
+import { createGossip } from '../../src/gossip/index.js'
 import { prometheusName } from '../../src/integrations/inspector/inspect.js'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 

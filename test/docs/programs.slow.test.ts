@@ -7,8 +7,8 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
 import { execa } from 'execa'
 import { filter, firstValueFrom, timer } from 'rxjs'
-import { createGossip, type Peer } from '../../src/index.js'
-import { generateKey } from '../../src/network/security/keyring.js'
+import { createGossip, type Peer } from '../../src/gossip/index.js'
+import { generateKey } from '../../src/gossip/network/security/keyring.js'
 import { closeAll } from '../network/transport/sockets.js'
 import { startLoad } from '../support/http-load.js'
 import { reservePorts } from '../support/ports.js'
@@ -30,7 +30,7 @@ test('two processes of the README see each other and their values, its command l
   await bob.prints('ada set mood to happy')
   const span = codeSpans(read('README.md')).find((span) => span.startsWith('npx grapevine-rx'))!
   const [, , ...args] = span.replace('7820-7829', ports).split(' ')
-  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
   for (const text of ['ada', 'bob', 'happy']) expect(stdout).toContain(text)
   await bob.end('SIGINT')

@@ -1,9 +1,9 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
-import type { Message } from '../../src/core/state/messages/message.js'
-import { protocolVersions } from '../../src/core/state/messages/codec.js'
-import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
-import { jsonCodec } from '../../src/network/wire/codec.js'
+import type { Message } from '../../src/gossip/core/state/messages/message.js'
+import { protocolVersions } from '../../src/gossip/core/state/messages/codec.js'
+import { fromLine } from '../../src/gossip/network/transport/tcp/gossip-connection.js'
+import { jsonCodec } from '../../src/gossip/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
 const page = read('docs/internals/protocol.md')
@@ -37,7 +37,7 @@ describe('the wire format in docs/internals/protocol.md', () => {
     ['row', /`(\[shared, .*?\])`/],
     ['delta', /`(\[name, .*?\])`/],
   ])('has the parts of a %s in their order', (what, tuple) => {
-    const inSource = namesIn(tuple.exec(read('src/network/wire/peer-state.ts'))?.[1] ?? '')
+    const inSource = namesIn(tuple.exec(read('src/gossip/network/wire/peer-state.ts'))?.[1] ?? '')
     expect(inSource.length).toBeGreaterThan(1)
     const section = wire.slice(wire.toLowerCase().indexOf(`### ${what}`))
     expect(namesIn(tuple.exec(section)?.[1] ?? '')).toEqual(inSource)
@@ -72,23 +72,23 @@ describe('the wire format in docs/internals/protocol.md', () => {
 
 describe('numbers in docs/internals/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
-    ['src/core/state/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
-    ['src/core/state/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
-    ['src/core/state/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
-    ['src/core/state/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
-    ['src/core/state/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
-    ['src/core/state/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
-    ['src/core/joining/name-claim.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
-    ['src/core/joining/name-claim.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
-    ['src/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
-    ['src/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
-    ['src/core/state/tuning.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
-    ['src/core/state/tuning.ts', 'treeRadix', /Written in base (\d+),/],
-    ['src/core/state/tuning.ts', 'forwardPauses', /further news for (\d+) pauses/],
-    ['src/core/state/tuning.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
-    ['src/core/state/tuning.ts', 'repairDelayPauses', /sends each batch (\d+) pauses later/],
-    ['src/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
-    ['src/core/lib/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
+    ['src/gossip/core/state/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
+    ['src/gossip/core/state/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
+    ['src/gossip/core/state/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
+    ['src/gossip/core/state/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
+    ['src/gossip/core/state/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
+    ['src/gossip/core/state/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
+    ['src/gossip/core/joining/name-claim.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
+    ['src/gossip/core/joining/name-claim.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
+    ['src/gossip/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
+    ['src/gossip/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
+    ['src/gossip/core/state/tuning.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
+    ['src/gossip/core/state/tuning.ts', 'treeRadix', /Written in base (\d+),/],
+    ['src/gossip/core/state/tuning.ts', 'forwardPauses', /further news for (\d+) pauses/],
+    ['src/gossip/core/state/tuning.ts', 'repairSuccessors', /to the next (\d+) nodes on the ring/],
+    ['src/gossip/core/state/tuning.ts', 'repairDelayPauses', /sends each batch (\d+) pauses later/],
+    ['src/gossip/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
+    ['src/lib/pure/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
 
   it.each(constants)('%s: %s', (file, name, words) => {

@@ -1,10 +1,10 @@
 // The reference states defaults, ranges and lists that the compiler cannot check: in doc comments, and in docs/reference.
 import { isLeft } from 'fp-ts/lib/Either.js'
 import * as errors from '../../src/lib/errors.js'
-import { diagnosticKinds } from '../../src/api/diagnostic.js'
-import { defaults } from '../../src/api/options/config.js'
-import { optionPaths, parseOptions } from '../../src/api/options/parse.js'
-import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
+import { diagnosticKinds } from '../../src/gossip/node/contract/diagnostic.js'
+import { defaults } from '../../src/gossip/node/options/config.js'
+import { optionPaths, parseOptions } from '../../src/gossip/node/options/parse.js'
+import { nssocketDefaults } from '../../src/gossip/network/transport/tcp/options.js'
 import { codeSpans, read, rowsUnder } from './support.js'
 
 /** The doc comment of a property in a source file, on one line. */
@@ -17,7 +17,7 @@ const commentOf = (path: string, property: string): string => {
 describe('the doc comment of the option', () => {
   const { limits, tuning, ...topLevel } = defaults
   const values = Object.entries({ ...topLevel, ...limits, ...tuning })
-  const documented = (name: string) => commentOf('src/api/options/options.ts', `${name}?`)
+  const documented = (name: string) => commentOf('src/gossip/node/options/options.ts', `${name}?`)
 
   it.each(values)('%s has its default', (name, value) => {
     expect(/@defaultValue `'?(\w+)/.exec(documented(name))?.[1]).toBe(String(value))
@@ -36,7 +36,7 @@ describe('the doc comment of the option', () => {
   const transportValues = Object.entries(nssocketDefaults).filter(([, value]) => typeof value === 'number')
 
   it.each(transportValues)('%s of the transport has its default', (name, value) => {
-    expect(commentOf('src/network/transport/tcp/options.ts', `${name}:`)).toMatch(
+    expect(commentOf('src/gossip/network/transport/tcp/options.ts', `${name}:`)).toMatch(
       new RegExp(`(Default|On Windows) ${value}\\.`),
     )
   })
@@ -68,7 +68,8 @@ describe('docs/reference/diagnostics.md explains', () => {
 
 test('docs/reference/streams.md names each stream of a node', () => {
   const source =
-    read('src/api/types.ts').replace(/export interface Namespace.*/s, '') + read('src/api/lifecycle-types.ts')
+    read('src/gossip/node/contract/types.ts').replace(/export interface Namespace.*/s, '') +
+    read('src/gossip/node/contract/lifecycle-types.ts')
   const streams = source.match(/(?<=^ {2}(?:readonly )?)\w+\$/gm) ?? []
   const named = codeSpans(read('docs/reference/streams.md')).map((span) => span.replace(/\(.*/, ''))
   expect(streams).toContain('updates$')

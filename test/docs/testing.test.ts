@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs'
 import { runInNewContext } from 'node:vm'
 import * as rxjs from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
-import { ofKey } from '../../src/index.js'
-import * as protocol from '../../src/protocol/index.js'
-import * as testing from '../../src/testing/index.js'
+import { ofKey } from '../../src/gossip/index.js'
+import * as protocol from '../../src/gossip/protocol/index.js'
+import * as testing from '../../src/tools/testing/index.js'
 import { blockWith } from './support.js'
 
 /** Without their imports and type arguments, these blocks are plain JavaScript. */

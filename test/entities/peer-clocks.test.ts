@@ -1,7 +1,7 @@
 import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
-import { PeerClocks } from '../../src/entities/cluster/peer-clocks.js'
+import { PeerClocks } from '../../src/features/entities/cluster/peer-clocks.js'
 
 test('a change of the members neither repeats the request for a clock, nor ends the wait for it', () => {
   const cluster = new SimulatedCluster()

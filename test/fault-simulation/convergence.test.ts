@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 import { FaultInjector } from './simulation/apply.js'
 import { convergenceBoundMs } from './simulation/bound.js'
 import { drawSimulation, runSimulation, type FaultSimulation } from './simulation/index.js'

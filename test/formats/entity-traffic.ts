@@ -1,8 +1,8 @@
 import { type Observable, tap } from 'rxjs'
-import type { Json } from '../../src/index.js'
-import type { batchTopic } from '../../src/entities/cluster/rpc-batcher.js'
-import type { RequestOf, ResponseOf, Topic } from '../../src/entities/cluster/rpcs.js'
-import { TypeMessages } from '../../src/entities/cluster/type-messages.js'
+import type { Json } from '../../src/gossip/index.js'
+import type { batchTopic } from '../../src/features/entities/cluster/rpc-batcher.js'
+import type { RequestOf, ResponseOf, Topic } from '../../src/features/entities/cluster/rpcs.js'
+import { TypeMessages } from '../../src/features/entities/cluster/type-messages.js'
 
 /** A request with one of its responses. For an RPC, these are its parts of the batch and of the answers. */
 export interface Exchange {

@@ -1,5 +1,5 @@
-import { Format, versionOf } from '../../src/lib/format.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { Format, versionOf } from '../../src/gossip/node/contract/format.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 const format = new Format('notes', 1)
 const unreadable = { subject: 'the note of b', version: 2, consequence: 'this node hides it', peer: 'b' }

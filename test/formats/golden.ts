@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Json } from '../../src/index.js'
-import type { Format } from '../../src/lib/format.js'
+import type { Json } from '../../src/gossip/index.js'
+import type { Format } from '../../src/gossip/node/contract/format.js'
 
 /**
  * The golden examples of a format, by their titles: what a node writes, and the results of each hash that decides where something lives.

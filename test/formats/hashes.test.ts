@@ -1,5 +1,5 @@
 // Two releases in one cluster must agree on where each thing lives. So these results never change within a protocol version.
-import { fnv, highestScoring, mixed, rankedByScore } from '../../src/core/lib/hash.js'
+import { fnv, highestScoring, mixed, rankedByScore } from '../../src/lib/pure/hash.js'
 import { RecordedCluster } from '../clusters/recorded-cluster.js'
 
 test.each([

@@ -1,12 +1,12 @@
 import type { Diagnostic } from 'grapevine-rx'
-import type { Envelope } from '../../src/messages/delivery/envelope.js'
-import { encode, envelopesIn, frameOf } from '../../src/messages/delivery/frame.js'
+import type { Envelope } from '../../src/features/messages/delivery/envelope.js'
+import { encode, envelopesIn, frameOf } from '../../src/features/messages/delivery/frame.js'
 import {
   endpointKey,
   messagesFormat,
   readEndpointRegistration,
   topicKey,
-} from '../../src/messages/delivery/registration.js'
+} from '../../src/features/messages/delivery/registration.js'
 import { attach, outcomeOf, startThree } from '../messages/simulated.js'
 import { goldenExamples } from './golden.js'
 

@@ -1,5 +1,5 @@
-import { type Counter, extendExpiry } from '../../src/integrations/rate-limit/counter.js'
-import { fixedWindow } from '../../src/integrations/rate-limit/express.js'
+import { type Counter, extendExpiry } from '../../src/features/rate-limit/counter.js'
+import { fixedWindow } from '../../src/features/rate-limit/express.js'
 import {
   decode,
   decodeGroups,
@@ -10,8 +10,8 @@ import {
   schema,
   slotIndexOf,
   type Update,
-} from '../../src/integrations/rate-limit/protocol.js'
-import { slidingWindow } from '../../src/integrations/rate-limit/throttler.js'
+} from '../../src/features/rate-limit/protocol.js'
+import { slidingWindow } from '../../src/features/rate-limit/throttler.js'
 import { goldenExamples } from './golden.js'
 
 const golden = goldenExamples(rateLimitFormat)

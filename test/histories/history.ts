@@ -1,7 +1,7 @@
 import type { Diagnostic, Gossip, MembershipEvent } from 'grapevine-rx'
 import { seededRandom, SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom, type Observable, timer } from 'rxjs'
-import type { NodeTime } from '../../src/testing/node-time.js'
+import type { NodeTime } from '../../src/tools/testing/node-time.js'
 import { Dice } from '../fault-simulation/simulation/dice.js'
 import type { FaultKind, Plan } from './plan.js'
 

@@ -16,7 +16,7 @@ import {
   takeWhile,
   timer,
 } from 'rxjs'
-import { simulatedPort } from '../../src/testing/simulated-cluster.js'
+import { simulatedPort } from '../../src/tools/testing/simulated-cluster.js'
 import type { History, Process } from './history.js'
 import { recoveryWithinMs } from './slow-core.js'
 import type { Application, Run } from './workload.js'

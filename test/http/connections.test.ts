@@ -1,6 +1,6 @@
 import { createServer, IncomingMessage, type Server, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
-import { HttpConnections } from '../../src/http/connections.js'
+import { HttpConnections } from '../../src/gossip/shutdown/http-connections.js'
 
 afterEach(() => jest.useRealTimers())
 

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { createGossip } from '../../src/index.js'
+import { createGossip } from '../../src/gossip/index.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { killProcesses, startNode, startProcess, succeeds } from '../support/processes.js'

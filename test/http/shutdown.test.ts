@@ -3,8 +3,8 @@ import { createServer, get, type IncomingMessage, type ServerResponse } from 'no
 import type { AddressInfo } from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
-import { defaultDelayMs } from '../../src/http/signals.js'
-import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
+import { defaultDelayMs } from '../../src/gossip/shutdown/signals.js'
+import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/gossip/index.js'
 import { record } from '../support/virtual-cluster.js'
 
 /** Uses a signal that processes ignore by default. A listener of another library may raise an emitted signal in the Jest worker. */

@@ -1,7 +1,7 @@
 // A process without a server, and with a timer that would keep it alive. Its arguments are a scenario and its seeds.
 import { setTimeout as delay } from 'node:timers/promises'
 import { NEVER } from 'rxjs'
-import { createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/index.js'
+import { createGossip, type ShutdownOptions, shutDownOnSignal } from '../../src/gossip/index.js'
 
 const [scenario = '', ...seeds] = process.argv.slice(2)
 const gossip = createGossip({

@@ -1,7 +1,7 @@
 // A process whose job blocks it for good. It prints a line when the work begins.
 import { writeSync } from 'node:fs'
-import { createGossip } from '../../src/index.js'
-import { createJobs } from '../../src/jobs/index.js'
+import { createGossip } from '../../src/gossip/index.js'
+import { createJobs } from '../../src/features/jobs/index.js'
 
 const gossip = createGossip({ cluster: 'jobs', name: 'blocked', seeds: process.argv.slice(2) })
 void createJobs(gossip).once('export', () => {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { createGossip } from 'grapevine-rx'
 import { createJobs, JobError, type OnceOptions } from 'grapevine-rx/jobs'
 import { concat, throwError } from 'rxjs'
-import { MapReplica } from '../../src/shared-map/replica.js'
+import { MapReplica } from '../../src/features/shared-map/replica.js'
 import { JobFleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const everySecond = '* * * * * *'

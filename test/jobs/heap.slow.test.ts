@@ -3,8 +3,8 @@ import { execaSync } from 'execa'
 
 // In a process of its own, because the heap of Jest holds other tests.
 const scriptFor = (expressions: number): string => `
-  import { createJobs } from './src/jobs/index.ts'
-  import { SimulatedCluster } from './src/testing/index.ts'
+  import { createJobs } from './src/features/jobs/index.ts'
+  import { SimulatedCluster } from './src/tools/testing/index.ts'
   const heapBytes = () => (gc(), gc(), process.memoryUsage().heapUsed)
   const cluster = new SimulatedCluster()
   const jobs = (globalThis.jobs = createJobs(cluster.start('a')))

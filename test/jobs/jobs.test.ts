@@ -4,7 +4,7 @@ import { ConfigError, LifecycleError } from 'grapevine-rx'
 import { createJobs, type JobStatus, type JobWork, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
-import { Schedule } from '../../src/jobs/schedule.js'
+import { Schedule } from '../../src/features/jobs/schedule.js'
 import { countPerTurn } from '../support/turns.js'
 import { JobFleet } from './fleet.js'
 

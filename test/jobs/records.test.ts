@@ -2,9 +2,9 @@
 import { createJobs, type JobRun, type JobStatus, type JobWork, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
 import { NEVER, throwError } from 'rxjs'
-import { ClusterClock } from '../../src/lib/cluster-clock.js'
-import { compareRecords, followsFrom, predecessorsAfter, type RunRecord } from '../../src/jobs/record.js'
-import { Records } from '../../src/jobs/records.js'
+import { ClusterClock } from '../../src/features/common/cluster-clock.js'
+import { compareRecords, followsFrom, predecessorsAfter, type RunRecord } from '../../src/features/jobs/record.js'
+import { Records } from '../../src/features/jobs/records.js'
 import { JobFleet, kindsOf } from './fleet.js'
 
 type Fields = Partial<RunRecord>

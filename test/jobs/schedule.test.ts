@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { Schedule } from '../../src/jobs/schedule.js'
+import { Schedule } from '../../src/features/jobs/schedule.js'
 
 const hourMs = 3_600_000
 

@@ -2,7 +2,7 @@
 import { ConfigError } from 'grapevine-rx'
 import { createJobs, JobError, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { memoryStore, SimulatedCluster } from 'grapevine-rx/testing'
-import { recordsName, type RunRecord } from '../../src/jobs/record.js'
+import { recordsName, type RunRecord } from '../../src/features/jobs/record.js'
 import { type Fate, refusingEveryTenthCall, SimulatedDatabase } from '../storage/simulated-database.js'
 import { JobFleet, kindsOf, type Member, overlapping, range } from './fleet.js'
 

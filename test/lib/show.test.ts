@@ -1,6 +1,6 @@
-import { jsonText, valueText } from '../../src/cli/text.js'
+import { jsonText, valueText } from '../../src/tools/cli/text.js'
 import { messageOf, stackOf } from '../../src/lib/show.js'
-import { remoteErrorOf } from '../../src/messages/calls/request-error.js'
+import { remoteErrorOf } from '../../src/features/messages/calls/request-error.js'
 
 const withoutFrames = (cause: unknown): string[] =>
   stackOf(cause)

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { encode, envelopesIn, frameOf, payloadOf } from '../../src/messages/delivery/frame.js'
+import { encode, envelopesIn, frameOf, payloadOf } from '../../src/features/messages/delivery/frame.js'
 
 test('a frame carries any text and binary values unchanged', () => {
   const leaf = fc.oneof(

@@ -1,7 +1,7 @@
 // Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
 import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { NEVER } from 'rxjs'
-import { endpointKey } from '../../src/messages/delivery/registration.js'
+import { endpointKey } from '../../src/features/messages/delivery/registration.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })

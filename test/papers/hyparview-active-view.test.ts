@@ -1,4 +1,4 @@
-import type { FlatOptions } from '../../src/api/options/config.js'
+import type { FlatOptions } from '../../src/gossip/node/options/config.js'
 import { RecordedCluster } from '../clusters/recorded-cluster.js'
 import { hosts } from '../clusters/support.js'
 

@@ -7,7 +7,7 @@ import {
   normalPhi,
   phi,
   type PhiSettings,
-} from '../../src/core/state/evidence/phi.js'
+} from '../../src/gossip/core/state/evidence/phi.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }

@@ -1,5 +1,5 @@
-import { isStatusNewer, isBehind, missingDelta } from '../../src/core/state/digests/comparison.js'
-import type { Replica } from '../../src/core/state/peers/replica.js'
+import { isStatusNewer, isBehind, missingDelta } from '../../src/gossip/core/state/digests/comparison.js'
+import type { Replica } from '../../src/gossip/core/state/peers/replica.js'
 import { delta, replicaOf, row, set } from '../core/support/make.js'
 import { generationAt } from '../core/support/settings.js'
 

@@ -1,5 +1,5 @@
-import { Congestion } from '../../src/core/state/peers/push-target.js'
-import { Window } from '../../src/core/replication/pulls.js'
+import { Congestion } from '../../src/gossip/core/state/peers/push-target.js'
+import { Window } from '../../src/gossip/core/replication/pulls.js'
 
 describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {
   const makeWindow = (): Window => new Window(250)

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 /** The exchanges that each of five nodes starts per round, while `eachSecond` happens. */
 const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void): number => {

@@ -1,12 +1,12 @@
 import * as exported from 'grapevine-rx/protocol'
 import { asyncScheduler, NEVER } from 'rxjs'
-import { phiEvaluations } from '../../src/core/detection/phi-evaluations.js'
-import { GossipNode } from '../../src/core/node.js'
-import { incomingDeltas } from '../../src/core/replication/incoming-deltas.js'
-import { gossipRounds } from '../../src/core/rounds/gossip-rounds.js'
-import { heartbeatTicks } from '../../src/core/replication/upkeep.js'
+import { phiEvaluations } from '../../src/gossip/core/failure-detection/phi-evaluations.js'
+import { GossipNode } from '../../src/gossip/core/node.js'
+import { incomingDeltas } from '../../src/gossip/core/replication/incoming-deltas.js'
+import { gossipRounds } from '../../src/gossip/core/rounds/gossip-rounds.js'
+import { heartbeatTicks } from '../../src/gossip/core/replication/upkeep.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { jsonSizes } from '../../src/network/wire/peer-state.js'
+import { jsonSizes } from '../../src/gossip/network/wire/peer-state.js'
 import { senderOf } from '../core/support/scene.js'
 import { at, testSettings } from '../core/support/settings.js'
 
@@ -16,12 +16,16 @@ function watched(path: string): object {
   return Object.fromEntries(functions.map(([name, real]) => [name, jest.fn(real)]))
 }
 
-jest.mock('../../src/core/rounds/gossip-rounds.js', () => watched('../../src/core/rounds/gossip-rounds.js'))
-jest.mock('../../src/core/replication/upkeep.js', () => watched('../../src/core/replication/upkeep.js'))
-jest.mock('../../src/core/replication/incoming-deltas.js', () =>
-  watched('../../src/core/replication/incoming-deltas.js'),
+jest.mock('../../src/gossip/core/rounds/gossip-rounds.js', () =>
+  watched('../../src/gossip/core/rounds/gossip-rounds.js'),
 )
-jest.mock('../../src/core/detection/phi-evaluations.js', () => watched('../../src/core/detection/phi-evaluations.js'))
+jest.mock('../../src/gossip/core/replication/upkeep.js', () => watched('../../src/gossip/core/replication/upkeep.js'))
+jest.mock('../../src/gossip/core/replication/incoming-deltas.js', () =>
+  watched('../../src/gossip/core/replication/incoming-deltas.js'),
+)
+jest.mock('../../src/gossip/core/failure-detection/phi-evaluations.js', () =>
+  watched('../../src/gossip/core/failure-detection/phi-evaluations.js'),
+)
 
 test('`grapevine-rx/protocol` returns the streams of the very functions that a node runs', () => {
   const environment = { settings: testSettings, sizes: jsonSizes, random: seededRandom(1) }

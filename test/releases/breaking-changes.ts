@@ -13,24 +13,28 @@ export const breakingChanges: readonly BreakingChange[] = [
   {
     change: 'other messages and maps under the same version',
     edits: [
-      { file: 'messages/delivery/registration.ts', before: "endpointKey = 'endpoint'", after: "endpointKey = 'other'" },
-      { file: 'shared-map/format.ts', before: "replicaKey = 'replica'", after: "replicaKey = 'other'" },
+      {
+        file: 'features/messages/delivery/registration.ts',
+        before: "endpointKey = 'endpoint'",
+        after: "endpointKey = 'other'",
+      },
+      { file: 'features/shared-map/format.ts', before: "replicaKey = 'replica'", after: "replicaKey = 'other'" },
     ],
     stage: 'upgrade of a',
     feature: 'shared map',
   },
   {
     change: 'the next version of the row of an entity',
-    edits: [{ file: 'entities/rows/row.ts', before: "'entity-row', 1", after: "'entity-row', 2" }],
+    edits: [{ file: 'features/entities/rows/row.ts', before: "'entity-row', 1", after: "'entity-row', 2" }],
     stage: 'upgrade of a',
     feature: 'entities',
   },
   {
     change: 'one more state of the record of a job',
     edits: [
-      { file: 'jobs/record.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
-      { file: 'jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
-      { file: 'jobs/once.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
+      { file: 'features/jobs/record.ts', before: 'completed: 4 }', after: 'completed: 4, archived: 5 }' },
+      { file: 'features/jobs/attempt.ts', before: "state: 'completed'", after: "state: 'archived'" },
+      { file: 'features/jobs/once.ts', before: "record.state === 'completed'", after: "record.state !== 'failed'" },
     ],
     stage: 'upgrade of a',
     feature: 'jobs',
@@ -38,15 +42,15 @@ export const breakingChanges: readonly BreakingChange[] = [
   {
     change: 'the next version of the file of a map',
     edits: [
-      { file: 'shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
+      { file: 'features/shared-map/format.ts', before: "'map-file', 1", after: "'map-file', 2" },
       // The changed build still reads version 1, so only the rollback meets a file that it cannot read.
-      { file: 'shared-map/map-file.ts', before: 't.literal(fileFormat.version)', after: 't.number' },
+      { file: 'features/shared-map/map-file.ts', before: 't.literal(fileFormat.version)', after: 't.number' },
       {
-        file: 'shared-map/map-file.ts',
+        file: 'features/shared-map/map-file.ts',
         before: 'version !== fileFormat.version',
         after: 'version > fileFormat.version',
       },
-      { file: 'shared-map/map-file.ts', before: 'const appends = ', after: 'const appends = false && ' },
+      { file: 'features/shared-map/map-file.ts', before: 'const appends = ', after: 'const appends = false && ' },
     ],
     stage: 'rollback of a',
     feature: 'start',

@@ -32,9 +32,11 @@ export const extractPreviousRelease = (folder: string): void => {
 /** @param folder Contains the `src` of the library. */
 export const buildApplication = async (folder: string, outfile: string, edits: readonly Edit[] = []): Promise<void> => {
   const src = join(folder, 'src')
+  // Up to 1.0.0-rc.1, most entry points lay directly in `src`.
+  const parents = ['gossip', 'features', 'integrations', 'tools', '.']
   const paths = {
-    'grapevine-rx': [join(src, 'index.ts')],
-    'grapevine-rx/*': [join(src, '*/index.ts'), join(src, 'integrations/*/index.ts')],
+    'grapevine-rx': parents.map((parent) => join(src, parent, 'index.ts')),
+    'grapevine-rx/*': parents.map((parent) => join(src, parent, '*/index.ts')),
   }
   const { metafile } = await build({
     entryPoints: [join(__dirname, 'application/main.ts')],
@@ -49,7 +51,7 @@ export const buildApplication = async (folder: string, outfile: string, edits: r
     logLevel: 'silent',
   })
   // Otherwise the test could pass by running today's sources on both sides.
-  if (!('src/index.ts' in metafile.inputs)) throw new Error(`the application was not built from ${src}`)
+  if (!('src/lib/errors.ts' in metafile.inputs)) throw new Error(`the application was not built from ${src}`)
 }
 
 const editing = (src: string, edits: readonly Edit[]): Plugin => {

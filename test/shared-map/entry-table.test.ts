@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { interval } from 'rxjs'
-import type { MapEntry } from '../../src/shared-map/entries.js'
-import { EntryTable } from '../../src/shared-map/entry-table.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import type { MapEntry } from '../../src/features/shared-map/entries.js'
+import { EntryTable } from '../../src/features/shared-map/entry-table.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 
 const hourMs = 3_600_000
 

@@ -17,11 +17,11 @@ import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
 import { build } from 'esbuild'
 import { execaSync } from 'execa'
-import { ConfigError } from '../../src/index.js'
-import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
+import { ConfigError } from '../../src/gossip/index.js'
+import { createSharedMap, ReplicationError } from '../../src/features/shared-map/index.js'
 import { sourceFlags } from '../support/node-flags.js'
 import { startNode, startProcess } from '../support/processes.js'
-import type { SimulatedCluster } from '../../src/testing/index.js'
+import type { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { contentOf, MapDeployment } from './support.js'
 
 let folder: string
@@ -186,8 +186,8 @@ describe('a shared map with a file', () => {
   it('leaves no unhandled rejection if replicated() is called after the end, with a file that cannot be written', async () => {
     const source = `
       import { mkdirSync } from 'node:fs'
-      import { createGossip } from './src/index.js'
-      import { createSharedMap } from './src/shared-map/index.js'
+      import { createGossip } from './src/gossip/index.js'
+      import { createSharedMap } from './src/features/shared-map/index.js'
       const gossip = createGossip({ cluster: 'test' })
       const map = createSharedMap(gossip, 'flags', { file: process.argv[2] })
       mkdirSync(process.argv[2])

@@ -1,7 +1,7 @@
 import pg from 'pg'
-import { createGossip } from '../../src/index.js'
-import { createSharedMap, type SharedMap } from '../../src/shared-map/index.js'
-import { postgresStore } from '../../src/storage/index.js'
+import { createGossip } from '../../src/gossip/index.js'
+import { createSharedMap, type SharedMap } from '../../src/features/shared-map/index.js'
+import { postgresStore } from '../../src/features/storage/index.js'
 import { usePostgres } from '../support/postgres.js'
 
 const { connectionString } = usePostgres()

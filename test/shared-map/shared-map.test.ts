@@ -1,11 +1,11 @@
 import * as t from 'io-ts'
 import { interval, Subject } from 'rxjs'
 import { z } from 'zod'
-import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
-import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
-import { bucketOf } from '../../src/shared-map/entry-table.js'
+import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/gossip/index.js'
+import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/features/shared-map/index.js'
+import { bucketOf } from '../../src/features/shared-map/entry-table.js'
 import { countPerTurn } from '../support/turns.js'
-import type { SimulatedCluster, SimulatedClusterOptions } from '../../src/testing/index.js'
+import type { SimulatedCluster, SimulatedClusterOptions } from '../../src/tools/testing/index.js'
 import { contentOf, MapDeployment } from './support.js'
 
 let deployment: MapDeployment

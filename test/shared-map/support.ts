@@ -1,5 +1,5 @@
-import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../src/shared-map/index.js'
-import type { NodeOptions, SimulatedClusterOptions } from '../../src/testing/index.js'
+import { createSharedMap, type SharedMap, type SharedMapOptions } from '../../src/features/shared-map/index.js'
+import type { NodeOptions, SimulatedClusterOptions } from '../../src/tools/testing/index.js'
 import { SimulatedDeployment } from '../support/simulated-deployment.js'
 
 /** A longer step would let a late message arrive before the test checks a map. */

@@ -1,4 +1,4 @@
-import type { Gossip } from '../../src/index.js'
+import type { Gossip } from '../../src/gossip/index.js'
 
 const leaseMs = 3000
 

@@ -1,8 +1,8 @@
-import { createEntities } from '../../src/entities/index.js'
-import { createJobs } from '../../src/jobs/index.js'
-import { createSharedMap } from '../../src/shared-map/index.js'
-import { storeSeeds } from '../../src/storage/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createEntities } from '../../src/features/entities/index.js'
+import { createJobs } from '../../src/features/jobs/index.js'
+import { createSharedMap } from '../../src/features/shared-map/index.js'
+import { storeSeeds } from '../../src/features/storage/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import { SimulatedDatabase } from './simulated-database.js'
 
 test('three idle nodes with seeds, entities, jobs and a map of 5,000 keys make at most 5 queries a second', async () => {

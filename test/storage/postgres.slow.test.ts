@@ -4,7 +4,7 @@ import { NotSavedError, postgresStore, type SqlStore, type Store, type StoreWrit
 import { checkStore } from 'grapevine-rx/testing'
 import pg from 'pg'
 import postgres from 'postgres'
-import { neverDue } from '../../src/storage/store.js'
+import { neverDue } from '../../src/features/storage/store.js'
 import { blockWith } from '../docs/support.js'
 import { reservePorts } from '../support/ports.js'
 import { drivers, endPools, poolOfGuide } from '../support/postgres-pools.js'

@@ -1,7 +1,7 @@
 import type { Gossip, GossipOptions } from 'grapevine-rx'
 import { storeSeeds } from 'grapevine-rx/storage'
 import { differences, type SimulatedCluster } from 'grapevine-rx/testing'
-import { type SeedEntry, seedsType } from '../../src/storage/seed-row.js'
+import { type SeedEntry, seedsType } from '../../src/features/storage/seed-row.js'
 import { SimulatedDeployment } from '../support/simulated-deployment.js'
 import { SimulatedDatabase } from './simulated-database.js'
 

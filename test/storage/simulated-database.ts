@@ -1,7 +1,7 @@
 import { type Store, NotSavedError, type StoreRow, type StoreWrite } from 'grapevine-rx/storage'
 import { memoryStore } from 'grapevine-rx/testing'
 import { AsyncSubject, NEVER, type Observable, observeOn, type SchedulerLike } from 'rxjs'
-import { neverDue } from '../../src/storage/store.js'
+import { neverDue } from '../../src/features/storage/store.js'
 
 /** A call of a store's method. */
 export interface StoreCall {

@@ -1,5 +1,5 @@
-import type { MembershipEvent } from '../../src/core/state/events.js'
-import type { GossipEnvironment } from '../../src/api/environment.js'
+import type { MembershipEvent } from '../../src/gossip/core/state/events.js'
+import type { GossipEnvironment } from '../../src/gossip/node/runtime/environment.js'
 
 /** Records the membership events of all nodes of a simulated cluster, in order. */
 export class MembershipLog {

@@ -1,4 +1,4 @@
-import type { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import type { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 
 /** Lets that much time pass; returns how many messages all nodes sent in it. */
 export const messagesWithin = (cluster: SimulatedCluster, ms: number): number => {

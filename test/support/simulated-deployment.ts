@@ -1,5 +1,5 @@
-import type { Diagnostic, Gossip } from '../../src/index.js'
-import { type NodeOptions, SimulatedCluster, type SimulatedClusterOptions } from '../../src/testing/index.js'
+import type { Diagnostic, Gossip } from '../../src/gossip/index.js'
+import { type NodeOptions, SimulatedCluster, type SimulatedClusterOptions } from '../../src/tools/testing/index.js'
 
 /** What the application of a simulated process gets at its start. */
 export interface ProcessContext<Config> {

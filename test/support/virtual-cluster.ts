@@ -1,11 +1,11 @@
 import type { Observable } from 'rxjs'
-import type { AllOptions, GossipOptions } from '../../src/api/options/options.js'
-import type { Schema, ValuesOf } from '../../src/api/schema.js'
-import { createGossip } from '../../src/api/gossip.js'
-import type { GossipEnvironment } from '../../src/api/environment.js'
-import type { Gossip } from '../../src/api/types.js'
+import type { AllOptions, GossipOptions } from '../../src/gossip/node/options/options.js'
+import type { Schema, ValuesOf } from '../../src/gossip/node/contract/schema.js'
+import { createGossip } from '../../src/gossip/node/gossip.js'
+import type { GossipEnvironment } from '../../src/gossip/node/runtime/environment.js'
+import type { Gossip } from '../../src/gossip/node/contract/types.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
 
 /** Unix ms at which virtual time begins. */
 const epochMs = 1_700_000_000_000

@@ -1,6 +1,6 @@
 import { interval, type SchedulerAction, timer } from 'rxjs'
-import { NodeTime, SimulatedCore, simulationEpochMs } from '../../src/testing/node-time.js'
-import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
+import { NodeTime, SimulatedCore, simulationEpochMs } from '../../src/tools/testing/node-time.js'
+import { VirtualScheduler } from '../../src/tools/testing/virtual-scheduler.js'
 
 const make = (originMs = 0) => {
   const scheduler = new VirtualScheduler()

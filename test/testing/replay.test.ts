@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import * as t from 'io-ts'
 import { distinctUntilChanged, filter, map, merge, type Observable, Subject, timer } from 'rxjs'
-import { recordingFormat } from '../../src/api/record.js'
-import { ConfigError, type Gossip, record } from '../../src/index.js'
-import { marblesOf, replay, SimulatedCluster, withCluster } from '../../src/testing/index.js'
+import { recordingFormat } from '../../src/gossip/node/record.js'
+import { ConfigError, type Gossip, record } from '../../src/gossip/index.js'
+import { marblesOf, replay, SimulatedCluster, withCluster } from '../../src/tools/testing/index.js'
 import { goldenExamples } from '../formats/golden.js'
 
 /** Returns a function that gives the text so far. */

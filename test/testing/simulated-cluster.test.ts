@@ -1,12 +1,12 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
-import type { MembershipEvent } from '../../src/core/state/events.js'
-import type { Json } from '../../src/core/lib/json.js'
-import type { Gossip } from '../../src/api/types.js'
-import { simulationEpochMs } from '../../src/testing/node-time.js'
-import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
-import { differences } from '../../src/testing/views.js'
+import type { MembershipEvent } from '../../src/gossip/core/state/events.js'
+import type { Json } from '../../src/lib/pure/json.js'
+import type { Gossip } from '../../src/gossip/node/contract/types.js'
+import { simulationEpochMs } from '../../src/tools/testing/node-time.js'
+import { SimulatedCluster } from '../../src/tools/testing/simulated-cluster.js'
+import { differences } from '../../src/tools/testing/views.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void

@@ -1,5 +1,5 @@
-import { SimulatedCore } from '../../src/testing/node-time.js'
-import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
+import { SimulatedCore } from '../../src/tools/testing/node-time.js'
+import { VirtualScheduler } from '../../src/tools/testing/virtual-scheduler.js'
 
 const make = (costMs?: number) => {
   const scheduler = new VirtualScheduler()

@@ -11,7 +11,7 @@ import {
   toArray,
   VirtualTimeScheduler,
 } from 'rxjs'
-import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
+import { VirtualScheduler } from '../../src/tools/testing/virtual-scheduler.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void

@@ -1,8 +1,8 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { filter, map, type ObservedValueOf, of } from 'rxjs'
-import { createGossip, type Gossip, ofKey, type Update, type ValuesOf, type WithKey } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { createGossip, type Gossip, ofKey, type Update, type ValuesOf, type WithKey } from '../../src/gossip/index.js'
+import { SimulatedCluster } from '../../src/tools/testing/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip({ cluster: 'fleet', schema: { load: t.number, 'lease:*': t.string, 'slot:*': t.boolean } })

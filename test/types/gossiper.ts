@@ -1,6 +1,6 @@
 // Compiled by `npm run typecheck`, never run.
 import { Gossiper, type PeerState } from '../../src/integrations/gossiper/index.js'
-import type { Gossip, Json } from '../../src/index.js'
+import type { Gossip, Json } from '../../src/gossip/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const gossiper = new Gossiper({ port: 9000, seeds: ['127.0.0.1:9001'], legacy: true })

@@ -2,7 +2,7 @@
 import * as t from 'io-ts'
 import { map, type Observable } from 'rxjs'
 import { z } from 'zod'
-import { createGossip, type Gossip, type Json, ofKey, type PeerName, type Round } from '../../src/index.js'
+import { createGossip, type Gossip, type Json, ofKey, type PeerName, type Round } from '../../src/gossip/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip({ cluster: 'orders', schema: { load: t.number, role: t.string } })

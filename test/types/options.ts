@@ -9,7 +9,7 @@ import {
   nssocketTransport,
   type NssocketTransportOptions,
   type ValuesOf,
-} from '../../src/index.js'
+} from '../../src/gossip/index.js'
 
 // What comes from a variable may be missing, as in the README.
 createGossip({

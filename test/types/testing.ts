@@ -1,7 +1,7 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
-import type { Gossip, Json } from '../../src/index.js'
-import { differences, SimulatedCluster, withCluster } from '../../src/testing/index.js'
+import type { Gossip, Json } from '../../src/gossip/index.js'
+import { differences, SimulatedCluster, withCluster } from '../../src/tools/testing/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const cluster = new SimulatedCluster()

@@ -1,7 +1,7 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { filter, map, type Observable, type Observer, of } from 'rxjs'
-import { createGossip, type Gossip, type Peer } from '../../src/index.js'
+import { createGossip, type Gossip, type Peer } from '../../src/gossip/index.js'
 import type { Equal, Expect } from './expect.js'
 
 type Role = 'api' | 'worker'

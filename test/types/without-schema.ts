@@ -1,7 +1,14 @@
 // Compiled by `npm run typecheck`, never run.
 import * as t from 'io-ts'
 import { filter, map, type Observable } from 'rxjs'
-import { createGossip, type Failure, type Gossip, type Json, type MembershipEvent, type Peer } from '../../src/index.js'
+import {
+  createGossip,
+  type Failure,
+  type Gossip,
+  type Json,
+  type MembershipEvent,
+  type Peer,
+} from '../../src/gossip/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const gossip = createGossip({ cluster: 'orders' })

@@ -1,5 +1,5 @@
 import { asyncScheduler, BehaviorSubject, type TimestampProvider } from 'rxjs'
-import type { ClusterFeedMessage } from '../../feed/message.js'
+import type { ClusterFeedMessage } from '../../gossip/feed/message.js'
 import { applyMessage, type Decode, emptyState, type FeedState } from './feed-state.js'
 
 /** Turns the messages of a feed into the states that a page shows. It expires nothing: only the server knows whether a renewal has come. */

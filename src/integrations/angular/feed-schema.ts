@@ -1,5 +1,5 @@
 // The values of a feed as a page gets them, with and without a schema.
-import type { Json } from '../../core/lib/json.js'
+import type { Json } from '../../lib/pure/json.js'
 import type { KeysOf } from '../../lib/key-family.js'
 import { type GossipSchema, isStandardSchema, type StandardSchema, type TypeOf, validatorOf } from '../../lib/schema.js'
 import type { Decode } from './feed-state.js'

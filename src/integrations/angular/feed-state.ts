@@ -1,13 +1,13 @@
-import { type Json, jsonEqual } from '../../core/lib/json.js'
+import { type Json, jsonEqual } from '../../lib/pure/json.js'
 import {
   type ClusterFeedMessage,
   feedVersion,
   type MapChanges,
   type MemberView,
   type ValueDetails,
-} from '../../feed/message.js'
+} from '../../gossip/feed/message.js'
 import { SortedMap } from '../../lib/sorted-map.js'
-import type { GoneUpdate, SetUpdate } from '../../lib/update.js'
+import type { GoneUpdate, SetUpdate } from '../../gossip/node/contract/update.js'
 
 /** By the name of a member, a shared map or a topic, and then by key. */
 type Maps<V = unknown> = SortedMap<SortedMap<V>>

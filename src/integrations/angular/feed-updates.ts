@@ -1,6 +1,6 @@
 import { mergeMap, type Observable, pairwise, skipWhile, startWith } from 'rxjs'
 import { SortedMap } from '../../lib/sorted-map.js'
-import type { GoneUpdate, Update } from '../../lib/update.js'
+import type { GoneUpdate, Update } from '../../gossip/node/contract/update.js'
 import { emptyState, type FeedState, type Write } from './feed-state.js'
 
 type AnyUpdate = Update<Record<string, unknown>>

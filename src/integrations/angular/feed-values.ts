@@ -1,5 +1,5 @@
-import type { ValuesOptions } from '../../lib/cluster-streams.js'
-import type { MemberView } from '../../feed/message.js'
+import type { ValuesOptions } from '../../gossip/node/contract/cluster-streams.js'
+import type { MemberView } from '../../gossip/feed/message.js'
 import { FamilyTable } from '../../lib/family-table.js'
 import { isFamily, matchesKey } from '../../lib/key-family.js'
 import { SortedMap } from '../../lib/sorted-map.js'

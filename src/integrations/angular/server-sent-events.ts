@@ -1,5 +1,5 @@
 import { concatMap, map, Observable, retry, scan, timeout, timer } from 'rxjs'
-import { backoffMs } from '../../core/lib/backoff.js'
+import { backoffMs } from '../../lib/pure/backoff.js'
 
 /**
  * - `connecting`: no message has arrived yet.

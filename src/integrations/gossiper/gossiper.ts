@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { callbackify } from 'node:util'
 import type { Subscription } from 'rxjs'
-import { type AnyValues, createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
+import { type AnyValues, createGossip, type Gossip, type Json, LifecycleError } from '../../gossip/index.js'
 import { maxTimerMs } from '../../lib/arguments.js'
 import { show, stackOf } from '../../lib/show.js'
 import { Legacy } from './legacy/legacy.js'

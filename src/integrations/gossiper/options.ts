@@ -1,9 +1,9 @@
 import { isIPv4 } from 'node:net'
-import { externalHosts } from '../../api/local-address.js'
-import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
-import { formatAddress } from '../../core/lib/address.js'
+import { externalHosts } from '../../gossip/node/peering/local-address.js'
+import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../gossip/index.js'
+import { formatAddress } from '../../lib/pure/address.js'
 import { isWildcard } from '../../lib/hosts.js'
-import { wireLimits } from '../../network/wire/bytes.js'
+import { wireLimits } from '../../gossip/network/wire/bytes.js'
 
 /** The options of `new Gossiper`: those of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
 export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'name' | 'port' | 'schema'>> {

@@ -1,8 +1,8 @@
 /** The routes for entities and their dead letters. Types and ids are query parameters, because a path cannot contain `..`. */
 import type { ServerResponse } from 'node:http'
-import { pageSize, summaryPages } from '../../entities/inspection/dead-letter-listing.js'
-import { registryOf } from '../../entities/inspection/registry.js'
-import { type Gossip, GossipError } from '../../index.js'
+import { pageSize, summaryPages } from '../../features/entities/inspection/dead-letter-listing.js'
+import { registryOf } from '../../features/entities/inspection/registry.js'
+import { type Gossip, GossipError } from '../../gossip/index.js'
 import { show } from '../../lib/show.js'
 import { HttpError } from './access.js'
 import { sendJson, urlOf } from './http.js'

@@ -1,8 +1,8 @@
-import { diagnosticKinds } from '../../api/diagnostic.js'
-import { explainFailure } from '../../core/state/events.js'
-import { BoundedMap } from '../../core/lib/bounded-map.js'
-import type { Diagnostic, MembershipEvent, NodeStatus } from '../../index.js'
-import type { JobStatus } from '../../jobs/index.js'
+import { diagnosticKinds } from '../../gossip/node/contract/diagnostic.js'
+import { explainFailure } from '../../gossip/core/state/events.js'
+import { BoundedMap } from '../../lib/pure/bounded-map.js'
+import type { Diagnostic, MembershipEvent, NodeStatus } from '../../gossip/index.js'
+import type { JobStatus } from '../../features/jobs/index.js'
 import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
 
 /** Each kind has its own limit, so that neither a deploy nor a flood of one diagnostic displaces the failure that came before. */

@@ -14,7 +14,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { type Gossip, record, type RecordOptions } from '../../index.js'
+import { type Gossip, record, type RecordOptions } from '../../gossip/index.js'
 import { aFunction, anything, checkOptions } from '../../lib/arguments.js'
 import { stackOf } from '../../lib/show.js'
 

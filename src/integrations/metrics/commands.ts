@@ -1,5 +1,5 @@
-import { registryOf } from '../../entities/inspection/registry.js'
-import type { Gossip } from '../../index.js'
+import { registryOf } from '../../features/entities/inspection/registry.js'
+import type { Gossip } from '../../gossip/index.js'
 
 /** The totals of each command of each type of entities that a node has, or has had. */
 export const commandsOf = (gossip: Gossip) =>

@@ -1,6 +1,6 @@
 import { type ArgumentsHost, Catch, HttpException, HttpStatus } from '@nestjs/common'
 import { BaseExceptionFilter } from '@nestjs/core'
-import { EntityError, Refusal } from '../../entities/index.js'
+import { EntityError, Refusal } from '../../features/entities/index.js'
 
 /**
  * Gives the errors of entities an HTTP status: 409 for a `Refusal`, 4xx for an invalid call, 500 for a bug, and 503 for a temporary

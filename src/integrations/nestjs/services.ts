@@ -1,8 +1,8 @@
 /** The objects of this library as injection tokens. Each name is also the type of what it injects. */
-import type { AnyValues, Gossip, GossipSchema, InputsOf, Json, ValuesOf } from '../../index.js'
-import type { Jobs } from '../../jobs/index.js'
-import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../messages/index.js'
-import type { Presence } from '../../presence/index.js'
+import type { AnyValues, Gossip, GossipSchema, InputsOf, Json, ValuesOf } from '../../gossip/index.js'
+import type { Jobs } from '../../features/jobs/index.js'
+import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../features/messages/index.js'
+import type { Presence } from '../../features/presence/index.js'
 
 /** A class, because Nest finds the token of a parameter by its type. */
 const tokenFor = (name: string): abstract new () => never => {

@@ -1,9 +1,9 @@
 import { Injectable, Logger } from '@nestjs/common'
 import { AsyncSubject, concat, defer, EMPTY, merge, type Observable, Subscription, takeUntil } from 'rxjs'
-import { ofKind } from '../../core/lib/operators.js'
-import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../index.js'
-import { DiagnosticPrinter } from '../../api/diagnostic-printer.js'
-import { delayReadyIfStarting } from '../../api/readiness.js'
+import { ofKind } from '../../lib/pure/operators.js'
+import type { Gossip, MembershipEvent, UnknownValues, Update } from '../../gossip/index.js'
+import { DiagnosticPrinter } from '../../gossip/node/runtime/diagnostic-printer.js'
+import { delayReadyIfStarting } from '../../features/common/readiness.js'
 import { Gate } from '../gate.js'
 
 export type ClusterEvent = Update<UnknownValues> | MembershipEvent

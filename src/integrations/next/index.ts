@@ -6,7 +6,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
-import { createGossip, type GossipOptions } from '../../index.js'
+import { createGossip, type GossipOptions } from '../../gossip/index.js'
 import { printable } from '../../lib/printable.js'
 import { messageOf } from '../../lib/show.js'
 import { SharedTags, type TagHandler } from './shared-tags.js'

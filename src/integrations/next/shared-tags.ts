@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import * as t from 'io-ts'
 import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
-import type { Gossip, Namespace } from '../../index.js'
-import { Format, versionOf } from '../../lib/format.js'
-import { fnv, mixed } from '../../core/lib/hash.js'
+import type { Gossip, Namespace } from '../../gossip/index.js'
+import { Format, versionOf } from '../../gossip/node/contract/format.js'
+import { fnv, mixed } from '../../lib/pure/hash.js'
 import { randomId } from '../../lib/random.js'
 import { show } from '../../lib/show.js'
-import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
+import { createSharedMap, type SharedMap } from '../../features/shared-map/index.js'
 
 /** With durations, Next.js serves a stale entry for up to `expire` seconds while it makes a new one. */
 export interface Durations {

@@ -10,7 +10,7 @@ import {
   type Tracer,
 } from '@opentelemetry/api'
 import { Observable, tap } from 'rxjs'
-import type { EntityTracing } from '../../entities/index.js'
+import type { EntityTracing } from '../../features/entities/index.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { errorTypeOf, system } from './tracing.js'
 

@@ -5,7 +5,7 @@
  * @module
  */
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
-import type { Gossip } from '../../index.js'
+import type { Gossip } from '../../gossip/index.js'
 import { checkNode } from '../../lib/arguments.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 

@@ -13,7 +13,7 @@ import {
 import { defer, isObservable, type MonoTypeOperatorFunction, Observable, tap } from 'rxjs'
 import { isThenable } from '../../lib/arguments.js'
 import { messageOf } from '../../lib/show.js'
-import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../messages/index.js'
+import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../features/messages/index.js'
 
 export const system = 'grapevine-rx'
 

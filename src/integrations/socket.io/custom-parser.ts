@@ -1,5 +1,5 @@
 import { types } from 'node:util'
-import type { Namespace } from '../../index.js'
+import type { Namespace } from '../../gossip/index.js'
 import type { EventData } from './socket-io.js'
 
 /**

@@ -1,6 +1,6 @@
 import { firstValueFrom, type Observable } from 'rxjs'
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
-import type { PeerName } from '../../index.js'
+import type { PeerName } from '../../gossip/index.js'
 import type { SocketCommand, Namespaces, Selection } from './namespaces.js'
 import type { RoomRoutes } from './routes.js'
 import { type ServerRpc, codeOf, isGone, type Servers, socketIoFormat } from './servers.js'

@@ -1,5 +1,5 @@
 import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge } from 'rxjs'
-import type { PeerName } from '../../index.js'
+import type { PeerName } from '../../gossip/index.js'
 import type { Namespaces } from './namespaces.js'
 import { codeOf, type ServerRpc, type Servers } from './servers.js'
 import type { RecoverySession, RecoverySessions } from './sessions.js'

@@ -1,8 +1,8 @@
 import { combineLatest, EMPTY, exhaustMap, filter, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import { exhaustMapBy, mapToMany } from '../../core/lib/operators.js'
-import type { PeerName } from '../../index.js'
-import { fnv } from '../../core/lib/hash.js'
+import { exhaustMapBy, mapToMany } from '../../lib/pure/operators.js'
+import type { PeerName } from '../../gossip/index.js'
+import { fnv } from '../../lib/pure/hash.js'
 import type { Selection } from './namespaces.js'
 import type { Servers } from './servers.js'
 

@@ -1,5 +1,5 @@
 import { Subject } from 'rxjs'
-import type { PeerName } from '../../index.js'
+import type { PeerName } from '../../gossip/index.js'
 import { numberOf, type Positions } from './positions.js'
 
 /** One process of a server. A later process may have the same name, and does not have the events of the earlier one. */

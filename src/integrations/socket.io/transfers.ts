@@ -1,6 +1,6 @@
 import { Subject, timeout } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import type { PeerName } from '../../index.js'
+import type { PeerName } from '../../gossip/index.js'
 import { messageOf } from '../../lib/show.js'
 import { isAfter, isBehind, type VersionVector } from './positions.js'
 import type { RoomRoutes } from './routes.js'

@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
-import { type Config, defaults } from '../../../src/api/options/config.js'
-import type { GossipOptions } from '../../../src/api/options/options.js'
-import { mergeOptions, optionPaths, parseOptions } from '../../../src/api/options/parse.js'
+import { type Config, defaults } from '../../../src/gossip/node/options/config.js'
+import type { GossipOptions } from '../../../src/gossip/node/options/options.js'
+import { mergeOptions, optionPaths, parseOptions } from '../../../src/gossip/node/options/parse.js'
 
 const parse = (options: object): Either<string, Config> => parseOptions({ cluster: 'orders', ...options })
 
@@ -27,7 +27,7 @@ const withOption = (path: string, value: unknown): object => {
 }
 
 describe('the doc comment of an option', () => {
-  const source = readFileSync('src/api/options/options.ts', 'utf8').replace(/interface Applicant[^}]*/, '')
+  const source = readFileSync('src/gossip/node/options/options.ts', 'utf8').replace(/interface Applicant[^}]*/, '')
   const comments = new Map(
     [...source.matchAll(/^ {2}\/\*\*([^]*?)\*\/\s+readonly (\w+)/gm)].map(([, comment = '', name]) => [name, comment]),
   )

@@ -1,6 +1,6 @@
 import { BehaviorSubject, concat, defer, EMPTY, Observable, of, Subject, throwError } from 'rxjs'
-import { createGossip, type Gossip, type SeedFunction } from '../../../src/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { createGossip, type Gossip, type SeedFunction } from '../../../src/gossip/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { record, VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

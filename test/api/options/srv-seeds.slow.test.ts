@@ -1,8 +1,8 @@
 // Real nodes, and dnsmasq as their name server. `npm run test:hosts` also covers the name servers of the system.
 import { filter, firstValueFrom } from 'rxjs'
-import { runProgram } from '../../../src/cli/program.js'
-import { createGossip, type Gossip, type GossipOptions } from '../../../src/index.js'
-import { lookUpSrv } from '../../../src/api/seed-lookup.js'
+import { runProgram } from '../../../src/tools/cli/program.js'
+import { createGossip, type Gossip, type GossipOptions } from '../../../src/gossip/index.js'
+import { lookUpSrv } from '../../../src/gossip/node/peering/seed-lookup.js'
 import { reservePorts } from '../../support/ports.js'
 import { type RunningProcess, startProcess } from '../../support/processes.js'
 

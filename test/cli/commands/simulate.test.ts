@@ -1,4 +1,4 @@
-import { runProgram } from '../../../src/cli/program.js'
+import { runProgram } from '../../../src/tools/cli/program.js'
 
 const run = async (line: string, { isTTY = false } = {}) => {
   const written = { out: '', err: '' }

@@ -1,5 +1,5 @@
-import { type TopMember, TopView } from '../../../src/cli/commands/top-view.js'
-import { formatAge, formatNextRun } from '../../../src/lib/words.js'
+import { type TopMember, TopView } from '../../../src/tools/cli/commands/top-view.js'
+import { formatAge, formatNextRun } from '../../../src/features/common/words.js'
 
 const memberOf = (name: string, rest?: Partial<TopMember>): TopMember => ({
   name,

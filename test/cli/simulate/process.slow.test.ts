@@ -4,7 +4,7 @@ import { runNode, startNode } from '../../support/processes.js'
 
 const root = resolve(__dirname, '../../..')
 
-const run = (...args: string[]) => runNode([...sourceFlags, 'src/cli/grapevine-rx.ts', ...args], { cwd: root })
+const run = (...args: string[]) => runNode([...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args], { cwd: root })
 
 const version = jest.requireActual<{ version: string }>('../../../package.json').version
 
@@ -24,7 +24,7 @@ test('a closed pipe ends the program with one sentence', async () => {
 
 test.each(['SIGINT', 'SIGTERM'] as const)('%s ends a simulation, although it blocks the event loop', async (signal) => {
   const asTerminal = 'data:text/javascript,process.stderr.isTTY=true'
-  const line = 'src/cli/grapevine-rx.ts simulate --nodes 10 --repeats 10000'.split(' ')
+  const line = 'src/tools/cli/grapevine-rx.ts simulate --nodes 10 --repeats 10000'.split(' ')
   const program = startNode([...sourceFlags, '--import', asTerminal, ...line], {
     cwd: root,
     timeout: 50_000,

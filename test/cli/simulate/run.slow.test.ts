@@ -1,5 +1,5 @@
-import { describeSetup } from '../../../src/cli/commands/simulate.js'
-import { defaultSetup, quantile, runSimulation, type SimulationSetup } from '../../../src/cli/simulation.js'
+import { describeSetup } from '../../../src/tools/cli/commands/simulate.js'
+import { defaultSetup, quantile, runSimulation, type SimulationSetup } from '../../../src/tools/cli/simulation.js'
 
 const small: SimulationSetup = { ...defaultSetup, nodes: 12, durationS: 10, writes: 3, newcomers: 2, crashes: 2 }
 /** Matches a time within the limit. */

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 

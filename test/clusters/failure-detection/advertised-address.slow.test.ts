@@ -1,5 +1,5 @@
-import type { Diagnostic } from '../../../src/api/diagnostic.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** Starts a cluster, and then a node that advertises an address. Returns what is reported and which peers fail in two minutes. */
 const run = (peers: number, advertise: string, isSilent = false) => {

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { messagesWithin } from '../../support/messages-within.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'

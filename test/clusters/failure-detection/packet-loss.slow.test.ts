@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { MembershipLog } from '../../support/membership-log.js'
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`)

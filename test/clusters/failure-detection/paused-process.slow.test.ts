@@ -1,6 +1,6 @@
-import { messageBytes } from '../../../src/network/wire/codec.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
-import { differences } from '../../../src/testing/views.js'
+import { messageBytes } from '../../../src/gossip/network/wire/codec.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { differences } from '../../../src/tools/testing/views.js'
 import { MembershipLog } from '../../support/membership-log.js'
 
 const failedGraceMs = 600_000

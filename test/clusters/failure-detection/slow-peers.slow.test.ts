@@ -1,5 +1,5 @@
-import type { LinkRule } from '../../../src/testing/link.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import type { LinkRule } from '../../../src/tools/testing/link.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { messagesWithin } from '../../support/messages-within.js'
 
 const nodes = 30

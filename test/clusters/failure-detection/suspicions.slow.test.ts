@@ -1,4 +1,4 @@
-import { SimulatedCluster, type SimulatedClusterOptions } from '../../../src/testing/index.js'
+import { SimulatedCluster, type SimulatedClusterOptions } from '../../../src/tools/testing/index.js'
 import { MembershipLog } from '../../support/membership-log.js'
 
 /** Small digests and few probers make dozens of nodes behave like thousands. */

@@ -1,4 +1,4 @@
-import type { Diagnostic } from '../../../src/index.js'
+import type { Diagnostic } from '../../../src/gossip/index.js'
 import { hosts, observed } from '../support.js'
 
 /** A settled cluster, and the stuck connections that its nodes report. */

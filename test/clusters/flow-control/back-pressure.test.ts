@@ -1,7 +1,7 @@
-import type { FlatOptions } from '../../../src/api/options/config.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { messageBytes } from '../../../src/network/wire/codec.js'
-import { entryBytes } from '../../../src/network/wire/peer-state.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { messageBytes } from '../../../src/gossip/network/wire/codec.js'
+import { entryBytes } from '../../../src/gossip/network/wire/peer-state.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)

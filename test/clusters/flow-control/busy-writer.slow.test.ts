@@ -1,5 +1,5 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { differences as differencesOf } from '../../../src/testing/views.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { differences as differencesOf } from '../../../src/tools/testing/views.js'
 
 // A writer that sets 5,000 values a second over 1,000 keys, in a cluster of 10 with the defaults.
 

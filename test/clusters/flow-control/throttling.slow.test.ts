@@ -1,8 +1,8 @@
-import type { Pressure } from '../../../src/core/state/events.js'
-import { minProbingMs } from '../../../src/core/state/tuning.js'
-import type { LinkRule } from '../../../src/testing/link.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { differences } from '../../../src/testing/views.js'
+import type { Pressure } from '../../../src/gossip/core/state/events.js'
+import { minProbingMs } from '../../../src/gossip/core/state/tuning.js'
+import type { LinkRule } from '../../../src/tools/testing/link.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { differences } from '../../../src/tools/testing/views.js'
 
 const value = 'x'.repeat(100)
 const slow = { bytesPerSecond: 50_000 }

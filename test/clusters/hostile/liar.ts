@@ -1,5 +1,5 @@
-import type { Address } from '../../../src/core/lib/address.js'
-import type { Json } from '../../../src/core/lib/json.js'
+import type { Address } from '../../../src/lib/pure/address.js'
+import type { Json } from '../../../src/lib/pure/json.js'
 import type {
   Delta,
   DeltaEntry,
@@ -9,9 +9,9 @@ import type {
   DigestRow,
   Sender,
   SuspicionReport,
-} from '../../../src/core/state/messages/message.js'
+} from '../../../src/gossip/core/state/messages/message.js'
 import { Dice } from '../../fault-simulation/simulation/dice.js'
-import type { Random } from '../../../src/core/lib/random.js'
+import type { Random } from '../../../src/lib/pure/random.js'
 import { deleted, expired, set } from '../../core/support/make.js'
 import type { RecordedNode } from '../recorded-cluster.js'
 

@@ -1,4 +1,4 @@
-import type { FlatOptions } from '../../../src/api/options/config.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
 import {
   type Action,
   type Outcome,

@@ -1,4 +1,4 @@
-import type { FlatOptions } from '../../../src/api/options/config.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
 import { deleted, delta, row, set } from '../../core/support/make.js'
 import { generationAt } from '../../core/support/settings.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'

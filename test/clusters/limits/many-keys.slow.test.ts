@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { SimulatedCluster } from '../../../src/testing/index.js'
-import { differences } from '../../../src/testing/views.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
+import { differences } from '../../../src/tools/testing/views.js'
 import type { Node } from '../support.js'
 
 setFlagsFromString('--expose-gc')

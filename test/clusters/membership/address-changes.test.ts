@@ -1,7 +1,7 @@
 import { Subject } from 'rxjs'
-import type { Address } from '../../../src/core/lib/address.js'
-import type * as LocalAddress from '../../../src/api/local-address.js'
-import type { FlatOptions } from '../../../src/api/options/config.js'
+import type { Address } from '../../../src/lib/pure/address.js'
+import type * as LocalAddress from '../../../src/gossip/node/peering/local-address.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 
@@ -9,8 +9,8 @@ import { hosts } from '../support.js'
 const mockMoves = new Map<string, Subject<Address>>()
 
 // All simulated nodes share the network interfaces of one process, so the test tells each of them when it has moved.
-jest.mock('../../../src/api/local-address.js', (): typeof LocalAddress => ({
-  ...jest.requireActual<typeof LocalAddress>('../../../src/api/local-address.js'),
+jest.mock('../../../src/gossip/node/peering/local-address.js', (): typeof LocalAddress => ({
+  ...jest.requireActual<typeof LocalAddress>('../../../src/gossip/node/peering/local-address.js'),
   isDiscovered: () => true,
   addressMoves$: (_current, { host }) => mockMoves.get(host)!,
 }))

@@ -1,6 +1,6 @@
-import type { Gossip, MembershipEvent } from '../../../src/index.js'
-import { messageBytes } from '../../../src/network/wire/codec.js'
-import { differences, SimulatedCluster } from '../../../src/testing/index.js'
+import type { Gossip, MembershipEvent } from '../../../src/gossip/index.js'
+import { messageBytes } from '../../../src/gossip/network/wire/codec.js'
+import { differences, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 const names = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 

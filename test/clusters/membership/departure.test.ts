@@ -1,5 +1,5 @@
 import { merge } from 'rxjs'
-import type { FlatOptions } from '../../../src/api/options/config.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
 import { delta, set } from '../../core/support/make.js'
 import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'

@@ -1,6 +1,6 @@
 // Two environments run one program, so they have the same cluster name. Only their seeds and the names of their nodes differ.
-import { storeSeeds } from '../../../src/storage/index.js'
-import { differences, memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
+import { storeSeeds } from '../../../src/features/storage/index.js'
+import { differences, memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 let cluster: SimulatedCluster
 beforeEach(() => {

@@ -1,5 +1,5 @@
-import { messageBytes } from '../../../src/network/wire/codec.js'
-import { differences } from '../../../src/testing/views.js'
+import { messageBytes } from '../../../src/gossip/network/wire/codec.js'
+import { differences } from '../../../src/tools/testing/views.js'
 import { delta, row } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 

@@ -1,7 +1,7 @@
-import type { Message } from '../../../src/core/state/messages/message.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
 import { testSessions } from '../../network/transport/json-codec.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { delta } from '../../core/support/make.js'
 
 describe.each(['rumor', 'deltas', 'reply'] as const)('peers that an outsider invents in a %s message', (type) => {

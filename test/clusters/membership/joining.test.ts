@@ -1,4 +1,4 @@
-import { differences } from '../../../src/testing/index.js'
+import { differences } from '../../../src/tools/testing/index.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
 

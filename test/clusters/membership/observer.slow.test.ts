@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** A cluster that an observer watches, and everything that its members noticed meanwhile. */
 const watched = (size: number, options = {}) => {

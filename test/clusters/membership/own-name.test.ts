@@ -1,5 +1,5 @@
-import type { FlatOptions } from '../../../src/api/options/config.js'
-import { simulationEpochMs } from '../../../src/testing/index.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
+import { simulationEpochMs } from '../../../src/tools/testing/index.js'
 import { row } from '../../core/support/make.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { from, RecordedCluster, type RecordedNode, type Sent } from '../recorded-cluster.js'
 
 /** Leaves out the report that the node has not joined. */

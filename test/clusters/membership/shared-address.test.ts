@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 const address = '172.17.0.2:7000'
 

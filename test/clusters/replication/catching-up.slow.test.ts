@@ -1,7 +1,7 @@
 import { catchUpMs } from '../../../bench/state/long-link.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { differences } from '../../../src/testing/views.js'
-import { messageBytes } from '../../../src/network/wire/codec.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { differences } from '../../../src/tools/testing/views.js'
+import { messageBytes } from '../../../src/gossip/network/wire/codec.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 200 }, (_, i) => `k${i}`)

@@ -1,5 +1,5 @@
-import { farFutureMs, makeGeneration } from '../../../src/core/state/generation.js'
-import { simulationEpochMs } from '../../../src/testing/index.js'
+import { farFutureMs, makeGeneration } from '../../../src/gossip/core/state/generation.js'
+import { simulationEpochMs } from '../../../src/tools/testing/index.js'
 import { row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 

@@ -1,4 +1,4 @@
-import { simulationEpochMs } from '../../../src/testing/index.js'
+import { simulationEpochMs } from '../../../src/tools/testing/index.js'
 import { delta, row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 

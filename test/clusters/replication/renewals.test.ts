@@ -1,5 +1,5 @@
 import { map, timer } from 'rxjs'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { hosts, type Node } from '../support.js'
 
 /** One node renews its leases in turn, each three times in its life. A value is the time of its write. */

@@ -1,4 +1,4 @@
-import type { Message } from '../../../src/core/state/messages/message.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
 import { set } from '../../core/support/make.js'
 import { deltasIn, from, RecordedCluster, type Sent } from '../recorded-cluster.js'
 import { hosts } from '../support.js'

@@ -1,5 +1,5 @@
-import type { LinkRule } from '../../../src/testing/link.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import type { LinkRule } from '../../../src/tools/testing/link.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
 
 /** About 120 bytes with key and version. */

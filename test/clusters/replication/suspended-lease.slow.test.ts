@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** Suspends the machine that owns a lease: the node is paused and disconnected, and its monotonic clock stops. */
 const suspended = (forMs: number) => {

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { hosts } from '../support.js'
 
 const names = hosts(36)

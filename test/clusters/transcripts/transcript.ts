@@ -1,5 +1,5 @@
-import type { Delta, DeltaEntry, DigestRow, Message } from '../../../src/core/state/messages/message.js'
-import type { Effect } from '../../../src/core/state/journal.js'
+import type { Delta, DeltaEntry, DigestRow, Message } from '../../../src/gossip/core/state/messages/message.js'
+import type { Effect } from '../../../src/gossip/core/state/journal.js'
 import { RecordedCluster } from '../recorded-cluster.js'
 
 /**

@@ -1,8 +1,8 @@
 import { filter, firstValueFrom } from 'rxjs'
-import type { Limits } from '../../../src/api/options/options.js'
-import { createGossip, type Diagnostic, type Json } from '../../../src/index.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import type { Limits } from '../../../src/gossip/node/options/options.js'
+import { createGossip, type Diagnostic, type Json } from '../../../src/gossip/index.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 const encryptionKeys = [generateKey()]
 const low: Limits = { maxMessageBytes: 1200, maxEntryBytes: 64 }

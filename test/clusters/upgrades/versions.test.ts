@@ -1,14 +1,14 @@
-import { commonVersion, type VersionRange } from '../../../src/core/state/messages/codec.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
-import type * as Session from '../../../src/network/security/session.js'
-import { sessionsOf } from '../../../src/network/security/session.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { commonVersion, type VersionRange } from '../../../src/gossip/core/state/messages/codec.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import type * as Session from '../../../src/gossip/network/security/session.js'
+import { sessionsOf } from '../../../src/gossip/network/security/session.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { closeAll, listening, several } from '../../network/transport/sockets.js'
 import { laterCodec } from './later-release.js'
 
-jest.mock('../../../src/network/security/session.js')
-const actual = jest.requireActual<typeof Session>('../../../src/network/security/session.js')
+jest.mock('../../../src/gossip/network/security/session.js')
+const actual = jest.requireActual<typeof Session>('../../../src/gossip/network/security/session.js')
 
 const hosts = ['a', 'b', 'c']
 

@@ -1,5 +1,5 @@
 import { NEVER } from 'rxjs'
-import { catchUps } from '../../../src/core/detection/catch-ups.js'
+import { catchUps } from '../../../src/gossip/core/failure-detection/catch-ups.js'
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
 import { measureRoundTrip } from '../support/round-trips.js'

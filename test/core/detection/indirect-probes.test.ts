@@ -1,9 +1,14 @@
 import { map, merge, NEVER } from 'rxjs'
-import { doubts } from '../../../src/core/detection/probes.js'
-import { help, indirectProbes, probeMessages, type Unreached } from '../../../src/core/detection/indirect-probes.js'
-import { ofKind } from '../../../src/core/lib/operators.js'
-import type { IndirectProbe, RumorMessage } from '../../../src/core/state/messages/message.js'
-import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
+import { doubts } from '../../../src/gossip/core/failure-detection/probes.js'
+import {
+  help,
+  indirectProbes,
+  probeMessages,
+  type Unreached,
+} from '../../../src/gossip/core/failure-detection/indirect-probes.js'
+import { ofKind } from '../../../src/lib/pure/operators.js'
+import type { IndirectProbe, RumorMessage } from '../../../src/gossip/core/state/messages/message.js'
+import { failedProbesOf } from '../../../src/gossip/core/state/peers/phi-of-peer.js'
 import { inFramesOf, rumor, type Scene } from '../support/scene.js'
 import { generationAt } from '../support/settings.js'
 import { measureRoundTrip } from '../support/round-trips.js'

@@ -1,8 +1,8 @@
 import { map } from 'rxjs'
-import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
-import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
-import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
-import { declareFailed } from '../../../src/core/state/peers/status-changes.js'
+import { phiEvaluations } from '../../../src/gossip/core/failure-detection/phi-evaluations.js'
+import { Suspicion } from '../../../src/gossip/core/state/evidence/suspicion.js'
+import { failedProbesOf } from '../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { declareFailed } from '../../../src/gossip/core/state/peers/status-changes.js'
 import { inFramesOf } from '../support/scene.js'
 import { meet } from '../support/state.js'
 

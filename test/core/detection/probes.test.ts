@@ -1,8 +1,13 @@
 import { merge, mergeAll } from 'rxjs'
-import { disconnectedPeers, doubtedPeers, probes, silentPeers } from '../../../src/core/detection/probes.js'
-import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
-import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
-import { declareLeft } from '../../../src/core/state/peers/status-changes.js'
+import {
+  disconnectedPeers,
+  doubtedPeers,
+  probes,
+  silentPeers,
+} from '../../../src/gossip/core/failure-detection/probes.js'
+import { Suspicion } from '../../../src/gossip/core/state/evidence/suspicion.js'
+import { failedProbesOf } from '../../../src/gossip/core/state/peers/phi-of-peer.js'
+import { declareLeft } from '../../../src/gossip/core/state/peers/status-changes.js'
 import { chances } from '../../support/virtual-time.js'
 import { inFramesOf, suspicion } from '../support/scene.js'
 

@@ -1,6 +1,6 @@
-import { addressFaults, stuckConnections } from '../../../src/core/detection/reachability.js'
-import { probeOf } from '../../../src/core/detection/probes.js'
-import { heardSuspicions } from '../../../src/core/detection/suspicions.js'
+import { addressFaults, stuckConnections } from '../../../src/gossip/core/failure-detection/reachability.js'
+import { probeOf } from '../../../src/gossip/core/failure-detection/probes.js'
+import { heardSuspicions } from '../../../src/gossip/core/failure-detection/suspicions.js'
 import { digest, inFramesOf, report, requestTo, rumor, suspicion } from '../support/scene.js'
 import { measureRoundTrip } from '../support/round-trips.js'
 

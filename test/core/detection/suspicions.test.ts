@@ -1,5 +1,5 @@
 import { map, NEVER, share } from 'rxjs'
-import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
+import { phiEvaluations } from '../../../src/gossip/core/failure-detection/phi-evaluations.js'
 import {
   heardSuspicions,
   refutations,
@@ -7,10 +7,10 @@ import {
   suspectedHere,
   suspectNotices,
   suspicionRumors,
-} from '../../../src/core/detection/suspicions.js'
-import { ofKind } from '../../../src/core/lib/operators.js'
-import type { RumorMessage, SuspicionReport } from '../../../src/core/state/messages/message.js'
-import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
+} from '../../../src/gossip/core/failure-detection/suspicions.js'
+import { ofKind } from '../../../src/lib/pure/operators.js'
+import type { RumorMessage, SuspicionReport } from '../../../src/gossip/core/state/messages/message.js'
+import { failedProbesOf } from '../../../src/gossip/core/state/peers/phi-of-peer.js'
 import { delta } from '../support/make.js'
 import { digest, inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
 import { measureRoundTrip } from '../support/round-trips.js'

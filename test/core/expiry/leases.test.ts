@@ -1,5 +1,5 @@
 import { timer } from 'rxjs'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 
 /** A worker renews a lease of 3 s each second. `ends` has the kinds of the ends that the gateway sees. */
 const fleet = (others = ['relay']) => {

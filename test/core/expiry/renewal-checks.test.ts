@@ -1,6 +1,6 @@
 import { filter, interval, map, merge, tap } from 'rxjs'
-import { expireDue } from '../../../src/core/expiry/expire.js'
-import { renewalChecks } from '../../../src/core/expiry/renewal-checks.js'
+import { expireDue } from '../../../src/gossip/core/expiry/expire.js'
+import { renewalChecks } from '../../../src/gossip/core/expiry/renewal-checks.js'
 import { delta, set } from '../support/make.js'
 import { inFramesOf, rumor, type Scene, senderOf } from '../support/scene.js'
 

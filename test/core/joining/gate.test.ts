@@ -1,8 +1,8 @@
 import { filter, map, merge, NEVER, of } from 'rxjs'
-import { gate } from '../../../src/core/joining/gate.js'
-import { filterMap } from '../../../src/core/lib/operators.js'
-import type { WireError } from '../../../src/core/state/messages/codec.js'
-import type { Incoming } from '../../../src/core/state/routing.js'
+import { gate } from '../../../src/gossip/core/joining/gate.js'
+import { filterMap } from '../../../src/lib/pure/operators.js'
+import type { WireError } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Incoming } from '../../../src/gossip/core/state/routing.js'
 import { addressOf } from '../support/make.js'
 import { digest, inFramesOf, like, origin, report, type Scene } from '../support/scene.js'
 

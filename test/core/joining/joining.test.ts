@@ -1,8 +1,8 @@
 import { ignoreElements, map, merge, NEVER, tap } from 'rxjs'
-import { joining, joinRequests, recordJoinProgress } from '../../../src/core/joining/joining.js'
-import { seedResults, seedSearch } from '../../../src/core/joining/seed-search.js'
-import type { SeedAddress } from '../../../src/core/lib/address.js'
-import type { Delta } from '../../../src/core/state/messages/message.js'
+import { joining, joinRequests, recordJoinProgress } from '../../../src/gossip/core/joining/joining.js'
+import { seedResults, seedSearch } from '../../../src/gossip/core/joining/seed-search.js'
+import type { SeedAddress } from '../../../src/lib/pure/address.js'
+import type { Delta } from '../../../src/gossip/core/state/messages/message.js'
 import { addressOf, delta, set } from '../support/make.js'
 import { inFramesOf, reply, rumor } from '../support/scene.js'
 

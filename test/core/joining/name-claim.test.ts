@@ -1,5 +1,5 @@
 import { map, merge, tap } from 'rxjs'
-import { checkOwnName, nameRefusals, incumbentChecks } from '../../../src/core/joining/name-claim.js'
+import { checkOwnName, nameRefusals, incumbentChecks } from '../../../src/gossip/core/joining/name-claim.js'
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 

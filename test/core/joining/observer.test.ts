@@ -1,6 +1,6 @@
 import { ignoreElements, map, merge } from 'rxjs'
-import { observe } from '../../../src/core/joining/observer.js'
-import { ofKind } from '../../../src/core/lib/operators.js'
+import { observe } from '../../../src/gossip/core/joining/observer.js'
+import { ofKind } from '../../../src/lib/pure/operators.js'
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, reply } from '../support/scene.js'
 

@@ -1,5 +1,5 @@
 import { map, merge, NEVER } from 'rxjs'
-import { moves, seedSearch } from '../../../src/core/joining/seed-search.js'
+import { moves, seedSearch } from '../../../src/gossip/core/joining/seed-search.js'
 import { addressOf } from '../support/make.js'
 import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 

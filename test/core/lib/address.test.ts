@@ -6,7 +6,7 @@ import {
   isAddress,
   isDialable,
   parseAddress,
-} from '../../../src/core/lib/address.js'
+} from '../../../src/lib/pure/address.js'
 
 describe('an address', () => {
   it.each([

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { LazyDeletionHeap } from '../../../src/core/lib/heap.js'
+import { LazyDeletionHeap } from '../../../src/lib/pure/heap.js'
 
 interface Item {
   readonly rank: number

@@ -1,6 +1,6 @@
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { copyJson, isWithinDepth, type Json, jsonEqual } from '../../../src/core/lib/json.js'
+import { copyJson, isWithinDepth, type Json, jsonEqual } from '../../../src/lib/pure/json.js'
 
 const cycle: Record<string, unknown> = {}
 cycle.self = cycle

@@ -1,5 +1,5 @@
 import { concat, ignoreElements, interval, map, merge, type Observable, take, tap, timer } from 'rxjs'
-import { NodeScheduler } from '../../../src/core/lib/node-scheduler.js'
+import { NodeScheduler } from '../../../src/lib/pure/node-scheduler.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 import { at } from '../support/settings.js'
 

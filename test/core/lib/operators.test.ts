@@ -1,5 +1,5 @@
 import { identity, map, range, tap, take } from 'rxjs'
-import { exhaustMapBy, filterMap, mapToMany, paced } from '../../../src/core/lib/operators.js'
+import { exhaustMapBy, filterMap, mapToMany, paced } from '../../../src/lib/pure/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>

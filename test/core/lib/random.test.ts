@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { pickOne, pickSome, randomBelow } from '../../../src/core/lib/random.js'
+import { pickOne, pickSome, randomBelow } from '../../../src/lib/pure/random.js'
 import { seededRandom } from '../../../src/lib/random.js'
 
 describe('randomBelow', () => {

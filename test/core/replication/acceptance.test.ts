@@ -1,6 +1,6 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { acceptsDelta, acceptsRow, isLongGone } from '../../../src/core/replication/merge.js'
-import type { DigestRow } from '../../../src/core/state/messages/message.js'
+import { acceptsDelta, acceptsRow, isLongGone } from '../../../src/gossip/core/replication/merge.js'
+import type { DigestRow } from '../../../src/gossip/core/state/messages/message.js'
 import { delta, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 import { meet, stateWith, takeDiagnostics } from '../support/state.js'

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { Ring } from '../../../src/core/state/peers/ring.js'
+import { Ring } from '../../../src/gossip/core/state/peers/ring.js'
 
 const runs = { numRuns: 15 }
 

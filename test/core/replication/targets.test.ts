@@ -1,7 +1,7 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { directTargets } from '../../../src/core/replication/pushes.js'
-import { rumorTargets } from '../../../src/core/replication/rumors.js'
-import type { Status } from '../../../src/core/state/messages/message.js'
+import { directTargets } from '../../../src/gossip/core/replication/pushes.js'
+import { rumorTargets } from '../../../src/gossip/core/replication/rumors.js'
+import type { Status } from '../../../src/gossip/core/state/messages/message.js'
 import { delta } from '../support/make.js'
 import { stateOn } from '../support/state.js'
 

@@ -1,7 +1,7 @@
 import { EMPTY, NEVER, range, VirtualTimeScheduler } from 'rxjs'
-import { formatAddress } from '../../../src/core/lib/address.js'
-import type { Exchange } from '../../../src/core/rounds/exchange.js'
-import { gossipRounds } from '../../../src/core/rounds/gossip-rounds.js'
+import { formatAddress } from '../../../src/lib/pure/address.js'
+import type { Exchange } from '../../../src/gossip/core/rounds/exchange.js'
+import { gossipRounds } from '../../../src/gossip/core/rounds/gossip-rounds.js'
 import { addressOf } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'
 

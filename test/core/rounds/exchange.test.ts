@@ -6,9 +6,9 @@ import {
   pendingExchanges,
   type Request,
   type SendFailure,
-} from '../../../src/core/rounds/exchange.js'
-import type { Admitted } from '../../../src/core/state/routing.js'
-import { maxPendingExchanges } from '../../../src/core/state/tuning.js'
+} from '../../../src/gossip/core/rounds/exchange.js'
+import type { Admitted } from '../../../src/gossip/core/state/routing.js'
+import { maxPendingExchanges } from '../../../src/gossip/core/state/tuning.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { digest, refusal, reply } from '../support/scene.js'
 import { addressOf } from '../support/make.js'

@@ -1,6 +1,6 @@
 import { map, NEVER, type Observable, of, take } from 'rxjs'
-import type { Exchange, Outcome } from '../../../src/core/rounds/exchange.js'
-import { gossipRounds, roundTimes } from '../../../src/core/rounds/gossip-rounds.js'
+import type { Exchange, Outcome } from '../../../src/gossip/core/rounds/exchange.js'
+import { gossipRounds, roundTimes } from '../../../src/gossip/core/rounds/gossip-rounds.js'
 import { chances, inVirtualTime } from '../../support/virtual-time.js'
 import { addressOf } from '../support/make.js'
 import { meet, stateWith } from '../support/state.js'

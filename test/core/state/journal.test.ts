@@ -1,5 +1,5 @@
-import type { CoreDiagnostic } from '../../../src/core/state/events.js'
-import { Journal } from '../../../src/core/state/journal.js'
+import type { CoreDiagnostic } from '../../../src/gossip/core/state/events.js'
+import { Journal } from '../../../src/gossip/core/state/journal.js'
 import { at } from '../support/settings.js'
 
 const refused = (address: string, detail: string): CoreDiagnostic => ({

@@ -1,9 +1,9 @@
-import type { Address } from '../../../src/core/lib/address.js'
-import type { Json } from '../../../src/core/lib/json.js'
-import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
-import { ExpiryDeadlines } from '../../../src/core/state/maps/deadlines.js'
-import { Replica } from '../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
+import type { Address } from '../../../src/lib/pure/address.js'
+import type { Json } from '../../../src/lib/pure/json.js'
+import type { Delta, DeltaEntry, DigestRow } from '../../../src/gossip/core/state/messages/message.js'
+import { ExpiryDeadlines } from '../../../src/gossip/core/state/maps/deadlines.js'
+import { Replica } from '../../../src/gossip/core/state/peers/replica.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { at, generationAt, testSettings } from './settings.js'
 
 export const addressOf = (name: string): Address => ({ host: name, port: 1 })

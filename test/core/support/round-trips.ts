@@ -1,4 +1,4 @@
-import type { RoundTripTimes } from '../../../src/core/state/evidence/round-trip-times.js'
+import type { RoundTripTimes } from '../../../src/gossip/core/state/evidence/round-trip-times.js'
 
 let replies = 0
 

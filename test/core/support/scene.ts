@@ -1,21 +1,21 @@
 import { auditTime, buffer, connect, filter, map, mergeMap, type Observable, share, Subject } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
-import { filterMap } from '../../../src/core/lib/operators.js'
-import type { Random } from '../../../src/core/lib/random.js'
-import { GossipNode } from '../../../src/core/node.js'
-import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import { filterMap } from '../../../src/lib/pure/operators.js'
+import type { Random } from '../../../src/lib/pure/random.js'
+import { GossipNode } from '../../../src/gossip/core/node.js'
+import { type Arrival, incomingDeltas } from '../../../src/gossip/core/replication/incoming-deltas.js'
 import {
   type ExchangeAnswer,
   askThrough,
   exchangeOver,
   type Outcome,
   type Request,
-} from '../../../src/core/rounds/exchange.js'
-import type { Effect } from '../../../src/core/state/journal.js'
-import type * as Wire from '../../../src/core/state/messages/message.js'
-import { Replica } from '../../../src/core/state/peers/replica.js'
+} from '../../../src/gossip/core/rounds/exchange.js'
+import type { Effect } from '../../../src/gossip/core/state/journal.js'
+import type * as Wire from '../../../src/gossip/core/state/messages/message.js'
+import { Replica } from '../../../src/gossip/core/state/peers/replica.js'
 import { seededRandom } from '../../../src/lib/random.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { addressOf } from './make.js'
 import { at, generationAt, testSettings } from './settings.js'

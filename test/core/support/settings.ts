@@ -1,7 +1,7 @@
-import type { NodeInstant } from '../../../src/core/lib/clock.js'
+import type { NodeInstant } from '../../../src/lib/pure/clock.js'
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { parseOptions } from '../../../src/api/options/parse.js'
-import type { Settings } from '../../../src/core/state/settings.js'
+import { parseOptions } from '../../../src/gossip/node/options/parse.js'
+import type { Settings } from '../../../src/gossip/core/state/settings.js'
 
 /** The wall clock when every test's monotonic clock stands at 0. */
 export const wallStartMs = 1_700_000_000_000

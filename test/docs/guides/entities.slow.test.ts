@@ -34,7 +34,7 @@ test('the servers of the entities guide sell each seat once, although the owner 
   expect(withoutShow.status).toBe(400)
 
   const [, , ...args] = onOwnPorts('npx grapevine-rx entity').trim().split(' ')
-  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
   expect(stdout).toContain(blockWith(page, 'Owner'))
 

@@ -19,7 +19,7 @@ test('the nodes of the first cluster share their values, and tell a leave from a
   }
   const run = async (line = '') => {
     const [, , ...args] = line.split(' ')
-    const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+    const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
     return (await runNode(command, { cwd: root })).stdout
   }
 

@@ -29,7 +29,7 @@ test('the flag of the shared map guide reaches both services, outlives their rep
   await Promise.all([first.prints(on), second.prints(on)])
 
   const [, , ...args] = onOwnPorts('npx grapevine-rx map').trim().split(' ')
-  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const command = [...sourceFlags, 'src/tools/cli/grapevine-rx.ts', ...args]
   const { stdout } = await runNode(command, { cwd: root })
   expect(stdout).toMatch(/newCheckout.*true/)
 

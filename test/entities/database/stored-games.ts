@@ -1,6 +1,6 @@
 import type { EntityError } from 'grapevine-rx/entities'
 import type { NodeOptions } from 'grapevine-rx/testing'
-import { identityType } from '../../../src/storage/identity.js'
+import { identityType } from '../../../src/features/storage/identity.js'
 import { type GameOptions, Games } from '../games.js'
 import { type Fate, SimulatedDatabase, type StoreCall } from '../../storage/simulated-database.js'
 

@@ -1,12 +1,12 @@
 import { fromEvent, map, NEVER, take, timer } from 'rxjs'
-import { Refusal } from '../../../src/entities/errors.js'
-import { applyProgress } from '../../../src/entities/runtime/outbox/progress.js'
-import type { DeliveryState } from '../../../src/entities/runtime/record.js'
-import { Semaphore } from '../../../src/entities/runtime/semaphore.js'
-import type { AnyOptions } from '../../../src/entities/settings.js'
-import type { EventContext } from '../../../src/entities/types.js'
+import { Refusal } from '../../../src/features/entities/errors.js'
+import { applyProgress } from '../../../src/features/entities/runtime/outbox/progress.js'
+import type { DeliveryState } from '../../../src/features/entities/runtime/record.js'
+import { Semaphore } from '../../../src/features/entities/runtime/semaphore.js'
+import type { AnyOptions } from '../../../src/features/entities/settings.js'
+import type { EventContext } from '../../../src/features/entities/types.js'
 import { callOf, self, TestRuntime } from './test-runtime.js'
-import { StartQueue } from '../../../src/entities/runtime/outbox/start-queue.js'
+import { StartQueue } from '../../../src/features/entities/runtime/outbox/start-queue.js'
 
 /** `pay` takes 100 ms unless the test has its own handler, and `mail` takes no time. */
 const setUp = (options: Partial<AnyOptions> = {}, pay?: (context: EventContext) => unknown) => {

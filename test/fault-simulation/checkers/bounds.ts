@@ -1,6 +1,6 @@
-import type { Settings } from '../../../src/core/state/settings.js'
-import type { Entry } from '../../../src/core/state/maps/entry.js'
-import { drainingKey, zoneKey } from '../../../src/core/state/maps/peer-state.js'
+import type { Settings } from '../../../src/gossip/core/state/settings.js'
+import type { Entry } from '../../../src/gossip/core/state/maps/entry.js'
+import { drainingKey, zoneKey } from '../../../src/gossip/core/state/maps/peer-state.js'
 import { type Checker, peersOf } from './step.js'
 
 /** The memory limits hold, and the byte counts are correct. */

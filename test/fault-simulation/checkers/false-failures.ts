@@ -1,5 +1,5 @@
-import type { Generation } from '../../../src/core/state/generation.js'
-import type { PeerName } from '../../../src/core/state/messages/message.js'
+import type { Generation } from '../../../src/gossip/core/state/generation.js'
+import type { PeerName } from '../../../src/gossip/core/state/messages/message.js'
 import { type Checker, only } from './step.js'
 
 /** Whether this generation of the node is running. */

@@ -1,4 +1,4 @@
-import type { GossipNode } from '../../../src/core/node.js'
+import type { GossipNode } from '../../../src/gossip/core/node.js'
 import type { Checker } from './step.js'
 
 /** The cached counts and indexes of a node match its state. */

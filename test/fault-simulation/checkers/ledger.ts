@@ -1,5 +1,5 @@
-import type { GossipNode } from '../../../src/core/node.js'
-import type { Entry } from '../../../src/core/state/maps/entry.js'
+import type { GossipNode } from '../../../src/gossip/core/node.js'
+import type { Entry } from '../../../src/gossip/core/state/maps/entry.js'
 
 interface Run {
   readonly writes: Map<number, Entry>

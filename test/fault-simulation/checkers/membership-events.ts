@@ -1,4 +1,4 @@
-import type { MembershipEvent } from '../../../src/core/state/events.js'
+import type { MembershipEvent } from '../../../src/gossip/core/state/events.js'
 import type { Ledger } from './ledger.js'
 import { type Checker, only, PerPeer } from './step.js'
 

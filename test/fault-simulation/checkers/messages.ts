@@ -1,5 +1,5 @@
-import type { Codec } from '../../../src/core/state/messages/codec.js'
-import type { Message } from '../../../src/core/state/messages/message.js'
+import type { Codec } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
 import type { Checker } from './step.js'
 
 /**

@@ -1,4 +1,4 @@
-import type { PeerState } from '../../../src/core/state/maps/peer-state.js'
+import type { PeerState } from '../../../src/gossip/core/state/maps/peer-state.js'
 import { type Checker, only, PerPeer } from './step.js'
 
 type Position = readonly number[]

@@ -1,4 +1,4 @@
-import type { GossipNode } from '../../../src/core/node.js'
+import type { GossipNode } from '../../../src/gossip/core/node.js'
 import { type Checker, only } from './step.js'
 
 /** A process, and whether another one of its name took a step while it ran. */

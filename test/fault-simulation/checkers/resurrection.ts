@@ -1,5 +1,5 @@
-import type { Generation } from '../../../src/core/state/generation.js'
-import type { Replica } from '../../../src/core/state/peers/replica.js'
+import type { Generation } from '../../../src/gossip/core/state/generation.js'
+import type { Replica } from '../../../src/gossip/core/state/peers/replica.js'
 import { type Checker, type HeldPeer, peersOf, PerPeer } from './step.js'
 
 interface Seen {

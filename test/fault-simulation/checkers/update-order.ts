@@ -1,5 +1,5 @@
-import type { JsonUpdate } from '../../../src/core/state/events.js'
-import type { Entry } from '../../../src/core/state/maps/entry.js'
+import type { JsonUpdate } from '../../../src/gossip/core/state/events.js'
+import type { Entry } from '../../../src/gossip/core/state/maps/entry.js'
 import { type Checker, peersOf, PerPeer } from './step.js'
 
 /** The state of a peer according to its updates. */

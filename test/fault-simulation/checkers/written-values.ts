@@ -1,4 +1,4 @@
-import type { DeltaEntry, Message } from '../../../src/core/state/messages/message.js'
+import type { DeltaEntry, Message } from '../../../src/gossip/core/state/messages/message.js'
 import type { Ledger } from './ledger.js'
 import { type Checker, peersOf, type Step } from './step.js'
 

@@ -1,4 +1,4 @@
-import type { UnknownValues, Update } from '../../../src/api/types.js'
+import type { UnknownValues, Update } from '../../../src/gossip/node/contract/types.js'
 import { type Lease, LeaseChecker } from './checker.js'
 
 /** The rules that break if a lease of 3 s from the time 0 ends in that way. The reader may be paused from 0 to `resumedMs`. */

@@ -1,4 +1,4 @@
-import type { UnknownValues, Update } from '../../../src/api/types.js'
+import type { UnknownValues, Update } from '../../../src/gossip/node/contract/types.js'
 
 export const ttlMs = 3000
 export const renewMs = 1000

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import type { Violation } from '../checkers/index.js'
 import { FaultInjector } from '../simulation/apply.js'
 import { Counter } from '../simulation/census.js'

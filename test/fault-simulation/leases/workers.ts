@@ -1,5 +1,5 @@
 import { concat, defer, type Observable, repeat, Subscription, switchMap, take, takeWhile, tap, timer } from 'rxjs'
-import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import type { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { Dice } from '../simulation/dice.js'
 import type { Fault } from '../simulation/simulation.js'
 import { type Lease, type LeaseChecker, type Process, renewMs, ttlMs } from './checker.js'

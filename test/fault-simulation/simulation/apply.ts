@@ -1,9 +1,9 @@
-import type { Json } from '../../../src/core/lib/json.js'
-import type { GossipNode } from '../../../src/core/node.js'
+import type { Json } from '../../../src/lib/pure/json.js'
+import type { GossipNode } from '../../../src/gossip/core/node.js'
 import { ValueError } from '../../../src/lib/errors.js'
-import { perfectLink } from '../../../src/testing/link.js'
-import { SimulatedCore } from '../../../src/testing/node-time.js'
-import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { perfectLink } from '../../../src/tools/testing/link.js'
+import { SimulatedCore } from '../../../src/tools/testing/node-time.js'
+import type { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 import { type Fault, seedsOf, type FaultSimulation } from './simulation.js'
 
 /** The largest overhead of an entry, without its padding. */

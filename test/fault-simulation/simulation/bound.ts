@@ -1,4 +1,4 @@
-import type { Settings } from '../../../src/core/state/settings.js'
+import type { Settings } from '../../../src/gossip/core/state/settings.js'
 import { configOn } from './mixed.js'
 import { hostsOf, type FaultSimulation } from './simulation.js'
 

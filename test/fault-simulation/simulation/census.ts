@@ -1,8 +1,8 @@
-import type { Generation } from '../../../src/core/state/generation.js'
-import type { Resync } from '../../../src/core/state/maps/resync.js'
-import { maxDirectPeers } from '../../../src/core/state/tuning.js'
+import type { Generation } from '../../../src/gossip/core/state/generation.js'
+import type { Resync } from '../../../src/gossip/core/state/maps/resync.js'
+import { maxDirectPeers } from '../../../src/gossip/core/state/tuning.js'
 import { PerPeer, type Step } from '../checkers/step.js'
-import type { NetworkTraffic } from '../../../src/testing/link.js'
+import type { NetworkTraffic } from '../../../src/tools/testing/link.js'
 import { mixedOptions } from './mixed.js'
 import type { Fault, FaultSimulation } from './simulation.js'
 

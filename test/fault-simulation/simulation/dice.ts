@@ -1,4 +1,4 @@
-import { pickOne, pickSome, type Random, randomBelow } from '../../../src/core/lib/random.js'
+import { pickOne, pickSome, type Random, randomBelow } from '../../../src/lib/pure/random.js'
 
 /** Random choices for generating simulations. */
 export class Dice {

@@ -1,4 +1,4 @@
-import type { LinkRule } from '../../../src/testing/link.js'
+import type { LinkRule } from '../../../src/tools/testing/link.js'
 import type { Dice } from './dice.js'
 import type { Fault } from './simulation.js'
 

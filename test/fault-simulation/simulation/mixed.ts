@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import type { Config, FlatOptions } from '../../../src/api/options/config.js'
-import { parseOptions } from '../../../src/api/options/parse.js'
+import type { Config, FlatOptions } from '../../../src/gossip/node/options/config.js'
+import { parseOptions } from '../../../src/gossip/node/options/parse.js'
 import type { Dice } from './dice.js'
 import { seedsOf, type FaultSimulation } from './simulation.js'
 

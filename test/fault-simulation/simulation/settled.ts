@@ -1,8 +1,8 @@
-import type { Settings } from '../../../src/core/state/settings.js'
-import type { OwnPeer } from '../../../src/core/state/own/own-peer.js'
-import type { Replica } from '../../../src/core/state/peers/replica.js'
-import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { mapDifferences } from '../../../src/testing/views.js'
+import type { Settings } from '../../../src/gossip/core/state/settings.js'
+import type { OwnPeer } from '../../../src/gossip/core/state/own/own-peer.js'
+import type { Replica } from '../../../src/gossip/core/state/peers/replica.js'
+import type { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { mapDifferences } from '../../../src/tools/testing/views.js'
 import type { LastWritten } from './apply.js'
 import { mustForget } from './bound.js'
 

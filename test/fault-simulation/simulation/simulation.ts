@@ -1,5 +1,5 @@
-import type { FlatOptions } from '../../../src/api/options/config.js'
-import type { LinkRule } from '../../../src/testing/link.js'
+import type { FlatOptions } from '../../../src/gossip/node/options/config.js'
+import type { LinkRule } from '../../../src/tools/testing/link.js'
 
 /**
  * One thing that happens to a cluster. Applied to a cluster in which it makes no sense, it does nothing.

@@ -1,6 +1,6 @@
 /** Clients that append to a list with an idempotency key, often stop waiting early, and retry on any process. */
 import type { DispatchOptions } from 'grapevine-rx/entities'
-import { maxKeys } from '../../../src/entities/runtime/idempotency.js'
+import { maxKeys } from '../../../src/features/entities/runtime/idempotency.js'
 import type { History } from '../history.js'
 import { isLate } from './auctions.js'
 

@@ -5,7 +5,7 @@ import { pipeline } from 'node:stream'
 import { BindError, ConfigError, ValueError } from 'grapevine-rx'
 import { Gossiper, type GossiperOptions, type PeerState } from 'grapevine-rx/gossiper'
 import { reservePorts } from '../../support/ports.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 
 const running: Gossiper[] = []
 

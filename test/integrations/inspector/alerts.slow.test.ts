@@ -1,11 +1,11 @@
 // Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
 import { BehaviorSubject, interval, throwError, timer } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/entities/index.js'
-import { memoryStore } from '../../../src/testing/index.js'
-import type { GossipOptions } from '../../../src/index.js'
-import { createMessages } from '../../../src/messages/index.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
-import type { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
+import { createEntities, Refusal } from '../../../src/features/entities/index.js'
+import { memoryStore } from '../../../src/tools/testing/index.js'
+import type { GossipOptions } from '../../../src/gossip/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import type { SimulatedNetwork } from '../../../src/tools/testing/simulated-network.js'
 import { commands, type GameOptions, initial } from '../../entities/games.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 

@@ -1,8 +1,8 @@
 import { filter, firstValueFrom, Subject } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/entities/index.js'
-import { createGossip, type Gossip } from '../../../src/index.js'
+import { createEntities, Refusal } from '../../../src/features/entities/index.js'
+import { createGossip, type Gossip } from '../../../src/gossip/index.js'
 import { inspect, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
-import { memoryStore } from '../../../src/testing/index.js'
+import { memoryStore } from '../../../src/tools/testing/index.js'
 import { firstMessageOf } from './first-message.js'
 
 const token = 'a-token-for-tests'

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
-import { createEntities } from '../../../src/entities/index.js'
+import { createEntities } from '../../../src/features/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history.js'
 import { EventLog } from '../../../src/integrations/inspector/logs.js'
 import {
@@ -11,12 +11,12 @@ import {
   type HistoryMessage,
   type Sample,
 } from '../../../src/integrations/inspector/message.js'
-import { diagnosticKinds } from '../../../src/api/diagnostic.js'
+import { diagnosticKinds } from '../../../src/gossip/node/contract/diagnostic.js'
 import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
-import { createJobs } from '../../../src/jobs/index.js'
-import { createMessages } from '../../../src/messages/index.js'
-import { createSharedMap } from '../../../src/shared-map/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
+import { createJobs } from '../../../src/features/jobs/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** The messages that a page gets from now on. */
 const open = (history: History): HistoryMessage[] => {

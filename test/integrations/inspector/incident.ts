@@ -1,12 +1,12 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
 import { catchError, EMPTY, interval, map, mergeMap } from 'rxjs'
-import { createEntities, Refusal } from '../../../src/entities/index.js'
+import { createEntities, Refusal } from '../../../src/features/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
-import { createJobs } from '../../../src/jobs/index.js'
-import { createMessages } from '../../../src/messages/index.js'
-import { createSharedMap } from '../../../src/shared-map/index.js'
-import type { Store } from '../../../src/storage/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
+import { createJobs } from '../../../src/features/jobs/index.js'
+import { createMessages } from '../../../src/features/messages/index.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import type { Store } from '../../../src/features/storage/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 /** The cluster after the incident. Its time stands still until the caller advances it. */
 export interface Incident {

@@ -10,12 +10,12 @@ import {
   createGossip,
   type Gossip,
   LifecycleError,
-} from '../../../src/index.js'
-import { createEntities } from '../../../src/entities/index.js'
-import { memoryStore } from '../../../src/testing/index.js'
+} from '../../../src/gossip/index.js'
+import { createEntities } from '../../../src/features/entities/index.js'
+import { memoryStore } from '../../../src/tools/testing/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
-import { createSharedMap } from '../../../src/shared-map/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { createSharedMap } from '../../../src/features/shared-map/index.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { unhandledDuring } from '../../support/unhandled.js'
 import { firstMessageOf } from './first-message.js'
 

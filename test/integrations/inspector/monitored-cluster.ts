@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { execaSync } from 'execa'
-import type { Diagnostic, Gossip } from '../../../src/index.js'
+import type { Diagnostic, Gossip } from '../../../src/gossip/index.js'
 import { prometheusName } from '../../../src/integrations/inspector/inspect.js'
 import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
-import { type NodeOptions, SimulatedCluster } from '../../../src/testing/index.js'
+import { type NodeOptions, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 export const operations = join(__dirname, '../../../docs/operations')
 const rulesFile = join(operations, 'alerts.yml')

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createGossip } from '../../../src/index.js'
+import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { operations, promtool } from './monitored-cluster.js'
 

@@ -1,7 +1,7 @@
 import { firstValueFrom } from 'rxjs'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { RecentRecording } from '../../../src/integrations/inspector/recent-recording.js'
-import { marblesOf, SimulatedCluster } from '../../../src/testing/index.js'
+import { marblesOf, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()

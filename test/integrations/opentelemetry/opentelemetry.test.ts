@@ -1,10 +1,10 @@
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import { Registry } from 'prom-client'
-import { createEntities } from '../../../src/entities/index.js'
-import { createGossip } from '../../../src/index.js'
+import { createEntities } from '../../../src/features/entities/index.js'
+import { createGossip } from '../../../src/gossip/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
-import { memoryStore, SimulatedCluster } from '../../../src/testing/index.js'
+import { memoryStore, SimulatedCluster } from '../../../src/tools/testing/index.js'
 
 class Reader extends MetricReader {
   protected override async onForceFlush(): Promise<void> {}

@@ -9,9 +9,9 @@ import {
   merge as mergeAt,
   withGroup,
   type Writer,
-} from '../../../src/integrations/rate-limit/counter.js'
-import { fixedWindow } from '../../../src/integrations/rate-limit/express.js'
-import { decode, encode } from '../../../src/integrations/rate-limit/protocol.js'
+} from '../../../src/features/rate-limit/counter.js'
+import { fixedWindow } from '../../../src/features/rate-limit/express.js'
+import { decode, encode } from '../../../src/features/rate-limit/protocol.js'
 
 const windowMs = 1000
 const commandOf = (kind: Command['kind']): Command => ({ kind, windowMs, limit: 2, blockMs: 0 })

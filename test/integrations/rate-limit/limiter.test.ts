@@ -1,5 +1,5 @@
-import { hitsOf } from '../../../src/integrations/rate-limit/counter.js'
-import { decodeGroups, keyOf } from '../../../src/integrations/rate-limit/protocol.js'
+import { hitsOf } from '../../../src/features/rate-limit/counter.js'
+import { decodeGroups, keyOf } from '../../../src/features/rate-limit/protocol.js'
 import { counterWith, silence, startWithPeers } from './scripted-peers.js'
 
 /** With a tolerance of 1, the allowance is 2. */

@@ -1,6 +1,6 @@
 import { map, timer } from 'rxjs'
-import { maxCounters } from '../../../src/integrations/rate-limit/owner.js'
-import { keyOf } from '../../../src/integrations/rate-limit/protocol.js'
+import { maxCounters } from '../../../src/features/rate-limit/owner.js'
+import { keyOf } from '../../../src/features/rate-limit/protocol.js'
 import { copyOf, counterWith, silence, slotOf, startWithPeers } from './scripted-peers.js'
 
 const releasing = (client: string, hits: number) => ({ copies: [copyOf(client, hits)], claimants: [] })

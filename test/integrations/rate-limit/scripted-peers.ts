@@ -2,14 +2,8 @@ import { createMessages } from 'grapevine-rx/messages'
 import { createRateLimitStore, type RateLimitOptions } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { firstValueFrom } from 'rxjs'
-import { rankedByScore } from '../../../src/core/lib/hash.js'
-import {
-  type Answer,
-  type Copy,
-  keyOf,
-  slotIndexOf,
-  type Update,
-} from '../../../src/integrations/rate-limit/protocol.js'
+import { rankedByScore } from '../../../src/lib/pure/hash.js'
+import { type Answer, type Copy, keyOf, slotIndexOf, type Update } from '../../../src/features/rate-limit/protocol.js'
 
 const channel = 'rate-limit.api'
 

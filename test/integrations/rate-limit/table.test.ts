@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { from } from 'rxjs'
-import { Cluster, type Member } from '../../../src/integrations/rate-limit/cluster.js'
-import { Table } from '../../../src/integrations/rate-limit/table.js'
+import { Cluster, type Member } from '../../../src/features/rate-limit/cluster.js'
+import { Table } from '../../../src/features/rate-limit/table.js'
 
 const member = fc.record({
   name: fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f'),

@@ -6,7 +6,7 @@ import { type AdapterOptions, createAdapter } from 'grapevine-rx/socket.io'
 import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { Server, type ServerOptions } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
-import type { NodeTime } from '../../../src/testing/node-time.js'
+import type { NodeTime } from '../../../src/tools/testing/node-time.js'
 import { SimulatedDeployment } from '../../support/simulated-deployment.js'
 
 export interface SiteOptions extends AdapterOptions {

@@ -1,4 +1,4 @@
-import { LoadAwareClock } from '../../../src/network/channels/load-aware-clock.js'
+import { LoadAwareClock } from '../../../src/gossip/network/channels/load-aware-clock.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 test.each([

@@ -1,7 +1,7 @@
 import { BlockList } from 'node:net'
-import type { Diagnostic } from '../../../src/api/diagnostic.js'
-import type { Admit } from '../../../src/api/options/options.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
+import type { Diagnostic } from '../../../src/gossip/node/contract/diagnostic.js'
+import type { Admit } from '../../../src/gossip/node/options/options.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import { VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

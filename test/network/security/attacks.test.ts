@@ -1,4 +1,4 @@
-import { generateKey } from '../../../src/network/security/keyring.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import { attacker, names, Scene } from './scene.js'
 
 const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [

@@ -9,9 +9,9 @@ import {
   type GossipOptions,
   nssocketTransport,
   type TlsCredentials,
-} from '../../../src/index.js'
+} from '../../../src/gossip/index.js'
 import { ConfigError } from '../../../src/lib/errors.js'
-import { readCertificate } from '../../../src/network/transport/tcp/tls.js'
+import { readCertificate } from '../../../src/gossip/network/transport/tcp/tls.js'
 import { testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next, rawClient } from '../transport/sockets.js'

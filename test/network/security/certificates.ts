@@ -1,5 +1,5 @@
 import { generate, type GenerateResult } from 'selfsigned'
-import type { TlsCredentials } from '../../../src/index.js'
+import type { TlsCredentials } from '../../../src/gossip/index.js'
 
 const dayMs = 86_400_000
 

@@ -1,5 +1,5 @@
 // `SIMULATIONS=200 npx jest test/network/security/fault-simulation` runs more of them.
-import { generateKey } from '../../../src/network/security/keyring.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import { drawSimulation, runSimulation } from '../../fault-simulation/simulation/index.js'
 
 const encryptionKeys = [generateKey()]

@@ -1,5 +1,5 @@
 import { left } from 'fp-ts/lib/Either.js'
-import { generateKey, idOf, Keyring, readKey, readKeys } from '../../../src/network/security/keyring.js'
+import { generateKey, idOf, Keyring, readKey, readKeys } from '../../../src/gossip/network/security/keyring.js'
 
 const key = generateKey()
 const advice = 'make one with "npx grapevine-rx key"'

@@ -1,6 +1,11 @@
-import { maxHandshakeBytes } from '../../../src/network/channels/channel.js'
-import { readRefusal, recordOverheadBytes, RecordLayer, refusalRecord } from '../../../src/network/security/records.js'
-import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
+import { maxHandshakeBytes } from '../../../src/gossip/network/channels/channel.js'
+import {
+  readRefusal,
+  recordOverheadBytes,
+  RecordLayer,
+  refusalRecord,
+} from '../../../src/gossip/network/security/records.js'
+import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/gossip/network/security/keyring.js'
 
 const key = readKey(generateKey())!
 const frame = Buffer.from('a secret')

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { generateKey } from '../../../src/network/security/keyring.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
 import { nameOf, names, Scene } from './scene.js'
 
 const key = generateKey()

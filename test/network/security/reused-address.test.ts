@@ -1,8 +1,8 @@
 // In Kubernetes the address of a crashed pod soon goes to a pod of another application. Its former peers keep dialling it.
 import { BehaviorSubject } from 'rxjs'
-import { createGossip, type Gossip, type GossipOptions, nssocketTransport } from '../../../src/index.js'
-import { generateKey } from '../../../src/network/security/keyring.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { createGossip, type Gossip, type GossipOptions, nssocketTransport } from '../../../src/gossip/index.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../src/tools/testing/index.js'
 import { reservePorts } from '../../support/ports.js'
 import { cleanUp, closeAll, next, several } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'

@@ -1,6 +1,6 @@
 import { BehaviorSubject } from 'rxjs'
-import { generateKey } from '../../../src/network/security/keyring.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { generateKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 
 test('100 nodes with 50 writes a second rotate a key: no failure, no refused message, and all agree within a second', () => {
   const oldKey = generateKey()

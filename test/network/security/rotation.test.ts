@@ -1,8 +1,8 @@
 import { BehaviorSubject } from 'rxjs'
-import type { Gossip } from '../../../src/api/types.js'
-import type { Diagnostic, MembershipEvent } from '../../../src/index.js'
-import { type ClusterKey, generateKey, readKey } from '../../../src/network/security/keyring.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import type { Gossip } from '../../../src/gossip/node/contract/types.js'
+import type { Diagnostic, MembershipEvent } from '../../../src/gossip/index.js'
+import { type ClusterKey, generateKey, readKey } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
 
 const oldKey = generateKey()
 const newKey = generateKey()

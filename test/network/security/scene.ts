@@ -1,12 +1,12 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import type { MembershipEvent } from '../../../src/core/state/events.js'
-import type { Encoded } from '../../../src/core/state/messages/codec.js'
-import type { Delta, Message, Sender } from '../../../src/core/state/messages/message.js'
-import { formatAddress } from '../../../src/core/lib/address.js'
-import type { Input } from '../../../src/core/inputs.js'
-import type { Session, SessionConnection } from '../../../src/network/security/session.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
+import type { MembershipEvent } from '../../../src/gossip/core/state/events.js'
+import type { Encoded } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Delta, Message, Sender } from '../../../src/gossip/core/state/messages/message.js'
+import { formatAddress } from '../../../src/lib/pure/address.js'
+import type { Input } from '../../../src/gossip/core/inputs.js'
+import type { Session, SessionConnection } from '../../../src/gossip/network/security/session.js'
+import { SimulatedCluster } from '../../../src/tools/testing/simulated-cluster.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
 
 export const names = ['a', 'b', 'c'] as const
 export const nameOf = (host: string): string => `${host}:7000`

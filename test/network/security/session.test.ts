@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { createDecipheriv } from 'node:crypto'
-import type { Encoded } from '../../../src/core/state/messages/codec.js'
-import { generateKey, type KeyList, Keyring, readKey } from '../../../src/network/security/keyring.js'
-import { refusalRecord } from '../../../src/network/security/records.js'
-import { sessionsOf } from '../../../src/network/security/session.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
+import type { Encoded } from '../../../src/gossip/core/state/messages/codec.js'
+import { generateKey, type KeyList, Keyring, readKey } from '../../../src/gossip/network/security/keyring.js'
+import { refusalRecord } from '../../../src/gossip/network/security/records.js'
+import { sessionsOf } from '../../../src/gossip/network/security/session.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
 import { message } from '../transport/messages.js'
 
 const key = readKey(generateKey())!

@@ -1,6 +1,6 @@
 // A node in a process of its own. It answers each IPC message with a `Report`.
 import { merge } from 'rxjs'
-import { createGossip, type GossipOptions, nssocketTransport, type Transport } from '../../../src/index.js'
+import { createGossip, type GossipOptions, nssocketTransport, type Transport } from '../../../src/gossip/index.js'
 
 export interface Report {
   readonly port: number

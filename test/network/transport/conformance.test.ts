@@ -1,8 +1,14 @@
 // What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
 import { lastValueFrom, merge, toArray } from 'rxjs'
-import { type Address, BindError, nssocketTransport, type TlsCredentials, type Transport } from '../../../src/index.js'
-import type { Keyring } from '../../../src/network/security/keyring.js'
-import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
+import {
+  type Address,
+  BindError,
+  nssocketTransport,
+  type TlsCredentials,
+  type Transport,
+} from '../../../src/gossip/index.js'
+import type { Keyring } from '../../../src/gossip/network/security/keyring.js'
+import { SimulatedNetwork } from '../../../src/tools/testing/simulated-network.js'
 import { makeAuthority } from '../security/certificates.js'
 import { jsonCodec, keyring, testSessions } from './json-codec.js'
 import { message } from './messages.js'

@@ -1,7 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
-import { HostNames } from '../../../src/network/transport/tcp/host-names.js'
-import { dial, type DialFailure } from '../../../src/network/transport/tcp/dial.js'
+import { HostNames } from '../../../src/gossip/network/transport/tcp/host-names.js'
+import { dial, type DialFailure } from '../../../src/gossip/network/transport/tcp/dial.js'
 
 afterEach(() => jest.restoreAllMocks())
 

@@ -1,5 +1,5 @@
 import { NEVER, Observable } from 'rxjs'
-import { BindError, nssocketTransport, type TlsCredentials } from '../../../src/index.js'
+import { BindError, nssocketTransport, type TlsCredentials } from '../../../src/gossip/index.js'
 import { jsonCodec, testSessions } from './json-codec.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'

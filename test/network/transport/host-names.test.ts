@@ -2,7 +2,7 @@ import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { Resolver } from 'node:dns/promises'
 import fs from 'node:fs/promises'
-import { expectResponse, HostNames, lookUp, type Lookup } from '../../../src/network/transport/tcp/host-names.js'
+import { expectResponse, HostNames, lookUp, type Lookup } from '../../../src/gossip/network/transport/tcp/host-names.js'
 import { cleanUp, closeAll } from './sockets.js'
 
 afterEach(closeAll)

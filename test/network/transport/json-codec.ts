@@ -1,8 +1,8 @@
 import { left, right } from 'fp-ts/lib/Either.js'
-import type { Codec } from '../../../src/core/state/messages/codec.js'
-import type { Message } from '../../../src/core/state/messages/message.js'
-import { generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
-import { type Sessions, sessionsOf } from '../../../src/network/security/session.js'
+import type { Codec } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
+import { generateKey, Keyring, readKey } from '../../../src/gossip/network/security/keyring.js'
+import { type Sessions, sessionsOf } from '../../../src/gossip/network/security/session.js'
 
 /** A codec that knows only that messages are objects: the transport's tests are not about what is in them. */
 export const jsonCodec = (maxMessageBytes = 262_144): Codec => ({

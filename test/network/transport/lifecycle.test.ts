@@ -1,6 +1,6 @@
 import { BindError, ConfigError } from '../../../src/lib/errors.js'
 import { bindError } from '../../../src/lib/ports.js'
-import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
+import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
 import { jsonCodec, testSessions } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'

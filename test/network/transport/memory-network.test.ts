@@ -1,7 +1,7 @@
 import { VirtualTimeScheduler } from 'rxjs'
 import { BindError } from '../../../src/lib/errors.js'
-import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
-import type { Received, TransportProblem } from '../../../src/network/transport/transport.js'
+import { SimulatedNetwork } from '../../../src/tools/testing/simulated-network.js'
+import type { Received, TransportProblem } from '../../../src/gossip/network/transport/transport.js'
 import { testSessions } from './json-codec.js'
 import { message } from './messages.js'
 

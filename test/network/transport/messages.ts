@@ -1,4 +1,4 @@
-import type { Message } from '../../../src/core/state/messages/message.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
 
 /** A valid message; `padding` makes it larger. */
 export const message = (exchange: number, padding = ''): Message => ({

@@ -1,6 +1,6 @@
 import { ConfigError } from '../../../src/lib/errors.js'
-import { completeNssocketOptions, nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
-import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
+import { completeNssocketOptions, nssocketDefaults } from '../../../src/gossip/network/transport/tcp/options.js'
+import { nssocketTransport } from '../../../src/gossip/network/transport/tcp/transport.js'
 
 const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import type { Address } from '../../../src/core/lib/address.js'
+import type { Address } from '../../../src/lib/pure/address.js'
 import { cleanUp } from './sockets.js'
 
 const host = '127.0.0.1'

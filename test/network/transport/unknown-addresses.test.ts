@@ -1,7 +1,7 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import { filter, take, toArray } from 'rxjs'
-import { ConnectionPool } from '../../../src/network/transport/tcp/connection-pool.js'
-import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
+import { ConnectionPool } from '../../../src/gossip/network/transport/tcp/connection-pool.js'
+import { nssocketDefaults } from '../../../src/gossip/network/transport/tcp/options.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import type { Address } from '../../../src/core/lib/address.js'
-import type { Json } from '../../../src/core/lib/json.js'
+import type { Address } from '../../../src/lib/pure/address.js'
+import type { Json } from '../../../src/lib/pure/json.js'
 import type {
   Delta,
   DeltaEntry,
@@ -10,8 +10,8 @@ import type {
   Sender,
   Status,
   SuspicionReport,
-} from '../../../src/core/state/messages/message.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
+} from '../../../src/gossip/core/state/messages/message.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']
 

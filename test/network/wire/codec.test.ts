@@ -1,11 +1,11 @@
 import fc from 'fast-check'
 import * as E from 'fp-ts/lib/Either.js'
-import type { WireError } from '../../../src/core/state/messages/codec.js'
-import type { Delta, Message, DigestRow } from '../../../src/core/state/messages/message.js'
-import { wireLimits } from '../../../src/network/wire/bytes.js'
-import { guard, isOneLine, list, object } from '../../../src/network/wire/combinators.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
+import type { WireError } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Delta, Message, DigestRow } from '../../../src/gossip/core/state/messages/message.js'
+import { wireLimits } from '../../../src/gossip/network/wire/bytes.js'
+import { guard, isOneLine, list, object } from '../../../src/gossip/network/wire/combinators.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 import { anyText, message } from './arbitraries.js'
 
 const codec = jsonCodec()

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
-import type { Message, DigestRow, SuspicionReport } from '../../../src/core/state/messages/message.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
-import { jsonBytes } from '../../../src/network/wire/bytes.js'
+import type { Message, DigestRow, SuspicionReport } from '../../../src/gossip/core/state/messages/message.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
+import { jsonBytes } from '../../../src/gossip/network/wire/bytes.js'
 import { anyText, message, row, suspicion, value } from './arbitraries.js'
 
 const codec = jsonCodec()

@@ -1,10 +1,10 @@
 import * as E from 'fp-ts/lib/Either.js'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { WireError } from '../../../src/core/state/messages/codec.js'
-import type { Message } from '../../../src/core/state/messages/message.js'
-import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/peer-state.js'
+import type { WireError } from '../../../src/gossip/core/state/messages/codec.js'
+import type { Message } from '../../../src/gossip/core/state/messages/message.js'
+import { jsonCodec } from '../../../src/gossip/network/wire/codec.js'
+import { jsonSizes } from '../../../src/gossip/network/wire/peer-state.js'
 
 interface Vectors {
   readonly maxMessageBytes: number

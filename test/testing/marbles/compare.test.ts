@@ -1,7 +1,7 @@
 import { List } from '../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../src/lib/sorted-map.js'
-import { compare, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
-import { matches } from '../../../src/testing/marbles/matches.js'
+import { compare, type Moment, readDiagram } from '../../../src/tools/testing/marbles/diagram.js'
+import { matches } from '../../../src/tools/testing/marbles/matches.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>

@@ -4,7 +4,7 @@ import {
   SimulatedCluster,
   withCluster,
   type WithClusterOptions,
-} from '../../../src/testing/index.js'
+} from '../../../src/tools/testing/index.js'
 
 const inSeconds: WithClusterOptions = { nodes: ['a', 'b', 'c'], columnMs: 1000 }
 

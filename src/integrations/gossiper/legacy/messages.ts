@@ -1,10 +1,10 @@
 import { isRight } from 'fp-ts/lib/Either.js'
 import { parse } from 'fp-ts/lib/Json.js'
 import * as t from 'io-ts'
-import type { Json } from '../../../index.js'
-import { isWithinDepth } from '../../../core/lib/json.js'
-import { wireLimits } from '../../../network/wire/bytes.js'
-import { guard, integer } from '../../../network/wire/combinators.js'
+import type { Json } from '../../../gossip/index.js'
+import { isWithinDepth } from '../../../lib/pure/json.js'
+import { wireLimits } from '../../../gossip/network/wire/bytes.js'
+import { guard, integer } from '../../../gossip/network/wire/combinators.js'
 
 /** One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too. */
 export interface Entry {

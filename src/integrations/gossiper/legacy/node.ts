@@ -1,5 +1,5 @@
-import type { Json } from '../../../index.js'
-import { isDialable, parseAddress } from '../../../core/lib/address.js'
+import type { Json } from '../../../gossip/index.js'
+import { isDialable, parseAddress } from '../../../lib/pure/address.js'
 import type { Peers } from '../peers.js'
 import {
   type Answer,

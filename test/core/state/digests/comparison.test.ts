@@ -1,6 +1,6 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { compare, rememberedGeneration } from '../../../../src/core/state/digests/comparison.js'
-import type { DigestMessage } from '../../../../src/core/state/messages/message.js'
+import { compare, rememberedGeneration } from '../../../../src/gossip/core/state/digests/comparison.js'
+import type { DigestMessage } from '../../../../src/gossip/core/state/messages/message.js'
 import { addressOf, row } from '../../support/make.js'
 import { generationAt } from '../../support/settings.js'
 import { stateOn } from '../../support/state.js'

@@ -1,14 +1,14 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { compare } from '../../../../src/core/state/digests/comparison.js'
+import { compare } from '../../../../src/gossip/core/state/digests/comparison.js'
 import {
   declinedNames,
   type Digest,
   takeLargestDigest,
   requestRow,
   roundDigest,
-} from '../../../../src/core/state/digests/digest.js'
-import type { Settings } from '../../../../src/core/state/settings.js'
-import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
+} from '../../../../src/gossip/core/state/digests/digest.js'
+import type { Settings } from '../../../../src/gossip/core/state/settings.js'
+import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { set } from '../../support/make.js'
 import { meet, stateWith } from '../../support/state.js'
 

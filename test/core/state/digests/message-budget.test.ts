@@ -1,6 +1,6 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { longestAddress } from '../../../../src/core/state/messages/codec.js'
-import { senderOf } from '../../../../src/core/state/maps/peer-state.js'
+import { longestAddress } from '../../../../src/gossip/core/state/messages/codec.js'
+import { senderOf } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { stateWith } from '../../support/state.js'
 
 const roomOf = (settings: { readonly maxMessageBytes: number; readonly maxDigestBytes: number }) => {

@@ -3,7 +3,7 @@ import {
   type AssumedIntervals,
   HeartbeatIntervals,
   type IntervalSettings,
-} from '../../../../src/core/state/evidence/phi.js'
+} from '../../../../src/gossip/core/state/evidence/phi.js'
 
 const unknown: AssumedIntervals = { meanMs: 0, deviationMs: 0, weight: 0 }
 

@@ -1,4 +1,4 @@
-import { LossRate, unansweredPhi } from '../../../../src/core/state/evidence/probe-loss.js'
+import { LossRate, unansweredPhi } from '../../../../src/gossip/core/state/evidence/probe-loss.js'
 
 /** The estimate after some exchanges, of which one in `missedEach` went unanswered. */
 const after = (exchanges: number, missedEach: number): LossRate => {

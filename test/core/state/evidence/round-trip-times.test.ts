@@ -1,4 +1,4 @@
-import { RoundTripTimes } from '../../../../src/core/state/evidence/round-trip-times.js'
+import { RoundTripTimes } from '../../../../src/gossip/core/state/evidence/round-trip-times.js'
 import { measureRoundTrip } from '../../support/round-trips.js'
 
 const after = (...times: readonly number[]): RoundTripTimes => {

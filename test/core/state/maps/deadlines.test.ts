@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { ExpiryDeadlines } from '../../../../src/core/state/maps/deadlines.js'
-import type { Entry } from '../../../../src/core/state/maps/entry.js'
+import { ExpiryDeadlines } from '../../../../src/gossip/core/state/maps/deadlines.js'
+import type { Entry } from '../../../../src/gossip/core/state/maps/entry.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void

@@ -1,8 +1,8 @@
-import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
-import { Resync } from '../../../../src/core/state/maps/resync.js'
-import { ExpiryDeadlines } from '../../../../src/core/state/maps/deadlines.js'
-import { Replica } from '../../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
+import { digestRowOf } from '../../../../src/gossip/core/state/maps/peer-state.js'
+import { Resync } from '../../../../src/gossip/core/state/maps/resync.js'
+import { ExpiryDeadlines } from '../../../../src/gossip/core/state/maps/deadlines.js'
+import { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { at, testSettings } from '../../support/settings.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
-import { type Entry, expired } from '../../../../src/core/state/maps/entry.js'
-import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
-import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
+import { type Entry, expired } from '../../../../src/gossip/core/state/maps/entry.js'
+import { VersionedMap } from '../../../../src/gossip/core/state/maps/versioned-map.js'
+import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 
 const entry = (version: number, key: string, kind: Entry['kind'] = 'set', deadlineMs = Infinity): Entry => ({
   key,

@@ -1,4 +1,4 @@
-import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
+import { VersionedMap } from '../../../../src/gossip/core/state/maps/versioned-map.js'
 
 test('an iteration that pauses for a compaction goes on with the current entries', () => {
   const map = new VersionedMap()

@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { Json } from '../../../../src/core/lib/json.js'
-import { ExpiryDeadlines } from '../../../../src/core/state/maps/deadlines.js'
-import { OwnPeer, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
-import { jsonSizes } from '../../../../src/network/wire/peer-state.js'
+import type { Json } from '../../../../src/lib/pure/json.js'
+import { ExpiryDeadlines } from '../../../../src/gossip/core/state/maps/deadlines.js'
+import { OwnPeer, type TombstoneSettings } from '../../../../src/gossip/core/state/own/own-peer.js'
+import { jsonSizes } from '../../../../src/gossip/network/wire/peer-state.js'
 import { addressOf, liveMap } from '../../support/make.js'
 
 const graceMs = 1000

@@ -1,4 +1,4 @@
-import { ForgottenPeers } from '../../../../src/core/state/peers/forgotten-peers.js'
+import { ForgottenPeers } from '../../../../src/gossip/core/state/peers/forgotten-peers.js'
 import { addressOf } from '../../support/make.js'
 
 const life = (name: string, generation = 5, heartbeat = 10) => ({

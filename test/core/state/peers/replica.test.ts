@@ -1,7 +1,7 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import type { DeltaEntry } from '../../../../src/core/state/messages/message.js'
-import type { Replica } from '../../../../src/core/state/peers/replica.js'
-import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
+import type { DeltaEntry } from '../../../../src/gossip/core/state/messages/message.js'
+import type { Replica } from '../../../../src/gossip/core/state/peers/replica.js'
+import { digestRowOf } from '../../../../src/gossip/core/state/maps/peer-state.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
 import { meet, stateOn } from '../../support/state.js'
 

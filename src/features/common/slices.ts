@@ -1,0 +1,51 @@
+import {
+  defer,
+  first,
+  interval,
+  map,
+  type Observable,
+  type SchedulerLike,
+  share,
+  startWith,
+  takeWhile,
+  tap,
+} from 'rxjs'
+import { type Emit, handle } from '../../lib/pure/operators.js'
+import { entriesPerTurn } from '../../gossip/core/state/tuning.js'
+
+/**
+ * Spreads work on many items over time, so that the application stays responsive. Emits the first items at once, and each further
+ * slice in its own turn of the event loop. The last slice may be empty.
+ */
+export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike, perTurn = entriesPerTurn): Observable<T[]> =>
+  defer(() => {
+    const rest = items[Symbol.iterator]()
+    const takeSlice = (): T[] => {
+      const slice: T[] = []
+      while (slice.length < perTurn) {
+        const next = rest.next()
+        if (next.done === true) break
+        slice.push(next.value)
+      }
+      return slice
+    }
+    return interval(0, scheduler).pipe(
+      startWith(0),
+      handle((_, emit: Emit<T[]>) => emit(takeSlice())),
+      takeWhile(({ length }) => length === perTurn, true),
+    )
+  })
+
+/**
+ * Spreads the work of many subscribers over time. Emits once for each of them, in their order, and for at most `perTurn` in one turn of
+ * the event loop. Their own timers would all run in the same turn.
+ */
+export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable<unknown> =>
+  interval(0, scheduler).pipe(
+    map(() => ({ free: perTurn })),
+    share(),
+    first((turn) => turn.free > 0),
+    tap((turn) => {
+      turn.free -= 1
+    }),
+  )

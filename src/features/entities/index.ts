@@ -1,0 +1,31 @@
+/**
+ * Entities are virtual actors: each id has a state that one process owns and changes by commands. Each change is committed to a store.
+ *
+ * @see docs/guides/entities.md
+ * @module
+ */
+export { createEntities } from './create-entities.js'
+export { EntityError, Refusal } from './errors.js'
+export type { SchemaIssue } from '../../gossip/node/contract/schema.js'
+export type { EntitiesOptions } from './checked-options.js'
+export type {
+  CommandContext,
+  CommandOutcome,
+  Commands,
+  Dispatch,
+  DispatchOptions,
+  Entities,
+  BaseEntitiesOptions,
+  EntityEvent,
+  EventContext,
+  EventHandlers,
+  EventOf,
+  ReplyOf,
+} from './types.js'
+export type { DeadLetter, DeadLetters } from './dead-letter-types.js'
+export type { RetryOptions } from '../common/retry.js'
+export type { EntityTracing } from './tracing.js'
+
+// Parts of the signatures of this entry point.
+export type { HandlersCheck, JsonPartOf, Mistake, OutcomeCheck, StateCheck, UnknownKeyOf } from './checked-options.js'
+export type { DispatchArguments, InputOf, NoSchema, OutcomeOf, PartOf, Timers } from './types.js'

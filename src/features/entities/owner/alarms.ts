@@ -1,0 +1,54 @@
+import { EMPTY, type Observable, startWith, Subject, switchMap, take, timer } from 'rxjs'
+import { LazyDeletionHeap } from '../../../lib/pure/heap.js'
+import type { EntitiesContext } from '../context.js'
+
+interface Alarm {
+  readonly id: string
+  /** In Unix ms. */
+  readonly dueMs: number
+}
+
+/** Timers follow the wall clock, which may jump, so a long wait checks the clock again at this interval. */
+const maxWaitMs = 10_000
+
+/** A priority queue of the times at which entities need their next turn. One timeout serves all entities. */
+export class Alarms {
+  readonly #byId = new Map<string, Alarm>()
+  readonly #heap = new LazyDeletionHeap<Alarm>(
+    (a, b) => a.dueMs < b.dueMs,
+    (alarm) => this.#byId.get(alarm.id) === alarm,
+  )
+  readonly #becameEarlier = new Subject<void>()
+
+  constructor(private readonly context: Pick<EntitiesContext, 'clock' | 'scheduler'>) {}
+
+  /** `Infinity` removes the alarm. */
+  set(id: string, dueMs: number): void {
+    if (dueMs === (this.#byId.get(id)?.dueMs ?? Infinity)) return
+    this.#byId.delete(id)
+    if (dueMs === Infinity) return
+    const alarm = { id, dueMs }
+    this.#byId.set(id, alarm)
+    this.#heap.push(alarm)
+    if (this.#heap.firstCurrent() === alarm) this.#becameEarlier.next()
+  }
+
+  /** Removes the alarm that has been due for longest, and returns its entity. */
+  takeDue(): string | undefined {
+    const first = this.#heap.firstCurrent()
+    if (first === undefined || first.dueMs > this.context.clock().wallMs) return undefined
+    this.#byId.delete(first.id)
+    return first.id
+  }
+
+  /** Emits once, when an alarm may be due. */
+  next$(): Observable<unknown> {
+    const { clock, scheduler } = this.context
+    const wait$ = (): Observable<unknown> => {
+      const first = this.#heap.firstCurrent()
+      if (first === undefined) return EMPTY
+      return timer(Math.max(0, Math.min(maxWaitMs, Math.ceil(first.dueMs - clock().wallMs))), scheduler)
+    }
+    return this.#becameEarlier.pipe(startWith(undefined), switchMap(wait$), take(1))
+  }
+}

@@ -1,0 +1,119 @@
+// One attempt at a run: the node claims the run, calls the work under the lease, and records the outcome.
+import {
+  catchError,
+  concat,
+  defer,
+  EMPTY,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  NEVER,
+  type Observable,
+  of,
+  switchMap,
+  take,
+  tap,
+  timer,
+} from 'rxjs'
+import { formatDuration } from '../../lib/pure/clock.js'
+import { perform } from '../../lib/pure/operators.js'
+import { messageOf, stackOf } from '../../lib/show.js'
+import { clockToleranceMs } from '../common/cluster-clock.js'
+import type { Job, Lease } from './job.js'
+import { interrupted, reopened, type RunRecord } from './record.js'
+import { type AttemptOutcome, outcome$ } from './work.js'
+
+/** A run that starts later than this is reported. */
+const lateAfterMs = 5000
+/** An attempt that delays the next run by this much is reported, and then again each day. */
+const overrunMs = 60_000
+const dayMs = 86_400_000
+
+/** Completes when the claim has lost, or when the outcome of the work is recorded. It never errors. */
+export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
+  const { backend, clock } = job.context
+  const started: RunRecord = { ...claim, state: 'started' }
+  return backend.claim$(job, claim).pipe(
+    switchMap((lease) => {
+      // Meanwhile the node may have begun to drain, and the answers of its peers may have corrected its time. It must not give up its
+      // claim any earlier, because that record would replace the claim of a competitor that has won.
+      if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, started, lease, controller)
+      return job.write$(started, { ...claim, state: 'pending', attempt: claim.attempt - 1 })
+    }),
+    catchError((cause: unknown) => job.pauseAfter$(cause)),
+  )
+}
+
+const run$ = (job: Job, started: RunRecord, lease: Lease, controller: AbortController): Observable<never> => {
+  const { gossip, namespace, records, emit } = job.context
+  const { timeoutMs } = job.options
+  const { signal } = controller
+  const { atMs, attempt } = started
+  const run = {
+    name: job.name,
+    id: job.idOf(atMs),
+    scheduledAt: new Date(job.schedule ? atMs : job.registeredAt),
+    attempt,
+  }
+
+  // An abort makes way for the next attempt. So the last one goes on without its lease, unless another node has the same run.
+  const isLast = !job.hasAttemptAfter(interrupted(started, { isGraceful: false }))
+  const mayBeReopened = job.schedule === undefined && job.hasAttemptAfter(reopened(started))
+  const expired$ = lease.expired$.pipe(filter(() => !isLast || mayBeReopened))
+  const preempted$ = records
+    .changesOf$(job.key)
+    .pipe(filter(() => !records.isOwn(job.key) && (!isLast || records.last(job.key)?.atMs === atMs)))
+  const leaseLost = new Error('this node has lost the lease of the run, so another node may repeat it')
+  const aborts$ = merge(expired$, preempted$).pipe(perform(() => controller.abort(leaseLost)))
+  const timeout: AttemptOutcome = {
+    kind: 'failed',
+    error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
+  }
+  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, namespace.scheduler).pipe(map(() => timeout))
+  const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<AttemptOutcome>({ kind: 'aborted' }))
+  const work$ = defer(() => {
+    reportStart(job, started)
+    emit({ ...run, kind: 'started' })
+    return outcome$({ ...run, signal }, job.work, namespace.scheduler)
+  })
+
+  const record$ = ({ kind, error }: AttemptOutcome): Observable<never> => {
+    if (gossip.status === 'stopped') return EMPTY
+    // The success of the last attempt also replaces the failure that a peer has recorded when the lease expired.
+    const previous: RunRecord = isLast ? { ...started, state: 'failed' } : started
+    if (kind === 'completed') return job.write$(previous, { ...started, state: 'completed' })
+    if (kind === 'failed') return job.failAttempt$(started, messageOf(error), stackOf(error))
+    // After a partition, this write would replace the claim of the competitor that has preempted this node.
+    if (!records.isOwn(job.key)) return EMPTY
+    return job.write$(started, interrupted(started, { isGraceful: signal.reason !== leaseLost }))
+  }
+  const emit$ = (outcome: AttemptOutcome): Observable<never> => of({ ...run, ...outcome }).pipe(perform(emit))
+
+  return merge(aborts$, reportOverrun$(job, started), timedOut$, stopped$, work$).pipe(
+    take(1),
+    tap((outcome) => {
+      job.thrown = outcome.error
+      if (outcome === timeout) controller.abort(outcome.error)
+    }),
+    // The write begins first, because a subscriber of the event may stop the node.
+    switchMap((outcome) => merge(record$(outcome), emit$(outcome))),
+  )
+}
+
+/** An attempt that `retry` has asked for is neither late nor a surprise, so it is not reported. */
+const reportStart = (job: Job, { atMs, attempt, failures }: RunRecord): void => {
+  const id = job.idOf(atMs)
+  const lateMs = job.schedule === undefined || failures > 0 ? 0 : job.context.clock.nowMs() - atMs
+  if (lateMs > lateAfterMs) job.report('job-late', `"${id}" starts ${formatDuration(lateMs)} late`)
+  const cause = job.schedule === undefined ? 'was interrupted or has failed' : 'was interrupted'
+  if (attempt > failures + 1)
+    job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one ${cause}`)
+}
+
+const reportOverrun$ = (job: Job, { atMs, nextMs = Infinity }: RunRecord): Observable<never> => {
+  const { namespace, clock } = job.context
+  const firstMs = Math.min(Math.max(0, nextMs - clock.nowMs()) + overrunMs, dayMs)
+  const message = `"${job.idOf(atMs)}" still runs, and later runs wait for it: give the job a "timeoutMs"`
+  return timer(firstMs, dayMs, namespace.scheduler).pipe(perform(() => job.report('job-late', message)))
+}

@@ -1,0 +1,163 @@
+import { concat, finalize, firstValueFrom, mergeMap, Subject, take, takeUntil, timer } from 'rxjs'
+import { ConfigError, type Gossip, LifecycleError } from '../../gossip/index.js'
+import {
+  aFlag,
+  aFunction,
+  anObject,
+  aString,
+  checkNode,
+  checkOptions,
+  checkValue,
+  maxTimerMs,
+  numberIn,
+  wholeNumberIn,
+} from '../../lib/arguments.js'
+import { inEmptyContext } from '../../lib/async-context.js'
+import { show } from '../../lib/show.js'
+import { nextTurn$ } from '../common/slices.js'
+import { MapReplica } from '../shared-map/replica.js'
+import { StoreClient } from '../storage/store-client.js'
+import { aStore } from '../storage/store.js'
+import { ClusterClock } from '../common/cluster-clock.js'
+import { DatabaseJobBackend } from './database-backend.js'
+import { Job, storable } from './job.js'
+import { completion$ } from './once.js'
+import { byProgress, recordsName } from './record.js'
+import { Records } from './records.js'
+import { JobRegistry } from './registry.js'
+import { replicatedBackend } from './replicated-backend.js'
+import { Schedule } from './schedule.js'
+import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
+
+/**
+ * Lets this node run scheduled and one-time jobs together with its peers. Jobs may be registered before the node starts, and end when
+ * it stops. A starting or draining node begins no run, and `leave` waits for those that it has begun.
+ *
+ * @throws `ConfigError` for an invalid option; `LifecycleError` if this node has jobs already or has stopped.
+ * @see docs/guides/scheduled-jobs.md
+ * @example
+ * const jobs = createJobs(gossip)
+ * jobs.schedule('report', '0 3 * * *', sendReport, { timezone: 'Europe/Berlin', role: 'worker' })
+ */
+export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
+  checkNode('createJobs', gossip)
+  checkOptions('createJobs', options, { file: aString, store: aStore, delaysReady: aFlag })
+  const { file, store, delaysReady = true } = options
+  if (file !== undefined && store !== undefined)
+    throw new ConfigError(
+      'createJobs takes either "file" or "store", not both; remove "file", because the store keeps the records',
+    )
+  const storeClient = store && new StoreClient(gossip, store, { subject: 'the jobs' })
+  const replica = new MapReplica(gossip, recordsName, { file, storeClient, order: byProgress })
+  const { namespace } = replica
+  const clock = new ClusterClock(replica.namespace, {
+    isCurrent: () => replica.isCurrent(),
+    offsetsMs: () => [...replica.replicaSet.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? []),
+  })
+  const records = new Records(replica, clock)
+  const events = new Subject<JobEvent>()
+  const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
+  let closed: Promise<void> | undefined
+  const parts = {
+    gossip,
+    namespace,
+    replica,
+    records,
+    clock,
+    emit,
+    createdMs: namespace.clock().monotonicMs,
+    nextTurn$: nextTurn$(jobsPerTurn, namespace.scheduler),
+  }
+  const backend = storeClient
+    ? new DatabaseJobBackend(storeClient, parts, () => closed !== undefined)
+    : replicatedBackend
+  const context = { ...parts, backend }
+  const registry = new JobRegistry(records)
+  const { idle$ } = registry
+  /** Calls of `once` with the same name share their result. */
+  const pendingOnce = new Map<string, Promise<void>>()
+
+  const register = (name: string, work: JobWork, options: OnceOptions, schedule?: Schedule): Job => {
+    if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes)
+      throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
+    if (storable(name) !== name)
+      throw new ConfigError(`the name of the job ${show(name)} contains NUL or a lone surrogate`)
+    checkValue('the work of a job', work, aFunction)
+    if (closed !== undefined) throw closedError(replica)
+    const job = new Job(context, name, work, options, schedule)
+    registry.add(job)
+    return job
+  }
+
+  const close = (): Promise<void> => {
+    closed ??= idle$.forEach(() => undefined).then(() => replica.close())
+    registry.clear()
+    return closed
+  }
+  if (delaysReady) replica.gateReadiness('jobs')
+  gossip.delayLeave('jobs', idle$)
+  if (store !== undefined) releaseClaimsBeforeTimeout(replica, registry)
+  replica.closed$.subscribe(() => void close())
+  concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })
+
+  return {
+    runs$: events.asObservable(),
+    statuses$: records.statuses$,
+    ready: async () => {
+      if (!(await firstValueFrom(replica.ready$, { defaultValue: false }))) throw closedError(replica)
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+
+    schedule: (name, expression, work, options = {}) => {
+      if (typeof expression !== 'string') {
+        throw new ConfigError(
+          `a scheduled job needs a name and then a cron expression, like "report" and "0 3 * * *", not ${show(name)} and ${show(expression)}; ` +
+            'give the job the same name on all nodes',
+        )
+      }
+      checkOptions('schedule', options, { ...jobRules, timezone: aString, catchUpMs: numberIn(0) })
+      const schedule = new Schedule(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
+      return register(name, work, options, schedule)
+    },
+
+    once: async (name, work, options = {}) => {
+      checkOptions('once', options, { ...jobRules, keepMs: numberIn(1000), whileStarting: aFlag })
+      const { keepMs = Infinity } = options
+      const run = () =>
+        endOf(register(name, work, { ...options, keepMs }), registry).finally(() => pendingOnce.delete(name))
+      const pending = pendingOnce.get(name) ?? run()
+      pendingOnce.set(name, pending)
+      return pending
+    },
+  }
+}
+
+/** A stopped node cannot release its claims, and its peers would wait for the leases to expire. So a shutdown aborts the work earlier. */
+const releaseClaimsBeforeTimeout = ({ namespace, closed$ }: MapReplica, registry: JobRegistry): void => {
+  const deadline$ = (timeoutMs: number) =>
+    timer(timeoutMs - Math.min(timeoutMs / 10, maxAbortLeadMs), namespace.scheduler)
+  namespace.drainTimeout$.pipe(mergeMap(deadline$), takeUntil(closed$)).subscribe(() => {
+    const names = registry.abortAttempts()
+    if (names.length === 0) return
+    const message = `this node aborts the jobs ${show(names)}, because its shutdown is about to time out; raise "timeoutMs" to let them finish`
+    namespace.report({ kind: 'leave-timeout', message })
+  })
+}
+
+/** Settles when the run of `once` has ended on any node, and removes the job. */
+const endOf = (job: Job, registry: JobRegistry): Promise<void> =>
+  new Promise((resolve, reject) => {
+    const end$ = completion$(job, registry).pipe(finalize(() => job.unsubscribe()))
+    job.add(() => reject(closedError(job.context.replica)))
+    job.add(end$.subscribe({ next: () => resolve(), error: reject }))
+  })
+
+const closedError = ({ refusal }: MapReplica): Error =>
+  refusal ?? new LifecycleError('the jobs of this node are closed, or the node has stopped')
+
+/** The time that a shutdown reserves for aborted work to end, and for the store to record that. */
+const maxAbortLeadMs = 1000
+const jobsPerTurn = 50
+const maxNameBytes = 200
+const jobRules = { role: aString, retry: anObject, maxAttempts: wholeNumberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

@@ -1,0 +1,288 @@
+// Jobs with a store. Each change of a record is a compare-and-set on its row, and a claim is a lease that the runner renews.
+// The replicated records serve as a cache, so that no node polls between runs. A node publishes a record there only after its own save
+// of that record has succeeded, because a row that is merely visible may still be lost in a failover of the database.
+import {
+  catchError,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  mergeMap,
+  type MonoTypeOperatorFunction,
+  type Observable,
+  of,
+  repeat,
+  retry,
+  share,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+  throwError,
+  throwIfEmpty,
+  timer,
+} from 'rxjs'
+import { clockRefreshMs } from '../common/cluster-clock.js'
+import { backoffMs } from '../../lib/pure/backoff.js'
+import { printable } from '../../lib/printable.js'
+import { messageOf } from '../../lib/show.js'
+import { LeaseWatch, maxAgeStepMs } from '../storage/lease-watch.js'
+import type { StoreClient } from '../storage/store-client.js'
+import { CallQueue } from './call-queue.js'
+import type { Job, JobContext, JobBackend, Lease } from './job.js'
+import { JobError } from './once.js'
+import {
+  compareRecords,
+  hasEnded,
+  interrupted,
+  isRunning,
+  nameOf,
+  recordOf,
+  recordsName,
+  type RunRecord,
+} from './record.js'
+import { replicatedBackend } from './replicated-backend.js'
+import { type JobRow, JobRows, RetryableError, type StoredRecord } from './rows.js'
+
+const renewalIntervalMs = 5000
+/** The runner loses its lease this long after it has sent the last renewal that succeeded. */
+const leaseMs = 20_000
+/** Another process ends the attempt when its lease has this age, well after the runner has noticed the loss. */
+const takeoverAgeMs = 1.5 * leaseMs
+/**
+ * A younger process may be in a restart loop, so it takes over only at its first poll. Otherwise each attempt could begin at the same
+ * late point of a short life, and be killed again. The length of a life is unknown, so this time doubles with each interruption.
+ */
+const minUptime = { firstMs: 15_000, maxMs: 960_000 }
+/** Each renewal also reaches the runner's peers and restarts their watch. So they poll the row only while a renewal is overdue. */
+const overdueMs = 1.5 * renewalIntervalMs
+/** A poll that is a little late still counts in full. */
+const pollIntervalMs = maxAgeStepMs - 400
+const retryBackoff = { firstMs: 100, maxMs: 3000 }
+/** An outage must not keep `close` waiting. */
+const maxRetriesWhileClosing = 2
+const concurrentImports = 4
+
+/**
+ * Claims, renews and ends the runs of jobs in the rows of a store.
+ *
+ * Renewals and outcomes never wait in the queue, because their lease could expire there. A claim goes before the refreshes of other jobs.
+ * Those arrive in the order of this node's rank, so the node makes its own runs before it competes for the late runs of its peers.
+ */
+export class DatabaseJobBackend implements JobBackend {
+  readonly #rows: JobRows
+  readonly #queue: CallQueue
+
+  constructor(
+    private readonly client: StoreClient,
+    private readonly context: Pick<JobContext, 'namespace' | 'replica' | 'records' | 'clock' | 'nextTurn$'>,
+    private readonly isClosing: () => boolean,
+  ) {
+    this.#rows = new JobRows(client, context.namespace)
+    this.#queue = new CallQueue(context.namespace.scheduler)
+    this.#importAll$().subscribe()
+    // A claim in the store asks no peer, so the clock of the cluster must ask for their times itself.
+    const refresh$ = interval(clockRefreshMs, context.namespace.scheduler).pipe(
+      filter(() => context.clock.isOwnWrong),
+      share(),
+    )
+    context.replica.askClocks$(refresh$).subscribe()
+  }
+
+  isCommitted({ isStored }: RunRecord): boolean {
+    return isStored === true
+  }
+
+  refresh$({ key }: Job): Observable<unknown> {
+    const load$ = defer(() => this.#loadUnlessSuperseded$(key, this.context.records.last(key)))
+    return this.#queue.enqueue$('low', load$).pipe(this.#retrying())
+  }
+
+  claim$(job: Job, claim: RunRecord): Observable<Lease> {
+    const started = this.#withExpiry(job, { ...claim, state: 'started' })
+    const claim$ = this.#commit$(job.key, this.context.records.last(job.key), started)
+    const renewal$ = this.#commit$(job.key, started.record, started).pipe(this.#retrying())
+    return this.#queue.enqueue$('high', claim$).pipe(
+      this.#retrying(),
+      map((sentMs) => ({ expired$: this.#leaseExpired$(sentMs, renewal$) })),
+      // Only a claim gives up. An outcome is retried, because its work would otherwise run again.
+      takeUntil(this.failOnRefusal$(job)),
+    )
+  }
+
+  write$(job: Job, previous: RunRecord | undefined, record: RunRecord): Observable<never> {
+    const commit$ = this.#commit$(job.key, previous, this.#withExpiry(job, record))
+    const isFirstRecord = record.round === 0
+    return (isFirstRecord ? this.#queue.enqueue$('low', commit$) : commit$).pipe(this.#retrying(), ignoreElements())
+  }
+
+  failover$(job: Job, running: RunRecord): Observable<never> {
+    // In the deploy that adds the store, an old process holds no lease.
+    if (!this.isCommitted(running)) return replicatedBackend.failover$(job, running)
+    const { namespace, replica } = this.context
+    const watch = new LeaseWatch(this.client, namespace.clock, recordsName, job.key)
+    const isLastAttempt = !job.hasAttemptAfter(interrupted(running, { isGraceful: false }))
+    const minUptimeMs = backoffMs(running.interruptions + 1, minUptime, () => 0)
+    const warning = `"${job.idOf(running.atMs)}" was interrupted, perhaps by a restart loop, so it waits for a new process or one that has run for ${minUptimeMs / 1000} s`
+    let mustWaitForUptime = false
+    const poll$ = this.#loadUnlessSuperseded$(job.key, running).pipe(
+      switchMap((row) => {
+        const renewal = row.stored?.renewal ?? row.version
+        const takeOverIfExpired$ = (): Observable<unknown> => {
+          const hasExpired = watch.ageMsOf(renewal) >= takeoverAgeMs
+          mustWaitForUptime ||= !hasExpired
+          if (!hasExpired) return EMPTY
+          const isTooYoung = mustWaitForUptime && this.#msSince(job.context.createdMs) < minUptimeMs
+          if (isLastAttempt || !isTooYoung) return this.#interrupt$(job, running, row)
+          job.setRunnerWarning(warning)
+          return EMPTY
+        }
+        return watch.poll$([renewal]).pipe(
+          throwIfEmpty(() => new RetryableError('the age is not saved')),
+          switchMap(takeOverIfExpired$),
+        )
+      }),
+    )
+    const isRunnerPeer = replica.replicaSet.live.get(running.node)?.id === running.processId
+    return timer(isRunnerPeer ? overdueMs : 0, pollIntervalMs, namespace.scheduler).pipe(
+      exhaustMap(() => this.#queue.enqueue$('low', poll$).pipe(this.#retrying())),
+      ignoreElements(),
+    )
+  }
+
+  failOnRefusal$(job: Job): Observable<never> {
+    return this.#rows.refusals$.pipe(
+      filter(({ key }) => key === job.key),
+      switchMap(({ reason }) =>
+        throwError(() => new JobError(`the database refuses the row of the job "${job.name}": ${reason}`)),
+      ),
+    )
+  }
+
+  #interrupt$(job: Job, running: RunRecord, row: JobRow): Observable<unknown> {
+    const isGraceful = job.context.gossip.peers.get(running.node)?.status === 'left'
+    job.takenOver = interrupted(running, { isGraceful })
+    return this.#save$(row, running, this.#withExpiry(job, job.takenOver))
+  }
+
+  /** The renewals go on after an expiry, so that work which is slow to abort does not overlap the next attempt. */
+  #leaseExpired$(claimedMs: number, renewal$: Observable<number>): Observable<unknown> {
+    const { scheduler } = this.context.namespace
+    return timer(renewalIntervalMs, scheduler).pipe(
+      switchMap(() => renewal$),
+      throwIfEmpty(),
+      repeat(),
+      startWith(claimedMs),
+      switchMap((sentMs) => timer(leaseMs - this.#msSince(sentMs), scheduler)),
+      catchError(() => of('superseded')),
+    )
+  }
+
+  /** Replaces `previous`, and emits when the successful save was sent. Completes without a value if a later record is in the way. */
+  #commit$(key: string, previous: RunRecord | undefined, next: StoredRecord): Observable<number> {
+    return this.#loadUnlessSuperseded$(key, previous, next.record).pipe(
+      switchMap((row) => this.#save$(row, previous, next)),
+      tap((sentMs) => {
+        if (this.#msSince(sentMs) > leaseMs / 2)
+          throw new RetryableError('the process was paused before it read the reply')
+      }),
+    )
+  }
+
+  /**
+   * Emits the row, unless it has a later record than `known`. It then saves that record again to make it durable, and publishes it.
+   *
+   * @param intended The record that the caller wants to write. The row may have it already, from a save whose reply was lost.
+   */
+  #loadUnlessSuperseded$(key: string, known: RunRecord | undefined, intended?: RunRecord): Observable<JobRow> {
+    const supersedes = ({ record }: StoredRecord): boolean =>
+      compareRecords(record, known) > 0 && compareRecords(record, intended) !== 0
+    return this.#rows
+      .load$(key)
+      .pipe(
+        switchMap((row) =>
+          row.stored !== undefined && supersedes(row.stored)
+            ? this.#save$(row, known, row.stored).pipe(ignoreElements())
+            : of(row),
+        ),
+      )
+  }
+
+  /** Saves a record and publishes it. It gives way if a process without a store has claimed the run meanwhile. */
+  #save$(row: JobRow, known: RunRecord | undefined, next: StoredRecord): Observable<number> {
+    const { records } = this.context
+    const record: RunRecord = { ...next.record, isStored: true }
+    const isPreempted = (): boolean => {
+      const cached = records.last(row.key)
+      return cached !== undefined && !this.isCommitted(cached) && compareRecords(cached, known) > 0
+    }
+    return this.#rows.save$(row, { ...next, record }).pipe(
+      filter(() => !isPreempted()),
+      tap(() => records.write(row.key, record, next.expiresAt)),
+    )
+  }
+
+  /** Copies the records of processes without a store into the store, even those of jobs that this node has not registered. */
+  #importAll$(): Observable<unknown> {
+    const { replica, nextTurn$ } = this.context
+    const queued = new Set<string>()
+    const dequeue$ = (key: string): Observable<unknown> =>
+      nextTurn$.pipe(
+        tap(() => queued.delete(key)),
+        switchMap(() => this.#import$(key)),
+      )
+    return replica.changes$.pipe(
+      map(({ entry }) => entry.key),
+      filter((key) => !queued.has(key) && this.#importable(key) !== undefined),
+      tap((key) => queued.add(key)),
+      mergeMap(dequeue$, concurrentImports),
+    )
+  }
+
+  #import$(key: string): Observable<unknown> {
+    const cached = this.#importable(key)
+    if (cached === undefined) return EMPTY
+    return this.#commit$(key, cached.record, cached).pipe(
+      this.#retrying(),
+      catchError((cause: unknown) => {
+        const message = `this node cannot copy the record of the job "${nameOf(key)}" into the store: ${messageOf(cause)}`
+        this.context.namespace.report({ kind: 'job-failed', key: nameOf(key), message: printable(message) })
+        return EMPTY
+      }),
+    )
+  }
+
+  /** A running attempt is copied only after its end, because its row would look like a lease that is never renewed. */
+  #importable(key: string): StoredRecord | undefined {
+    const entry = this.context.replica.table.get(key)
+    const record = recordOf(entry)
+    if (record === undefined || this.isCommitted(record) || isRunning(record)) return undefined
+    return { record, expiresAt: entry?.expiresAt ?? Infinity }
+  }
+
+  /** A run that has not ended never expires, so it keeps its count of attempts however long all processes are down. */
+  #withExpiry(job: Job, record: RunRecord): StoredRecord {
+    return {
+      record,
+      expiresAt: hasEnded(record) ? this.context.records.expiryOf(record, job.options.keepMs) : Infinity,
+    }
+  }
+
+  /** Retries with backoff until the store answers or the jobs close. */
+  #retrying<T>(): MonoTypeOperatorFunction<T> {
+    const { namespace, replica } = this.context
+    const backoff$ = (error: unknown, failures: number): Observable<unknown> => {
+      if (!(error instanceof RetryableError)) return throwError(() => error as Error)
+      if (this.isClosing() && failures > maxRetriesWhileClosing) return EMPTY
+      return timer(backoffMs(failures, retryBackoff, namespace.random), namespace.scheduler)
+    }
+    return (call$) => call$.pipe(retry({ delay: backoff$ }), takeUntil(replica.closed$))
+  }
+
+  #msSince(monotonicMs: number): number {
+    return this.context.namespace.clock().monotonicMs - monotonicMs
+  }
+}

@@ -1,0 +1,10 @@
+/**
+ * Scheduled and one-time jobs that run on one node of the cluster, through deploys and crashes.
+ *
+ * @see docs/guides/scheduled-jobs.md
+ * @module
+ */
+export type { RetryOptions } from '../common/retry.js'
+export { createJobs } from './create-jobs.js'
+export { JobError } from './once.js'
+export type * from './types.js'

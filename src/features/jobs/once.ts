@@ -1,0 +1,60 @@
+// How a call of `once` ends. It follows the record of its job, whichever node does the work.
+import { EMPTY, filter, merge, type Observable, of, retry, switchMap, take, throwError } from 'rxjs'
+import { GossipError } from '../../gossip/index.js'
+import { show } from '../../lib/show.js'
+import { clockToleranceMs } from '../common/cluster-clock.js'
+import type { Job } from './job.js'
+import { hasEnded, jobsFormat, reopened, type RunRecord } from './record.js'
+import type { JobRegistry } from './registry.js'
+
+/** The work of `once` has failed, or this node cannot read or save its record. On the node that ran it, `cause` is what it threw. */
+export class JobError extends GossipError {
+  readonly code = 'JOB'
+}
+
+/** Emits once when the run has completed on any node, or errors with a `JobError`. */
+export const completion$ = (job: Job, registry: JobRegistry): Observable<unknown> => {
+  const { namespace, replica, records, backend } = job.context
+  /** A caller that has seen the run before its end gets its failure, whatever the clocks say. */
+  let hasWaited = false
+
+  const afterFailure$ = (failed: RunRecord): Observable<never> => {
+    // The peers may have given up on an attempt of this node that can still succeed.
+    if (registry.hasAttempt(job)) return EMPTY
+    if (!hasWaited && mayReopen(job, failed)) return reopen$(job, failed)
+    const message = `the job ${show(job.name)} failed on ${failed.node}: ${failed.error}`
+    return throwError(() => new JobError(message, { cause: records.isOwn(job.key) ? job.thrown : undefined }))
+  }
+  const check$ = (): Observable<unknown> => {
+    const unreadable = records.unreadable(job.key)
+    if (unreadable !== undefined) {
+      namespace.report(jobsFormat.diagnose(unreadable))
+      return throwError(() => new JobError(jobsFormat.explain(unreadable)))
+    }
+    const record = records.get(job.key)
+    if (record === undefined) return EMPTY
+    hasWaited ||= !hasEnded(record)
+    if (!hasEnded(record) || !backend.isCommitted(record)) return EMPTY
+    return record.state === 'completed' ? of(record) : afterFailure$(record)
+  }
+  return merge(replica.isCurrent$, records.changesOf$(job.key), backend.failOnRefusal$(job)).pipe(
+    filter(() => replica.isCurrent()),
+    switchMap(check$),
+    take(1),
+  )
+}
+
+/** A process that has started after the work failed tries again, or one passing error would stop every later start. */
+const mayReopen = (job: Job, failed: RunRecord): boolean => {
+  const { clock, createdMs } = job.context
+  const { failedAtMs } = failed
+  if (failedAtMs === undefined || !job.hasRole || !job.hasAttemptAfter(reopened(failed))) return false
+  const isFromWrongClock = failedAtMs > clock.nowMs() + clockToleranceMs
+  return failedAtMs < clock.unixMsAt(createdMs) || isFromWrongClock
+}
+
+const reopen$ = (job: Job, failed: RunRecord): Observable<never> =>
+  job.context.nextTurn$.pipe(
+    switchMap(() => job.write$(failed, reopened(failed))),
+    retry({ delay: (cause) => job.pauseAfter$(cause) }),
+  )

@@ -1,0 +1,68 @@
+import { BehaviorSubject, EMPTY, filter, type Observable, switchMap, take } from 'rxjs'
+import { LifecycleError } from '../../gossip/index.js'
+import { show } from '../../lib/show.js'
+import { attempt$ } from './attempt.js'
+import { claims$, reportGap, reportRoleClash } from './claims.js'
+import type { Job } from './job.js'
+import { nameOf, type RunRecord } from './record.js'
+import type { Records } from './records.js'
+
+/** The jobs of this node and their attempts. Each job alternates between the search for a claim and the attempt that follows it. */
+export class JobRegistry {
+  readonly #jobs = new Map<string, Job>()
+  /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
+  readonly #attempts = new Map<string, AbortController>()
+  readonly #isIdle = new BehaviorSubject(true)
+  /** Emits once, as soon as no attempt runs. */
+  readonly idle$: Observable<unknown> = this.#isIdle.pipe(filter(Boolean), take(1))
+
+  constructor(private readonly records: Records) {}
+
+  /** The job takes part until it is unsubscribed. Throws a `LifecycleError` if its name is taken. */
+  add(job: Job): void {
+    if (this.#jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(job.name)} already`)
+    this.#jobs.set(job.key, job)
+    job.add(() => this.#jobs.delete(job.key))
+    const ownClaims$ = this.records.changesOf$(job.key).pipe(switchMap(() => this.#search$(job)))
+    job.add(ownClaims$.subscribe((claim) => this.#begin(job, claim)))
+    this.records.touch(job.key)
+  }
+
+  hasAttempt({ key }: Job): boolean {
+    return this.#attempts.has(key)
+  }
+
+  /** Removes all jobs, and aborts their attempts. */
+  clear(): void {
+    for (const job of this.#jobs.values()) job.unsubscribe()
+    this.abortAttempts()
+  }
+
+  /** Returns the names of the jobs that had an attempt. */
+  abortAttempts(): string[] {
+    const names = [...this.#attempts.keys()].map(nameOf)
+    for (const controller of this.#attempts.values()) controller.abort()
+    return names
+  }
+
+  /** Runs after each change of the record. It also reports skipped runs, because a separate `tap` would cost each waiting job about 1 kB. */
+  #search$(job: Job): Observable<RunRecord> {
+    reportGap(job)
+    reportRoleClash(job)
+    return this.hasAttempt(job) ? EMPTY : claims$(job)
+  }
+
+  #begin(job: Job, claim: RunRecord): void {
+    const controller = new AbortController()
+    this.#attempts.set(job.key, controller)
+    this.#isIdle.next(false)
+    this.records.touch(job.key) // ends the search for a claim
+    attempt$(job, claim, controller).subscribe({ complete: () => this.#end(job) })
+  }
+
+  #end({ key }: Job): void {
+    this.#attempts.delete(key)
+    this.records.touch(key) // begins the next search
+    this.#isIdle.next(this.#attempts.size === 0)
+  }
+}

@@ -1,0 +1,87 @@
+// The row of a job in a store. Its id is the key of the record, its state is the record, and its meta has the expiry and the last renewal.
+import * as t from 'io-ts'
+import { defer, map, type Observable, Subject, tap } from 'rxjs'
+import type { Namespace } from '../../gossip/index.js'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import type { StoreClient, StoreReply } from '../storage/store-client.js'
+import { neverDue } from '../storage/store.js'
+import { isRunning, jobsFormat, nameOf, recordsName, runRecord, type RunRecord } from './record.js'
+
+/** The contents of a row. */
+export interface StoredRecord {
+  readonly record: RunRecord
+  /** In Unix ms, or `Infinity`. */
+  readonly expiresAt: number
+  /** The row version that last renewed the lease of a running attempt. A save without it renews the lease. */
+  readonly renewal?: number | undefined
+}
+
+/** A row as it was loaded. A job without a row has version 0. */
+export interface JobRow {
+  readonly key: string
+  readonly version: number
+  readonly stored: StoredRecord | undefined
+}
+
+/** A call has failed or met a conflict. The caller should load the row again, and need not report anything. */
+export class RetryableError extends Error {}
+
+const metaCodec = t.partial({ expiresAt: t.number, renewal: t.number })
+
+/** Loads and saves the rows of jobs. Each stream emits once, or fails with a `RetryableError`. */
+export class JobRows {
+  readonly #refusals = new Subject<{ readonly key: string; readonly reason: string }>()
+  /** Emits when the database refuses the contents of a row, just before that save fails. */
+  readonly refusals$ = this.#refusals.asObservable()
+
+  constructor(
+    private readonly client: StoreClient,
+    private readonly namespace: Namespace,
+  ) {}
+
+  load$(key: string): Observable<JobRow> {
+    return this.client.load$(recordsName, [key]).pipe(
+      map((reply) => {
+        const { version = 0, state = null, meta = '{}' } = valueOf(reply).rows.get(key) ?? {}
+        return { key, version, stored: state === null ? undefined : this.#decode(key, version, state, meta) }
+      }),
+    )
+  }
+
+  /** Replaces the row by compare-and-set. Emits the monotonic time at which the save was sent, from which a lease counts. */
+  save$({ key, version: expectedVersion }: JobRow, { record, expiresAt, renewal }: StoredRecord): Observable<number> {
+    return defer(() => {
+      const sentMs = this.namespace.clock().monotonicMs
+      const version = this.client.nextVersion(expectedVersion)
+      const meta = JSON.stringify({ ...(expiresAt < Infinity && { expiresAt }), renewal })
+      const write = { id: key, expectedVersion, version, state: JSON.stringify(record), meta, ...neverDue }
+      return this.client.save$(recordsName, [write]).pipe(
+        tap((reply) => {
+          if (reply.kind === 'store-failed' && reply.isPermanent) this.#refusals.next({ key, reason: reply.reason })
+        }),
+        map((reply) => {
+          if (!valueOf(reply).has(key)) throw new RetryableError('the row has changed')
+          return sentMs
+        }),
+      )
+    })
+  }
+
+  #decode(key: string, version: number, stateJson: string, metaJson: string): StoredRecord {
+    const record: unknown = JSON.parse(stateJson)
+    const meta: unknown = JSON.parse(metaJson)
+    if (runRecord.is(record) && metaCodec.is(meta)) {
+      const { expiresAt = Infinity, renewal = version } = meta
+      return { record, expiresAt, renewal: isRunning(record) ? renewal : undefined }
+    }
+    const subject = `the row of the job "${nameOf(key)}"`
+    const consequence = 'this node keeps the row, and the job waits'
+    this.namespace.report(jobsFormat.diagnose({ subject, version: versionOf(record), consequence, key: nameOf(key) }))
+    throw new RetryableError('the row is unreadable')
+  }
+}
+
+const valueOf = <T>(reply: StoreReply<T>): T => {
+  if (reply.kind === 'store-failed') throw new RetryableError(reply.reason)
+  return reply.value
+}

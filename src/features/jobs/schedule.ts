@@ -1,0 +1,104 @@
+import { Cron, CronDate } from 'croner'
+import { BoundedMap } from '../../lib/pure/bounded-map.js'
+import { ConfigError } from '../../gossip/index.js'
+import { messageOf, show } from '../../lib/show.js'
+
+const minuteMs = 60_000
+const dayMs = 86_400_000
+/** A step without an upper bound, like `0/5`, is a wildcard, too. */
+const wildcard = /[*?]|^\d*\/|@hourly/i
+
+/** A parsed expression takes 80 kB, so all schedules share this small cache. */
+const parsed = new BoundedMap<string, Cron>(4)
+
+const nextMatch = (expression: string, timezone: string, afterMs: number): number => {
+  const key = `${timezone} ${expression}`
+  const zone = timezone === 'UTC' ? { utcOffset: 0 } : { timezone }
+  // `sloppyRanges` accepts steps like `0/5`, as Quartz and the `@Cron` of NestJS do.
+  const cron = parsed.get(key) ?? new Cron(expression, { ...zone, sloppyRanges: true })
+  parsed.set(key, cron)
+  if (cron.getOnce() !== null) throw new Error('it is a date')
+  return cron.nextRun(new Date(afterMs))?.getTime() ?? Infinity
+}
+
+/**
+ * The times at which a scheduled job is due, in Unix ms.
+ *
+ * An expression without a wildcard in its time of day names fixed times, and each is due once on the days when the clocks change: a
+ * repeated time at its first occurrence, and missing times at the moment of the change, 1 ms apart. Other expressions follow the clock.
+ */
+export class Schedule {
+  readonly #hasFixedTimes: boolean
+  /** Caches the last result of `after`, because a waiting job repeats that call and time zones are slow. */
+  #latest = { afterMs: NaN, nextMs: NaN }
+
+  /** @throws `ConfigError` if the expression or the time zone is invalid, or the expression matches no time. */
+  constructor(
+    private readonly expression: string,
+    private readonly timezone: string,
+    private readonly catchUpMs: number,
+  ) {
+    const fields = expression.trim().split(/\s+/)
+    const timeFields = fields.slice(0, fields.length > 5 ? 3 : 2)
+    this.#hasFixedTimes = timezone !== 'UTC' && !timeFields.some((field) => wildcard.test(field))
+    try {
+      this.#offsetAt(0)
+    } catch (cause) {
+      const message = `option "timezone" must be an IANA name like "Europe/Berlin", not ${show(timezone)}`
+      throw new ConfigError(message, { cause })
+    }
+    try {
+      if (this.after(0) === Infinity) throw new Error('no day matches it')
+    } catch (cause) {
+      throw new ConfigError(`${show(expression)} is not a cron expression like "0 3 * * *": ${messageOf(cause)}`)
+    }
+  }
+
+  /** The first time after `afterMs`, or `Infinity`. */
+  after(afterMs: number): number {
+    if (this.#latest.afterMs === afterMs) return this.#latest.nextMs
+    const nextMs = this.#hasFixedTimes ? this.#nextFixed(afterMs) : nextMatch(this.expression, this.timezone, afterMs)
+    this.#latest = { afterMs, nextMs }
+    return nextMs
+  }
+
+  /** The run to start in place of the one that is due at `dueMs`: the newest that is more than `catchUpMs` late, if there is one. */
+  catchUp(dueMs: number, nowMs: number): number {
+    const limitMs = nowMs - this.catchUpMs
+    // A binary search, because a job may have missed millions of runs.
+    let newestMs = dueMs
+    let endMs = limitMs
+    while (this.after(newestMs) < limitMs) {
+      const middleMs = Math.floor((newestMs + endMs) / 2)
+      const nextMs = this.after(middleMs - 1)
+      if (nextMs < limitMs) newestMs = nextMs
+      else endMs = middleMs
+    }
+    return newestMs
+  }
+
+  /** Matches local times as if they were UTC. It begins early enough to count all missing times of a change that has just happened. */
+  #nextFixed(afterMs: number): number {
+    let localMs = afterMs - 5000 + this.#offsetAt(afterMs - 5000)
+    let nextMs = -Infinity
+    while (nextMs <= afterMs) {
+      localMs = nextMatch(this.expression, 'UTC', localMs)
+      nextMs = localMs === Infinity ? Infinity : Math.max(this.#firstInstantOf(localMs), nextMs + 1)
+    }
+    return nextMs
+  }
+
+  /** When the clocks of the zone first show this time or a later one. */
+  #firstInstantOf(localMs: number): number {
+    let unixMs = localMs - Math.max(this.#offsetAt(localMs - dayMs), this.#offsetAt(localMs + dayMs))
+    while (unixMs + this.#offsetAt(unixMs) < localMs) {
+      unixMs = Math.min(unixMs - (unixMs % minuteMs) + minuteMs, localMs - this.#offsetAt(unixMs))
+    }
+    return unixMs
+  }
+
+  #offsetAt(unixMs: number): number {
+    const { year, month, day, hour, minute, second, ms } = new CronDate(new Date(unixMs), this.timezone)
+    return Date.UTC(year, month, day, hour, minute, second, ms) - unixMs
+  }
+}

@@ -1,0 +1,260 @@
+import { filter, firstValueFrom, isObservable, map, merge, Observable, Subject, Subscription, take } from 'rxjs'
+import { LifecycleError, type PeerName } from '../../../gossip/index.js'
+import { isThenable } from '../../../lib/arguments.js'
+import { inEmptyContext } from '../../../lib/async-context.js'
+import type { RunningCount } from '../../common/running-count.js'
+import { messageOf, reasonOf, show, stackOf } from '../../../lib/show.js'
+import type { MessagesContext } from '../context.js'
+import type { CallKind, ErrorReply, CallStart } from '../delivery/envelope.js'
+import { payloadOf } from '../delivery/frame.js'
+import { causes } from '../delivery/losses.js'
+import type { SendQueues } from '../delivery/send-queues.js'
+import { drainTopic } from '../topics.js'
+import type { Caller } from '../types.js'
+import { CallsByPeer } from './calls-by-peer.js'
+import { Deadlines } from './deadlines.js'
+import type { RemoteError } from '../../../lib/call-error.js'
+import { remoteErrorOf, type RequestError } from './request-error.js'
+import { HandlerRun } from './run.js'
+
+export type Handler = (value: unknown, caller: Caller) => unknown
+
+/** An error with this many characters fits the smallest `maxPayloadBytes` in any encoding. */
+const maxErrorLength = 600
+const closedDetail = 'the peer has closed its messages'
+
+/** The RPC server: it holds the handlers, runs one for each incoming call, and sends its values or its error to the caller. */
+export class Answers {
+  readonly #handlers = new Map<string, { readonly kind: CallKind; readonly handler: Handler }>()
+  readonly #added = new Subject<void>()
+  readonly #registrations = new Subscription()
+  /** The handlers that are still running. One that answers synchronously is never added. */
+  readonly #runs = new CallsByPeer<HandlerRun>()
+  /** The caller cancels at its timeout, but it may be unable to reach this node. */
+  readonly #timeouts: Deadlines<HandlerRun>
+
+  /** The id of the last call that has arrived from each peer. */
+  readonly lastIds = new Map<PeerName, number>()
+  /** Whether the application has ever added a handler. Peers may call one that it has removed. */
+  hasHadHandler = false
+
+  constructor(
+    private readonly context: MessagesContext,
+    private readonly sendQueues: SendQueues,
+    private readonly runningRequests: RunningCount,
+  ) {
+    this.#timeouts = new Deadlines(context.scheduler, (run) => this.#abort(run))
+    // The reply names the peers of this node, because one that has just joined may know the caller before the caller knows it.
+    const handler: Handler = (_, { peer }) =>
+      context.gossip.peers$.pipe(
+        filter((peers) => peers.get(peer)?.isReady !== true),
+        map(() => [...context.directory.livePeers]),
+      )
+    this.#handlers.set(drainTopic, { kind: 'request', handler })
+  }
+
+  add(kind: CallKind, topic: string, handler: Handler): Subscription {
+    this.context.topics.check(topic)
+    if (this.#registrations.closed) return Subscription.EMPTY
+    if (this.#handlers.has(topic))
+      throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
+    const registration = new Subscription(() => this.#handlers.delete(topic))
+    if (this.context.publishesTopics) registration.add(this.context.directory.registerTopic(topic))
+    this.hasHadHandler = true
+    this.#handlers.set(topic, { kind, handler })
+    this.#registrations.add(registration)
+    this.#added.next()
+    return registration
+  }
+
+  start(peer: PeerName, callStart: CallStart): void {
+    const run = new HandlerRun(peer, callStart)
+    this.lastIds.set(peer, run.id)
+    this.sendQueues.open(peer)?.keepOpen() // the send queues also report when the caller has gone
+    if (run.kind === 'request') this.runningRequests.started()
+    if (this.#canStart(run)) inEmptyContext(() => this.#callHandler(run, callStart.body.value))
+    else this.#awaitHandler(run, callStart.body.value)
+    if (this.#registrations.closed) this.#fail(run, 'UNAVAILABLE', closedDetail) // the handler has closed the messages
+    if (run.isOver) return
+    this.#runs.add(peer, run)
+    if (run.timeoutMs !== undefined) this.#timeouts.add(run, run.timeoutMs)
+  }
+
+  /** Tells the caller of a stream whether the stream still runs. */
+  check(peer: PeerName, id: number): void {
+    const detail = 'the peer has ended the stream'
+    if (this.#runs.get(peer, id) !== undefined) this.sendQueues.send(peer, { kind: 'running', id })
+    else this.sendQueues.send(peer, { kind: 'error', id, code: 'UNAVAILABLE', detail, hasRun: true, body: {} })
+  }
+
+  cancel(peer: PeerName, id: number): void {
+    const run = this.#runs.get(peer, id)
+    if (run !== undefined) this.#abort(run)
+  }
+
+  /** Aborts the handlers that run for a peer. The peer is not told. */
+  cancelAll(peer: PeerName): void {
+    const runs = this.#runs.of(peer)
+    for (const run of runs) this.#markOver(run) // the end of one handler may make another one emit
+    for (const run of runs) this.#abort(run)
+  }
+
+  close(): void {
+    this.#registrations.unsubscribe()
+    for (const run of this.#runs.all()) this.#fail(run, 'UNAVAILABLE', closedDetail)
+  }
+
+  /** While `delayReady` holds the node, the application may still add the handler. */
+  #canStart({ topic }: HandlerRun): boolean {
+    return this.#handlers.has(topic) || this.context.gossip.statusDetails.waitsFor === undefined
+  }
+
+  #awaitHandler(run: HandlerRun, json: unknown): void {
+    const start$ = merge(this.#added, this.context.gossip.statusDetails$).pipe(
+      filter(() => this.#canStart(run)),
+      take(1),
+    )
+    const waiting = start$.subscribe(() => inEmptyContext(() => this.#callHandler(run, json)))
+    run.dispose = () => waiting.unsubscribe()
+  }
+
+  #callHandler(run: HandlerRun, json: unknown): void {
+    const registered = this.#handlers.get(run.topic)
+    if (this.#registrations.closed) return this.#fail(run, 'UNAVAILABLE', closedDetail)
+    if (registered?.kind !== run.kind) {
+      const method = run.kind === 'request' ? 'answer' : 'answerStream'
+      const hint = registered === undefined ? '' : `; its handler needs ${registered.kind}()`
+      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic${hint}`)
+    }
+    try {
+      const value = this.context.topics.decode(run.topic, 'request', json)
+      run.hasStarted = true
+      this.#follow(run, registered.handler(value, run))
+    } catch (cause) {
+      if (run.hasStarted) this.#threw(run, cause)
+      else this.#fail(run, 'INVALID_INPUT', `the request fails validation: ${reasonOf(cause)}`)
+    }
+  }
+
+  /** Sends the result of a handler: a value, a promise, an Observable or an async iterable. */
+  #follow(run: HandlerRun, result: unknown): void {
+    if (isThenable(result)) this.#await(run, result).catch((cause: unknown) => this.#threw(run, cause))
+    else if (isObservable(result)) this.#subscribe(run, result)
+    else if (run.kind === 'request') this.#emit(run, result)
+    else if (isAsyncIterable(result))
+      this.#iterate(run, result[Symbol.asyncIterator]()).catch((cause: unknown) => this.#threw(run, cause))
+    else throw new TypeError('the handler of a stream must return an Observable or an async iterable')
+  }
+
+  async #await(run: HandlerRun, result: PromiseLike<unknown>): Promise<void> {
+    this.#follow(run, await result)
+  }
+
+  #subscribe(run: HandlerRun, values$: Observable<unknown>): void {
+    if (run.isOver) return
+    // The wrapper provides the subscriber before the first value, so that a synchronous source can be stopped, too.
+    new Observable((subscriber) => {
+      run.dispose = () => subscriber.unsubscribe()
+      return values$.subscribe(subscriber)
+    }).subscribe({
+      next: (value) => this.#emit(run, value),
+      error: (cause: unknown) => this.#threw(run, cause),
+      complete: () => this.#complete(run),
+    })
+  }
+
+  async #iterate(run: HandlerRun, iterator: AsyncIterator<unknown>): Promise<void> {
+    const hasRoom = (): boolean => !this.sendQueues.isBusy(run.peer)
+    run.dispose = () => iterator.return?.()
+    // The call may be over already. The iterator still takes one step, because a generator cleans up only after it has started.
+    do {
+      const step = await iterator.next()
+      if (step.done === true) this.#complete(run)
+      else this.#sendValue(run, step.value)
+      if (!hasRoom()) await firstValueFrom(this.sendQueues.when$(hasRoom), { defaultValue: undefined })
+    } while (!run.isOver)
+    this.#end(run)
+  }
+
+  /** Sends a value of a source that cannot wait for room in the queue. */
+  #emit(run: HandlerRun, value: unknown): void {
+    if (this.sendQueues.isFull(run.peer)) this.#fail(run, 'OVERLOADED', `on that peer, ${causes.full.detail}`)
+    else this.#sendValue(run, value)
+  }
+
+  #sendValue(run: HandlerRun, value: unknown): void {
+    if (run.isOver) return
+    try {
+      const { body, binaries } = this.context.topics.encode(run.topic, 'response', value)
+      // The end of a stream often follows its value.
+      this.sendQueues.send(run.peer, { kind: 'next', id: run.id, body }, binaries, run.kind === 'stream')
+      if (run.kind === 'request') this.#end(run)
+    } catch (cause) {
+      this.#fail(run, 'HANDLER_FAILED', `its response is invalid: ${reasonOf(cause)}`)
+    }
+  }
+
+  #complete(run: HandlerRun): void {
+    if (run.isOver) return
+    if (run.kind === 'request') return this.#threw(run, new Error("the handler's Observable completed without a value"))
+    this.sendQueues.send(run.peer, { kind: 'complete', id: run.id })
+    this.#end(run)
+  }
+
+  #threw(run: HandlerRun, thrown: unknown): void {
+    let cause: RemoteError = { name: 'Error', message: messageOf(thrown) }
+    try {
+      cause = remoteErrorOf(thrown)
+      this.#fail(run, 'HANDLER_FAILED', messageOf(thrown), cause)
+    } catch (fault) {
+      const { name, message, code } = cause
+      const short = { name: cut(name), message: cut(message), code: typeof code === 'string' ? cut(code) : code }
+      const detail = `${message.slice(0, 40)} (the rest cannot travel: ${reasonOf(fault)})`
+      this.#fail(run, 'HANDLER_FAILED', cut(detail), short)
+    }
+  }
+
+  /** Throws if the cause cannot travel. */
+  #fail(run: HandlerRun, code: RequestError['code'], detail: string, cause?: RemoteError): void {
+    if (run.isOver) return
+    const { body, binaries } = payloadOf(cause)
+    const { id, hasStarted: hasRun } = run
+    const failure: ErrorReply = { kind: 'error', id, code, detail: detail.slice(0, maxErrorLength), hasRun, body }
+    this.sendQueues.send(run.peer, failure, binaries)
+    this.#abort(run)
+  }
+
+  #abort(run: HandlerRun): void {
+    this.#end(run)
+    run.abort()
+  }
+
+  #markOver(run: HandlerRun): void {
+    if (run.isOver) return
+    run.isOver = true
+    if (run.kind === 'request') this.runningRequests.ended()
+  }
+
+  #end(run: HandlerRun): void {
+    const { dispose } = run
+    this.#markOver(run)
+    run.dispose = undefined
+    if (run.timeoutMs !== undefined) this.#timeouts.cancel(run, run.timeoutMs)
+    this.#runs.delete(run.peer, run)
+    if (dispose !== undefined) void this.#cleanUp(run, dispose)
+  }
+
+  async #cleanUp({ peer, topic }: HandlerRun, dispose: () => unknown): Promise<void> {
+    try {
+      await inEmptyContext(dispose)
+    } catch (cause) {
+      const message = `the handler of ${show(topic)} threw while it cleaned up: ${stackOf(cause)}`
+      this.context.namespace.report({ kind: 'handler-failed', peer, message })
+    }
+  }
+}
+
+/** An error has four strings, which share the limit: the detail, and the name, message and code of its cause. */
+const cut = (text: string): string => text.slice(0, maxErrorLength / 4)
+
+const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> => Symbol.asyncIterator in Object(value)

@@ -1,0 +1,263 @@
+import { catchError, EMPTY, expand, filter, from, interval, mergeAll, Observable, share, type Subscriber } from 'rxjs'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import { type PeerName, ValueError } from '../../../gossip/index.js'
+import { maxTimerMs } from '../../../lib/arguments.js'
+import type { RunningCount } from '../../common/running-count.js'
+import { reasonOf, show } from '../../../lib/show.js'
+import type { MessagesContext } from '../context.js'
+import type { CallKind, ErrorReply, CallStart, Reply } from '../delivery/envelope.js'
+import { causes } from '../delivery/losses.js'
+import type { SendQueues } from '../delivery/send-queues.js'
+import { drainTopic } from '../topics.js'
+import type { RequestOptions } from '../types.js'
+import { Balancer } from './balancer.js'
+import { anyNode, Call, type CallSpec, type Routing } from './call.js'
+import { CallsByPeer } from './calls-by-peer.js'
+import { Deadlines } from './deadlines.js'
+import type { RemoteError } from '../../../lib/call-error.js'
+import type { RequestError } from './request-error.js'
+
+type Code = RequestError['code']
+
+const defaultTimeoutMs = 10_000
+/** How often `requestAny` looks again while no node is available. */
+const routingIntervalMs = 100
+/** The caller of a stream asks this often whether its source still runs, and gives up after the longer time without a reply. */
+const checkIntervalMs = 5000
+const maxQuietMs = 35_000
+const maxBalancedTopics = 1000
+
+const remoteCodes: readonly Code[] = ['UNAVAILABLE', 'INVALID_INPUT', 'NO_HANDLER', 'OVERLOADED']
+
+/** The statistics count the calls of the application. Other entry points expect theirs to fail during a deploy, and repeat them. */
+const countedServices: readonly string[] = ['messages', 'messages:nestjs']
+
+/** The RPC client: it chooses the peer, sends the call, and passes the replies or an error to the subscriber. */
+export class Requests {
+  /** The outstanding calls. Only the peer that was called can reply. */
+  readonly #open = new CallsByPeer<Call>()
+  readonly #balancers = new BoundedMap<string, Balancer>(maxBalancedTopics)
+  readonly #timeouts: Deadlines<Call>
+  readonly #checks: Deadlines<Call>
+  /** All calls that wait for a node share a timer, because they pile up when the peers are overloaded. */
+  readonly #routingTicks$: Observable<unknown>
+  readonly #isCounted: boolean
+  #lastId = 0
+
+  constructor(
+    private readonly context: MessagesContext,
+    private readonly sendQueues: SendQueues,
+    private readonly runningRequests: RunningCount,
+  ) {
+    this.#timeouts = new Deadlines(context.scheduler, (call) => call.timeOut())
+    this.#checks = new Deadlines(context.scheduler, (call) => this.#check(call))
+    this.#routingTicks$ = interval(routingIntervalMs, context.scheduler).pipe(share())
+    this.#isCounted = countedServices.includes(context.service)
+  }
+
+  /** Only the caller knows the type of the replies. */
+  call$<R>(
+    kind: CallKind,
+    target: CallSpec['target'],
+    topic: string,
+    value: unknown,
+    { timeoutMs = defaultTimeoutMs, headers }: RequestOptions,
+  ): Observable<R> {
+    if (!(timeoutMs >= 0 && timeoutMs <= maxTimerMs))
+      throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimerMs}, not ${show(timeoutMs)}`)
+    const payload = this.context.topics.encode(topic, 'request', value, headers)
+    const spec: CallSpec = { kind, target, topic, payload, timeoutMs }
+    return new Observable((subscriber) => this.#start(spec, subscriber))
+  }
+
+  /** Asks the live peers about `drainTopic`, and the peers that they name. Completes when all have replied. */
+  announceDrain$(): Observable<unknown> {
+    const { gossip, directory } = this.context
+    const asked = new Set([gossip.name])
+    const ask$ = (peer: unknown) => {
+      if (typeof peer !== 'string' || asked.has(peer)) return EMPTY
+      asked.add(peer)
+      const named$ = this.call$<unknown[]>('request', peer, drainTopic, undefined, {}).pipe(mergeAll())
+      return named$.pipe(catchError(() => EMPTY))
+    }
+    return from(directory.livePeers).pipe(expand(ask$))
+  }
+
+  receive(peer: PeerName, reply: Reply): void {
+    const call = this.#open.get(peer, reply.id)
+    if (call === undefined) return
+    call.quietMs = 0
+    if (reply.kind === 'running') return
+    if (reply.kind === 'error') return this.#fail(call, remoteFailureOf(call, reply))
+    const { kind, topic } = call.spec
+    const isLast = reply.kind === 'complete' || kind === 'request'
+    if (isLast) this.#forget(call)
+    call.hasValues = true
+    call.routing?.balancer.succeeded(peer)
+    try {
+      if (reply.kind === 'next') call.next(this.context.topics.decode(topic, 'response', reply.body.value))
+      if (isLast) call.complete()
+    } catch (cause) {
+      call.routing?.balancer.failed(peer)
+      call.error(call.errorOf('INCOMPATIBLE', `the response fails validation: ${reasonOf(cause)}`))
+    }
+  }
+
+  /** Ends the calls to a peer up to an id. The peer is not told. */
+  failAll(peer: PeerName, detail: string, lastId = Infinity): void {
+    // A peer with another format is not gone. The node may learn its format only after the call has begun.
+    const isOfOtherFormat = this.context.directory.incompatibility(peer) !== undefined
+    for (const call of this.#open.of(peer))
+      if (call.id <= lastId)
+        this.#refuse(call, isOfOtherFormat && !call.wasWritten ? 'INCOMPATIBLE' : 'UNAVAILABLE', detail)
+  }
+
+  /** Moves the calls of `requestAny` that still wait for a connection to this peer to other nodes. */
+  reroute(peer: PeerName): void {
+    for (const call of this.#open.of(peer))
+      if (call.routing !== undefined && !call.wasWritten)
+        this.#refuse(call, 'UNAVAILABLE', 'the peer cannot be reached')
+  }
+
+  #start(spec: CallSpec, subscriber: Subscriber<unknown>): void {
+    if (subscriber.closed) return // `forkJoin` subscribes to its later sources even if an earlier one has ended it
+    const { phase } = this.context
+    const call = new Call(spec, subscriber, spec.target === anyNode ? this.#routingFor(spec) : undefined)
+    subscriber.add(() => this.#end(call))
+    if (spec.kind === 'request') {
+      this.#timeouts.add(call, spec.timeoutMs)
+      this.runningRequests.started()
+    }
+    if (phase.value !== 'waiting') this.#ask(call)
+    else call.waiting = phase.pipe(filter((now) => now !== 'waiting')).subscribe(() => this.#ask(call))
+  }
+
+  /** The subscription is over, for whatever reason. */
+  #end(call: Call): void {
+    const { kind, topic, timeoutMs } = call.spec
+    this.#cancel(call)
+    if (this.#isCounted && topic !== drainTopic && call.result !== undefined)
+      this.context.host.countRequest(call.result)
+    if (kind === 'request') {
+      this.#timeouts.cancel(call, timeoutMs)
+      this.runningRequests.ended()
+    }
+  }
+
+  /** Begins an attempt. */
+  #ask(call: Call): void {
+    call.waiting?.unsubscribe()
+    call.entry = undefined
+    if (this.context.phase.value === 'closed') return this.#refuse(call, 'UNAVAILABLE', causes.closed.detail)
+    if (call.routing !== undefined) return this.#askAny(call, call.routing)
+    if (call.peer === undefined)
+      return this.#refuse(call, 'UNAVAILABLE', 'the peer is undefined; has this node joined?')
+    this.#send(call, call.peer)
+  }
+
+  /** Sends the call to the next peer. If none is available, the search begins again later. */
+  #askAny(call: Call, routing: Routing): void {
+    const { directory } = this.context
+    const { kind, topic, timeoutMs } = call.spec
+    const openCallsOf = (peer: PeerName): number =>
+      routing.tried.has(peer) || this.sendQueues.isReconnecting(peer) ? Infinity : this.#open.countOf(peer)
+    call.peer = routing.balancer.choose(directory.answerers(topic), openCallsOf)
+    if (call.peer !== undefined) {
+      routing.tried.add(call.peer)
+      return this.#send(call, call.peer)
+    }
+    if (kind === 'stream' && routing.waitedMs >= timeoutMs) return call.timeOut()
+    routing.tried.clear()
+    routing.waitedMs += routingIntervalMs
+    call.waiting = this.#routingTicks$.subscribe(() => this.#ask(call))
+  }
+
+  #send(call: Call, peer: PeerName): void {
+    if (this.context.directory.isDown(peer))
+      return this.#refuse(call, 'UNAVAILABLE', 'the peer has left, failed or closed its messages')
+    const incompatibility = this.context.directory.incompatibility(peer)
+    if (incompatibility !== undefined) return this.#refuse(call, 'INCOMPATIBLE', incompatibility)
+    if (this.sendQueues.isFull(peer)) return this.#refuse(call, 'OVERLOADED', causes.full.detail)
+    this.#lastId += 1
+    call.id = this.#lastId
+    try {
+      call.entry = this.sendQueues.send(peer, callStartOf(call), call.spec.payload.binaries)
+    } catch (tooLarge) {
+      return this.#refuse(call, 'INVALID_INPUT', reasonOf(tooLarge))
+    }
+    this.#open.add(peer, call)
+    call.quietMs = 0
+    if (call.spec.kind === 'stream') this.#checks.add(call, checkIntervalMs)
+  }
+
+  #routingFor({ topic }: CallSpec): Routing {
+    const balancer = this.#balancers.get(topic) ?? new Balancer()
+    if (!this.#balancers.has(topic)) this.#balancers.set(topic, balancer)
+    return { balancer, tried: new Set(), waitedMs: 0 }
+  }
+
+  #check(call: Call): void {
+    call.quietMs += checkIntervalMs
+    if (call.quietMs > maxQuietMs) {
+      this.#cancel(call)
+      return this.#refuse(call, 'UNAVAILABLE', `the peer has not replied for ${maxQuietMs / 1000} s`)
+    }
+    this.#checks.add(call, checkIntervalMs)
+    // An earlier check may still be in the queue.
+    const isRepeated = call.quietMs > checkIntervalMs
+    if (isRepeated && call.peer !== undefined && this.sendQueues.isReconnecting(call.peer)) return
+    this.#tell(call, 'check')
+  }
+
+  #refuse(call: Call, code: Code, detail: string): void {
+    this.#fail(call, call.errorOf(code, detail))
+  }
+
+  /** The error comes in a later turn, so that its subscriber cannot call again while the queues change, or block the event loop. */
+  #fail(call: Call, error: RequestError): void {
+    const { scheduler, phase } = this.context
+    const { peer, routing } = call
+    this.#forget(call)
+    call.waiting = scheduler.schedule(() => {
+      if (peer !== undefined) routing?.balancer.failed(peer)
+      const canMove =
+        routing !== undefined && error.isRetrySafe && error.code !== 'INVALID_INPUT' && error.code !== 'INCOMPATIBLE'
+      if (canMove && phase.value !== 'closed') this.#ask(call)
+      else call.error(error)
+    })
+  }
+
+  /** Ends the attempt, and tells the peer if the call may run there. */
+  #cancel(call: Call): void {
+    const isOpen = call.peer !== undefined && this.#open.get(call.peer, call.id) === call
+    this.#forget(call)
+    if (isOpen && call.wasWritten) this.#tell(call, 'cancel')
+  }
+
+  #tell({ peer, id }: Call, kind: 'cancel' | 'check'): void {
+    if (peer !== undefined) this.sendQueues.send(peer, { kind, id })
+  }
+
+  /** Also takes the call out of its queue, so that it is never sent after its caller has given up. */
+  #forget(call: Call): void {
+    const { spec, peer, entry, waiting } = call
+    waiting?.unsubscribe()
+    entry?.queue.drop(entry)
+    if (spec.kind === 'stream') this.#checks.cancel(call, checkIntervalMs)
+    if (peer !== undefined) this.#open.delete(peer, call)
+  }
+}
+
+const callStartOf = ({ id, spec: { kind, topic, payload, timeoutMs } }: Call): CallStart => ({
+  kind,
+  id,
+  topic,
+  body: payload.body,
+  timeoutMs: kind === 'request' ? Math.ceil(timeoutMs) : undefined,
+})
+
+/** A code of a later release counts as a failure of the handler. */
+const remoteFailureOf = (call: Call, { code, detail, hasRun, body }: ErrorReply): RequestError => {
+  const knownCode = remoteCodes.find((known) => known === code) ?? 'HANDLER_FAILED'
+  return call.errorOf(knownCode, detail, !hasRun, body.value as RemoteError | undefined)
+}

@@ -1,0 +1,299 @@
+import { BehaviorSubject, type SchedulerLike, Subject, Subscription } from 'rxjs'
+import { hostFor, liveUpdatesOf$ } from '../../../gossip/node/contract/host.js'
+import { isSameAddress } from '../../../lib/pure/address.js'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import {
+  type Address,
+  type Gossip,
+  LifecycleError,
+  type Namespace,
+  type Peer,
+  type PeerName,
+} from '../../../gossip/index.js'
+import type { Unreadable } from '../../../gossip/node/contract/format.js'
+import { randomId } from '../../../lib/random.js'
+import { messageOf, show } from '../../../lib/show.js'
+import {
+  isSameRegistration,
+  type EndpointRegistration,
+  endpointKey,
+  messagesFormat,
+  readEndpointRegistration,
+  topicKey,
+} from './registration.js'
+
+/** One instance of `createMessages`, as its peers know it. */
+export interface Endpoint {
+  /** Random. Another process may get the same name later, and a running process may get another address or generation. */
+  readonly endpointId: string
+  readonly address: Address
+  /** `false` while the peer counts as failed. It may still recover. */
+  readonly isAlive: boolean
+  /** Set if its messages have a format that this release does not read. Such an endpoint is never dialled. */
+  readonly unreadable?: Unreadable | undefined
+}
+
+/** The membership status and the registration of a peer, according to gossip. */
+export interface PeerView extends Pick<Peer, 'status' | 'generation' | 'address'> {
+  readonly registration: EndpointRegistration | undefined
+}
+
+/** `before` is `undefined` for a new peer, and `now` for one that gossip has forgotten. */
+export interface PeerViewChange {
+  readonly peer: PeerName
+  readonly before: PeerView | undefined
+  readonly now: PeerView | undefined
+}
+
+/** Bounds what a node remembers of endpoints that may be gone. */
+export const maxRememberedEndpoints = 1000
+
+/** An endpoint is gone when neither gossip nor a connection has shown it for this long. */
+const unregisteredTimeoutMs = 10_000
+
+export const hasDeregistered = (peer: PeerView | undefined): boolean =>
+  peer?.status === 'left' || peer?.registration?.isClosed === true
+
+/** Tracks the endpoints of the peers and the topics that they answer, from their gossiped registrations and from incoming connections. */
+export class Directory {
+  readonly endpointId: string = randomId()
+  readonly views = new Map<PeerName, PeerView>()
+  readonly #registered = new Map<PeerName, Endpoint>()
+  /** Endpoints that have connected before gossip shows their registration. */
+  readonly #connectedOnly = new Map<PeerName, Endpoint>()
+  /** Endpoints that gossip has shown to be closed or replaced. Their last connections must not bring them back. */
+  readonly #ended = new BoundedMap<string, true>(maxRememberedEndpoints)
+  readonly #answerersByTopic = new BoundedMap<string, readonly PeerName[]>(1000)
+  readonly #live = new BehaviorSubject<ReadonlySet<PeerName>>(new Set())
+  readonly #changes = new Subject<PeerName>()
+  readonly #viewChanges = new Subject<PeerViewChange>()
+  readonly #subscriptions = new Subscription()
+  readonly #registrationOf: (peer: PeerName) => unknown
+  #publishedBroadcasts: number | null = 0
+
+  readonly peers$ = this.#live.asObservable()
+  /** Emits a name when `find` may give another result for it. */
+  readonly changes$ = this.#changes.asObservable()
+  readonly viewChanges$ = this.#viewChanges.asObservable()
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly service: string,
+    private readonly namespace: Namespace,
+    private readonly scheduler: SchedulerLike,
+  ) {
+    if (readEndpointRegistration(namespace.get(endpointKey))?.isClosed === false) {
+      const what = service === 'messages' ? service : show(service.replace('messages:', ''))
+      throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
+    }
+    this.#registrationOf = hostFor(gossip).knownValue(service, endpointKey)
+    this.#writeRegistration(0, false)
+  }
+
+  start(): void {
+    const { gossip, namespace } = this
+    this.#subscriptions.add(
+      liveUpdatesOf$(namespace).subscribe(({ peer, key }) => {
+        if (key === endpointKey) this.#update([peer])
+        this.#answerersByTopic.clear()
+      }),
+    )
+    this.#subscriptions.add(
+      gossip.peers$.subscribe(() => {
+        this.#updateAll()
+        this.#answerersByTopic.clear()
+      }),
+    )
+    this.#subscriptions.add(gossip.status$.subscribe(() => this.#answerersByTopic.clear()))
+  }
+
+  viewOf(peer: PeerName): PeerView | undefined {
+    const replica = hostFor(this.gossip).knownPeer(peer)
+    if (replica === undefined) return undefined
+    const { status, generation, address } = replica
+    const registration = readEndpointRegistration(this.#registrationOf(peer))
+    return { status, generation, address, registration }
+  }
+
+  /** How long ago a peer has left, or 0. The time that the news has travelled is not included. */
+  leftAgoMs(peer: PeerName): number {
+    const replica = hostFor(this.gossip).knownPeer(peer)
+    return replica?.status === 'left' ? this.namespace.clock().monotonicMs - replica.statusSinceMs : 0
+  }
+
+  /** Publishes the broadcast count. A draining node does so after each broadcast, so that peers have the final count when it leaves. */
+  publish(broadcasts: number): void {
+    const number = broadcasts === 0 || this.gossip.status === 'draining' ? broadcasts : null
+    if (number === this.#publishedBroadcasts) return
+    this.#publishedBroadcasts = number
+    this.#updateRegistration(number, false)
+  }
+
+  /** The receivers of a broadcast. They include failed peers. */
+  get receivers(): Iterable<PeerName> {
+    const registered = this.#registered.keys()
+    return this.#connectedOnly.size === 0 ? registered : new Set([...registered, ...this.#connectedOnly.keys()])
+  }
+
+  get livePeers(): ReadonlySet<PeerName> {
+    return this.#live.value
+  }
+
+  find(peer: PeerName): Endpoint | undefined {
+    const { gossip, endpointId } = this
+    if (peer === gossip.name) return { endpointId, address: gossip.address, isAlive: true }
+    return this.#connectedOnly.get(peer) ?? this.#registered.get(peer)
+  }
+
+  /** Whether the peer has left, failed or closed its messages. An unknown peer is not down: it may just have joined. */
+  isDown(peer: PeerName): boolean {
+    const endpoint = this.find(peer)
+    const view = this.views.get(peer)
+    return endpoint === undefined ? hasDeregistered(view) || view?.status === 'failed' : !endpoint.isAlive
+  }
+
+  /** Why this node exchanges no messages with a peer that has them; `undefined` if their formats agree. */
+  incompatibility(peer: PeerName): string | undefined {
+    const unreadable = this.find(peer)?.unreadable
+    return unreadable === undefined ? undefined : messagesFormat.explain(unreadable)
+  }
+
+  /** The ready nodes that answer requests about a topic. If there is none, a node that starts or drains still answers itself. */
+  answerers(topic: string): readonly PeerName[] {
+    const cached = this.#answerersByTopic.get(topic)
+    if (cached !== undefined) return cached
+    const { gossip, namespace } = this
+    const { peers } = gossip
+    const key = topicKey(topic)
+    const names = [...this.livePeers].filter(
+      (peer) =>
+        namespace.value(peer, key) === true && peers.get(peer)?.isReady && this.incompatibility(peer) === undefined,
+    )
+    if ((gossip.status === 'ready' || names.length === 0) && namespace.get(key) === true) names.push(gossip.name)
+    this.#answerersByTopic.set(topic, names)
+    return names
+  }
+
+  /** Publishes that this node answers a topic. Returns a function that withdraws it. */
+  registerTopic(topic: string): () => void {
+    this.namespace.set(topicKey(topic), true)
+    this.#answerersByTopic.delete(topic)
+    return () => {
+      if (this.gossip.status !== 'stopped') this.namespace.delete(topicKey(topic))
+      this.#answerersByTopic.delete(topic)
+    }
+  }
+
+  connected(peer: PeerName, endpoint: Endpoint): void {
+    if (peer === this.gossip.name || this.#ended.has(endpoint.endpointId)) return
+    if (endpoint.endpointId === this.#registered.get(peer)?.endpointId) this.#connectedOnly.delete(peer)
+    else this.#connectedOnly.set(peer, { ...endpoint })
+    this.#changes.next(peer)
+    this.#updateLive()
+  }
+
+  disconnected(peer: PeerName, { endpointId }: Endpoint): void {
+    if (this.#connectedOnly.get(peer)?.endpointId === endpointId) this.#removeLater(this.#connectedOnly, peer)
+  }
+
+  close(broadcasts: number): void {
+    this.#updateRegistration(broadcasts, true)
+    this.#subscriptions.unsubscribe()
+    this.#live.next(new Set())
+    this.#live.complete()
+  }
+
+  /** A node at its state limit may refuse a registration that has grown. That must not stop a drain or `close`. */
+  #updateRegistration(broadcasts: number | null, isClosed: boolean): void {
+    try {
+      this.#writeRegistration(broadcasts, isClosed)
+    } catch (cause) {
+      this.namespace.report({
+        kind: 'limit-exceeded',
+        message: `peers may not notice lost broadcasts: ${messageOf(cause)}`,
+      })
+    }
+  }
+
+  #writeRegistration(broadcasts: number | null, isClosed: boolean): void {
+    const registration = { format: messagesFormat.version, endpointId: this.endpointId, broadcasts, isClosed }
+    if (this.gossip.status !== 'stopped') this.namespace.set(endpointKey, registration)
+  }
+
+  #updateAll(): void {
+    const known = [...hostFor(this.gossip).knownPeers()].map(({ name }) => name)
+    this.#update(new Set([...this.views.keys(), ...known]))
+  }
+
+  #update(names: Iterable<PeerName>): void {
+    let hasChanged = false
+    for (const peer of names) {
+      const before = this.views.get(peer)
+      const now = this.viewOf(peer)
+      if (isSameView(before, now)) continue
+      hasChanged = true
+      if (now === undefined) this.views.delete(peer)
+      else this.views.set(peer, now)
+      this.#updateEndpoint(peer, now)
+      this.#changes.next(peer)
+      this.#viewChanges.next({ peer, before, now })
+    }
+    if (hasChanged) this.#updateLive()
+  }
+
+  #updateLive(): void {
+    const live = [...this.receivers].filter((peer) => this.find(peer)?.isAlive)
+    const { livePeers } = this
+    if (live.length !== livePeers.size || live.some((peer) => !livePeers.has(peer))) this.#live.next(new Set(live))
+  }
+
+  #updateEndpoint(peer: PeerName, view: PeerView | undefined): void {
+    const before = this.#registered.get(peer)
+    const endpointId = view?.registration?.endpointId
+    if (view === undefined) this.#registered.delete(peer)
+    else if (hasDeregistered(view)) {
+      for (const id of [before?.endpointId, endpointId]) if (id !== undefined) this.#ended.set(id, true)
+      if (this.#connectedOnly.get(peer)?.endpointId === endpointId) this.#connectedOnly.delete(peer)
+      this.#registered.delete(peer)
+    } else if (endpointId !== undefined) {
+      if (endpointId !== before?.endpointId) this.#connectedOnly.delete(peer)
+      if (before !== undefined && endpointId !== before.endpointId) this.#ended.set(before.endpointId, true)
+      const unreadable = this.#unreadableOf(peer, view)
+      this.#registered.set(peer, {
+        endpointId,
+        address: view.address,
+        isAlive: view.status === 'alive',
+        unreadable,
+      })
+      if (unreadable !== undefined) this.namespace.report(messagesFormat.diagnose(unreadable))
+    } else if (before !== undefined) {
+      // A new generation begins without values. Only its endpoint id will show whether the process is a new one.
+      this.#registered.set(peer, { ...before, isAlive: false })
+      this.#removeLater(this.#registered, peer)
+    }
+  }
+
+  #unreadableOf(peer: PeerName, { registration }: PeerView): Unreadable | undefined {
+    if (registration?.isUnreadable !== true) return undefined
+    const subject = `the endpoint ${show(this.service)} of ${peer}`
+    return { subject, version: registration.format, consequence: 'the two nodes exchange no messages', peer }
+  }
+
+  /** Removes the current endpoint of a peer, unless another one takes its place in time. */
+  #removeLater(endpoints: Map<PeerName, Endpoint>, peer: PeerName): void {
+    const endpoint = endpoints.get(peer)
+    const remove = (): void => {
+      if (endpoints.get(peer) !== endpoint) return
+      endpoints.delete(peer)
+      this.#changes.next(peer)
+      this.#updateLive()
+    }
+    this.#subscriptions.add(this.scheduler.schedule(remove, unregisteredTimeoutMs))
+  }
+}
+
+const isSameView = (a: PeerView | undefined, b: PeerView | undefined): boolean => {
+  if (a === undefined || b === undefined) return a === b
+  const isSameState = a.status === b.status && a.generation === b.generation
+  return isSameState && isSameRegistration(a.registration, b.registration) && isSameAddress(a.address, b.address)
+}

@@ -1,0 +1,292 @@
+import { filter, merge, Observable, Subject, type Subscription, take } from 'rxjs'
+import { isDialable } from '../../../lib/pure/address.js'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import { KeyedSubject } from '../../../lib/pure/keyed-subject.js'
+import type { PeerName } from '../../../gossip/index.js'
+import { inEmptyContext } from '../../../lib/async-context.js'
+import { reasonOf } from '../../../lib/show.js'
+import type { Channel, ChannelEvents } from '../../../gossip/network/channels/channel.js'
+import type { MessagesContext } from '../context.js'
+import type { ReceivedMessage } from '../types.js'
+import { type Endpoint, maxRememberedEndpoints } from './directory.js'
+import type { CallEnvelope, MessageEnvelope, ReceivedEnvelope, Skip } from './envelope.js'
+import { encode, envelopesIn, frameOf, fullFrameBytes } from './frame.js'
+
+/** Receives the envelopes of requests and streams from the inbox. */
+export interface CallReceiver {
+  receive(peer: PeerName, envelope: CallEnvelope): void
+  /** The peer has emptied its queue for this node, so envelopes of calls may be missing. */
+  interrupt(peer: PeerName, detail: string): void
+}
+
+/** How far this node has read the queue of a sender. It outlives the connections. */
+interface ReceiveProgress {
+  queueId: number
+  nextNumber: number
+  messages: number
+  /** The broadcasts that have arrived, were reported as a gap, or came before this node was ready. They count across queues. */
+  broadcasts: number
+}
+
+interface SendingEndpoint {
+  readonly key: string
+  readonly endpoint: Endpoint
+  readonly progress: ReceiveProgress
+}
+
+interface IncomingConnection {
+  readonly channel: Channel
+  /** `undefined` before the hello. */
+  sender: SendingEndpoint | undefined
+  readonly helloTimeout: Subscription
+  unackedBytes: number
+  /** When this node has last written an acknowledgement. */
+  ackedMs: number
+}
+
+/** The name is a part of a sender's key, because only the name is authenticated. */
+const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([peer, endpointId])
+
+const helloTimeoutMs = 10_000
+/** One acknowledgement covers the envelopes of this time, or a full frame. */
+const ackDelayMs = 50
+/** While a long frame arrives, the node repeats its acknowledgement this often, so that the sender keeps the connection. */
+const repeatAfterMs = 500
+/** Bounds the memory of an application that never finishes its start. */
+const maxBufferedMessages = 10_000
+
+/**
+ * Reads the connections over which peers send to this node, and gives the messages to their subscribers.
+ *
+ * Nothing arrives twice: a hello ends the earlier connection of its sender, and the reply tells the sender where to resume.
+ */
+export class Inbox {
+  readonly #open = new Set<IncomingConnection>()
+  readonly #progress = new BoundedMap<string, ReceiveProgress>(maxRememberedEndpoints)
+  /** One timer for the delayed acks of all connections. */
+  #delayedAck: Subscription | undefined
+  /** Emits when a sender's broadcast offset arrives: the number of its earlier broadcasts. A skip or its first broadcast conveys it. */
+  readonly #offsetArrivals = new Subject<void>()
+  /** While `delayReady` keeps the node unready, messages are buffered for the subscribers that are still to come. */
+  readonly #buffered: { readonly peer: PeerName; readonly message: MessageEnvelope }[] = []
+  #earlyArrivals = 0
+
+  readonly subscribers = new KeyedSubject<ReceivedMessage<unknown>>()
+  /** Until the node is ready, it expects no broadcasts, and so misses none. */
+  isReady = false
+
+  constructor(
+    private readonly context: MessagesContext,
+    private readonly calls: CallReceiver,
+  ) {
+    const started$ = context.gossip.statusDetails$.pipe(
+      filter(({ status, waitsFor }) => status !== 'idle' && !waitsFor),
+    )
+    started$.pipe(take(1)).subscribe(() => this.#buffered.splice(0))
+  }
+
+  of$(topic: string): Observable<ReceivedMessage<unknown>> {
+    this.context.topics.check(topic)
+    return new Observable((subscriber) => {
+      this.subscribers.of$(topic).subscribe(subscriber)
+      for (const { peer, message } of this.#buffered.filter((buffered) => buffered.message.topic === topic)) {
+        const received = this.#decode(peer, message)
+        if (received !== undefined) subscriber.next(received)
+      }
+    })
+  }
+
+  /** Whether gossip shows that a peer has broadcast. Such a peer sends its broadcast offset to each new endpoint. */
+  expectsOffset(peer: PeerName): boolean {
+    const registration = this.context.directory.views.get(peer)?.registration
+    return registration !== undefined && registration.broadcasts !== 0 && !registration.isUnreadable
+  }
+
+  /** The live peers that broadcast, and have not yet told this node how many broadcasts came before. */
+  get awaitedPeers(): PeerName[] {
+    const { directory } = this.context
+    const hasOffset = (peer: PeerName): boolean => {
+      const registration = directory.views.get(peer)?.registration
+      if (registration === undefined || !this.expectsOffset(peer)) return true
+      return (this.#progress.get(keyOf(peer, registration.endpointId))?.broadcasts ?? 0) > 0
+    }
+    return [...directory.livePeers].filter((peer) => !hasOffset(peer))
+  }
+
+  /** Emits when this node has the offsets of all peers that broadcast. */
+  offsetsKnown$(): Observable<unknown> {
+    return merge(this.context.directory.peers$, this.#offsetArrivals).pipe(filter(() => this.awaitedPeers.length === 0))
+  }
+
+  /** Advances to the broadcast count of an endpoint. Returns how many of those broadcasts this node has newly missed. */
+  settleBroadcasts(peer: PeerName, endpointId: string, broadcasts: number): number {
+    const progress = this.#progressOf(keyOf(peer, endpointId))
+    const missed = Math.max(0, broadcasts - progress.broadcasts)
+    progress.broadcasts += missed
+    return this.isReady ? missed : 0
+  }
+
+  accept(channel: Channel): ChannelEvents {
+    const helloTimeout = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
+    const connection: IncomingConnection = { channel, sender: undefined, helloTimeout, unackedBytes: 0, ackedMs: 0 }
+    this.#open.add(connection)
+    return {
+      received: (frame) => this.#read(connection, frame),
+      receiving: () => this.#ackProgress(connection),
+      drained: () => undefined,
+      closed: () => this.#dispose(connection),
+    }
+  }
+
+  ackAll(): void {
+    this.#delayedAck?.unsubscribe()
+    this.#delayedAck = undefined
+    for (const connection of this.#open) if (connection.unackedBytes > 0) this.#ack(connection)
+  }
+
+  close(): void {
+    this.ackAll()
+    for (const connection of this.#open) this.#end(connection)
+  }
+
+  #read(connection: IncomingConnection, frame: Buffer): void {
+    const { directory, scheduler } = this.context
+    const { sender, channel } = connection
+    const envelopes = envelopesIn(frame)
+    if (sender === undefined) return this.#handshake(connection, envelopes[0])
+    if (directory.find(channel.peer) === undefined) directory.connected(channel.peer, sender.endpoint)
+    const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
+    const hadOffset = sender.progress.broadcasts > 0
+    connection.unackedBytes += frame.length
+    for (const envelope of envelopes) {
+      this.#take(channel.peer, sender, envelope, isCurrent)
+      if (!this.#open.has(connection)) return // a subscriber has closed the node
+    }
+    if (connection.unackedBytes >= fullFrameBytes) this.#ack(connection)
+    else this.#delayedAck ??= scheduler.schedule(() => this.ackAll(), ackDelayMs)
+    // After the whole frame, because a node that leaves may stop at once.
+    if (!hadOffset && sender.progress.broadcasts > 0) this.#offsetArrivals.next()
+  }
+
+  /**
+   * The last messages of a replaced endpoint are still delivered. Its calls are dropped, because the replies would reach its
+   * successor.
+   */
+  #take(peer: PeerName, sender: SendingEndpoint, envelope: ReceivedEnvelope, isCurrent: boolean): void {
+    if (envelope.kind === 'hello' || envelope.kind === 'ack') throw new Error(`an unexpected ${envelope.kind}`)
+    if (envelope.kind === 'skip') return this.#skip(peer, sender, envelope)
+    sender.progress.nextNumber += 1
+    switch (envelope.kind) {
+      case 'unknown':
+        return
+      case 'message':
+        sender.progress.messages += 1
+        return this.#deliver(peer, envelope)
+      case 'broadcast':
+        sender.progress.broadcasts += 1
+        return this.#deliver(peer, envelope)
+      default:
+        if (isCurrent) this.calls.receive(peer, envelope)
+    }
+  }
+
+  #deliver(peer: PeerName, message: MessageEnvelope): void {
+    if (this.context.gossip.statusDetails.waitsFor !== undefined) this.#buffer(peer, message)
+    if (!this.subscribers.isObserved(message.topic)) return
+    inEmptyContext(() => {
+      const received = this.#decode(peer, message)
+      if (received !== undefined) this.subscribers.next(message.topic, received)
+    })
+  }
+
+  #buffer(peer: PeerName, message: MessageEnvelope): void {
+    this.#earlyArrivals += 1
+    if (this.#earlyArrivals <= maxBufferedMessages) this.#buffered.push({ peer, message })
+    if (this.#earlyArrivals !== maxBufferedMessages + 1) return
+    const explanation =
+      `more than ${maxBufferedMessages} messages have arrived while the application starts: ` +
+      'a subscriber that comes later misses the further ones; subscribe earlier'
+    this.context.namespace.report({ kind: 'messages-missed', peer, message: explanation })
+  }
+
+  /** Returns `undefined` for a value that fails validation, and reports it. */
+  #decode(
+    peer: PeerName,
+    { topic, body: { value: json, headers } }: MessageEnvelope,
+  ): ReceivedMessage<unknown> | undefined {
+    try {
+      const value = this.context.topics.decode(topic, 'request', json)
+      return headers === undefined ? { peer, value } : { peer, value, headers }
+    } catch (cause) {
+      this.context.losses.invalid(peer, topic, reasonOf(cause))
+      return undefined
+    }
+  }
+
+  #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, skip: Skip): void {
+    const { number, messagesBefore, broadcastsBefore } = skip
+    if (number < progress.nextNumber) throw new Error('a skip must not go backwards')
+    const missedBroadcasts = this.settleBroadcasts(peer, endpoint.endpointId, broadcastsBefore)
+    const count = messagesBefore - progress.messages + missedBroadcasts
+    progress.nextNumber = number
+    progress.messages = messagesBefore
+    if (count > 0) this.context.losses.missed({ peer, count })
+  }
+
+  #progressOf(key: string): ReceiveProgress {
+    const open = [...this.#open].find(({ sender }) => sender?.key === key)?.sender?.progress
+    const progress = open ?? this.#progress.get(key) ?? { queueId: 0, nextNumber: 0, messages: 0, broadcasts: 0 }
+    this.#progress.set(key, progress)
+    return progress
+  }
+
+  #handshake(connection: IncomingConnection, hello: ReceivedEnvelope | undefined): void {
+    if (hello?.kind !== 'hello') throw new Error('a connection must begin with a hello')
+    const { from: endpointId, to, queueId, host, port } = hello
+    if (!isDialable({ host, port })) throw new Error('a hello must contain the address of its sender')
+    const { directory } = this.context
+    const { peer } = connection.channel
+    const key = keyOf(peer, endpointId)
+    for (const other of this.#open) if (other.sender?.key === key) this.#end(other)
+    const progress = this.#progressOf(key)
+    if (to !== directory.endpointId || queueId < progress.queueId) return this.#end(connection)
+
+    const wasDiscarded = progress.queueId > 0 && queueId > progress.queueId
+    if (queueId > progress.queueId) Object.assign(progress, { queueId, nextNumber: 0, messages: 0 })
+    const endpoint = { endpointId, address: { host, port }, isAlive: true }
+    connection.helloTimeout.unsubscribe()
+    connection.sender = { key, endpoint, progress }
+    directory.connected(peer, endpoint)
+    this.#ack(connection)
+    if (!wasDiscarded) return
+    this.calls.interrupt(peer, 'the peer had given up this node')
+    this.context.losses.missed({ peer, count: undefined })
+  }
+
+  #ackProgress(connection: IncomingConnection): void {
+    if (this.context.scheduler.now() - connection.ackedMs >= repeatAfterMs) this.#ack(connection)
+  }
+
+  #ack(connection: IncomingConnection): void {
+    const { channel, sender } = connection
+    if (sender === undefined) return
+    connection.ackedMs = this.context.scheduler.now()
+    connection.unackedBytes = 0
+    // Acknowledgements fill the buffers only if the sender never reads them.
+    if (!channel.write(frameOf([encode({ kind: 'ack', number: sender.progress.nextNumber })]))) this.#end(connection)
+  }
+
+  #end(connection: IncomingConnection): void {
+    connection.channel.end()
+    this.#dispose(connection)
+  }
+
+  #dispose(connection: IncomingConnection): void {
+    const { channel, sender, helloTimeout } = connection
+    helloTimeout.unsubscribe()
+    const wasOpen = this.#open.delete(connection)
+    if (!wasOpen || sender === undefined) return
+    this.#progress.set(sender.key, sender.progress)
+    this.context.directory.disconnected(channel.peer, sender.endpoint)
+  }
+}

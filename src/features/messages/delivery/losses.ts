@@ -1,0 +1,116 @@
+import { type SchedulerLike, Subject, type Subscription } from 'rxjs'
+import { paced } from '../../../lib/pure/operators.js'
+import type { Namespace, PeerName } from '../../../gossip/index.js'
+import { inEmptyContext } from '../../../lib/async-context.js'
+import { show } from '../../../lib/show.js'
+import type { OutgoingEnvelope } from './queue.js'
+import type { Gap, LostMessage } from '../types.js'
+
+export type LossCause = Pick<LostMessage, 'reason' | 'detail'>
+
+export const causes = {
+  closed: { reason: 'gone', detail: 'the messages of this node are closed' },
+  gone: { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' },
+  failed: { reason: 'gone', detail: 'the peer has failed' },
+  abandoned: { reason: 'unreachable', detail: 'this node has ended while the peer counted as failed' },
+  full: { reason: 'full', detail: 'the queue has reached its share of "maxUnackedBytes"' },
+} satisfies Record<string, LossCause>
+
+interface LossCount {
+  readonly kind: 'messages-lost' | 'messages-missed'
+  readonly peer: PeerName
+  readonly explanation: string
+  count: number
+}
+
+/** The first loss becomes a diagnostic at once. Further ones are summed up for this long. */
+const reportIntervalMs = 10_000
+
+const advice: Readonly<Record<LossCause['reason'], string>> = {
+  gone: 'messages.peers$ lists the peers that take messages',
+  full: 'use sendPaced or broadcastPaced, or raise the limit',
+  unreachable:
+    'unless the peer has crashed or lacks CPU, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
+  invalid: 'use compatible schemas and releases on all nodes',
+}
+const gapAdvice = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
+
+/** Reports lost messages: one by one on `lost$`, by gap on `gaps$`, and summed up on the `diagnostics$` of the gossip node. */
+export class Losses {
+  readonly #lost = new Subject<LostMessage>()
+  readonly #gaps = new Subject<Gap>()
+  readonly #unreported: LostMessage[] = []
+  readonly #lossCounts = new Map<string, LossCount>()
+  readonly #counted = new Subject<void>()
+  readonly #reports: Subscription
+
+  readonly lost$ = this.#lost.asObservable()
+  readonly gaps$ = this.#gaps.asObservable()
+
+  constructor(
+    private readonly namespace: Namespace,
+    private readonly scheduler: SchedulerLike,
+  ) {
+    const pace = { delayMs: 0, pauseMs: () => reportIntervalMs, hasWork: () => this.#lossCounts.size > 0 }
+    this.#reports = this.#counted.pipe(paced(pace, scheduler)).subscribe(() => this.#reportCounts())
+  }
+
+  /** Reports an envelope that this node has dropped. It ignores calls, because they end with an error. */
+  lost(peer: PeerName, { topic, isMulticast }: OutgoingEnvelope, cause: LossCause): void {
+    if (topic === undefined) return
+    // No subscriber runs during a `send`, because it may send again.
+    if (this.#unreported.length === 0) this.scheduler.schedule(() => this.#emitLost())
+    this.#unreported.push({ peer, topic, ...cause })
+    // In every deploy, broadcasts are on their way to processes that end.
+    if (isMulticast && cause.reason === 'gone') return
+    this.#count('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)
+  }
+
+  /** Messages of a peer are missing. A gap that may be empty causes no diagnostic, because each crash causes one. */
+  missed({ peer, count }: Gap): void {
+    if (peer !== undefined && count !== undefined) this.#count('messages-missed', peer, count, gapAdvice)
+    inEmptyContext(() => this.#gaps.next({ peer, count }))
+  }
+
+  /** A message of a peer fails validation. It counts before the subscribers run, because they may close the messages. */
+  invalid(peer: PeerName, topic: string, detail: string): void {
+    this.#count('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
+    inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
+    inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
+  }
+
+  delayed(peer: PeerName, detail: string): void {
+    const message = `messages for ${peer} wait: ${detail}; ${advice.unreachable}`
+    this.namespace.report({ kind: 'messages-delayed', peer, message })
+  }
+
+  close(): void {
+    this.#reports.unsubscribe()
+    this.#emitLost()
+    this.#reportCounts()
+    this.#lost.complete()
+    this.#gaps.complete()
+  }
+
+  #emitLost(): void {
+    for (const message of this.#unreported.splice(0)) inEmptyContext(() => this.#lost.next(message))
+  }
+
+  #count(kind: LossCount['kind'], peer: PeerName, count: number, explanation: string): void {
+    const key = `${kind} ${peer}`
+    const lossCount = this.#lossCounts.get(key)
+    if (lossCount === undefined) this.#lossCounts.set(key, { kind, peer, explanation, count })
+    else lossCount.count += count
+    this.#counted.next()
+  }
+
+  #reportCounts(): void {
+    const lossCounts = [...this.#lossCounts.values()]
+    this.#lossCounts.clear()
+    for (const { kind, peer, count, explanation } of lossCounts) {
+      const messages = count === 1 ? '1 message' : `${count} messages`
+      const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`
+      this.namespace.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+    }
+  }
+}

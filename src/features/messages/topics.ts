@@ -1,0 +1,116 @@
+import type { Observable, Subscription } from 'rxjs'
+import { anyValue, isCodec, type TypeOf, type ValueCodec, valueCodecOf } from '../../gossip/node/contract/schema.js'
+import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { reasonOf, show } from '../../lib/show.js'
+import { type Payload, payloadOf } from './delivery/frame.js'
+import type * as Plain from './types.js'
+
+export type Validator = Schema[string]
+
+/** The topic of a request or a stream. Any other type is that of a message. */
+export interface CallTypes<Q = unknown, R = unknown> {
+  readonly request: Q
+  readonly response: R
+}
+
+/** What the values about a topic must be: one entry as in the schema of a gossip node, or two for a request or a stream. */
+export type TopicSchema = Validator | CallTypes<Validator, Validator>
+
+/** What the values about each topic must be. */
+export type MessageSchema = { readonly [topic: string]: TopicSchema }
+
+const isTopicSchema = (entry: Partial<CallTypes> | undefined): boolean =>
+  isCodec(entry) || (isCodec(entry?.request) && isCodec(entry?.response))
+
+export const isMessageSchema = (schema: unknown): boolean =>
+  typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isTopicSchema)
+
+/** The types of the topics that a schema describes: as receivers get them, or with `'input'` as senders pass them. */
+export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {
+  readonly [K in keyof S]: S[K] extends CallTypes<infer Q, infer R>
+    ? CallTypes<TypeOf<Q, Side>, TypeOf<R, Side>>
+    : TypeOf<S[K], Side>
+}
+
+export type CallTopic<T> = { [K in keyof T]: T[K] extends CallTypes ? K : never }[keyof T] & string
+export type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
+export type RequestOf<C> = C extends CallTypes<infer Q> ? Q : never
+export type ResponseOf<C> = C extends CallTypes<unknown, infer R> ? R : never
+export type Sent<W, K> = W[K & keyof W]
+export type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
+export type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
+
+/**
+ * {@link Messages} whose topics have types. Receivers get those in `T`, and senders pass those in `W`, which differ if a schema
+ * transforms its input.
+ *
+ * @example createMessages<{ chat: string; price: { request: string; response: number } }>(gossip)
+ */
+// prettier-ignore
+export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Messages, 'peers$' | 'lost$' | 'gaps$' | 'ready' | 'close'> {
+  of$<K extends MessageTopic<T>>(topic: K): Observable<Plain.ReceivedMessage<T[K]>>
+  send<K extends MessageTopic<T>>(peer: PeerName | readonly PeerName[], topic: K, ...args: Args<Sent<W, K>, Plain.SendOptions>): void
+  broadcast<K extends MessageTopic<T>>(topic: K, ...args: Args<Sent<W, K>, Plain.BroadcastOptions>): void
+  sendPaced<K extends MessageTopic<T>>(peer: PeerName, topic: K, ...args: Args<Sent<W, K>, Plain.SendOptions>): Promise<void>
+  broadcastPaced<K extends MessageTopic<T>>(topic: K, ...args: Args<Sent<W, K>, Plain.BroadcastOptions>): Promise<void>
+  request<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<Sent<W, K>, Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  requestAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<Sent<W, K>, Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  answer<K extends CallTopic<T>>(topic: K, handler: Plain.RequestHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
+  stream<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<Sent<W, K>>): Observable<ResponseOf<T[K]>>
+  streamAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<Sent<W, K>>): Observable<ResponseOf<T[K]>>
+  answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
+}
+
+/**
+ * A node that drains asks its peers about this reserved topic, to which no schema applies. A peer replies once it knows that the node
+ * drains, and so after the last request that it has routed there.
+ */
+export const drainTopic = '\0drain'
+
+/** A message counts as a request here. */
+type Direction = keyof CallTypes
+
+const anyCall = { request: anyValue, response: anyValue }
+
+/** The schema of one node's messages. Without a schema, any topic may have any JSON. */
+export class Topics {
+  readonly #codecs: ReadonlyMap<string, CallTypes<ValueCodec, ValueCodec>> | undefined
+
+  constructor(schema: MessageSchema | undefined) {
+    const codecsOf = (entry: TopicSchema): CallTypes<ValueCodec, ValueCodec> =>
+      'request' in entry
+        ? { request: valueCodecOf(entry.request), response: valueCodecOf(entry.response) }
+        : { request: valueCodecOf(entry), response: anyValue }
+    this.#codecs = schema && new Map(Object.entries(schema).map(([topic, entry]) => [topic, codecsOf(entry)]))
+  }
+
+  /** Validates and encodes an outgoing value. Throws an `UnknownKeyError` or a `ValueError`. */
+  encode(topic: string, direction: Direction, value: unknown, headers?: Plain.MessageHeaders): Payload {
+    const codec = this.#codecsOf(topic)[direction]
+    try {
+      return payloadOf(codec.encode(value), headers)
+    } catch (cause) {
+      throw new ValueError(`cannot send about ${show(topic)}: ${reasonOf(cause)}`, { cause })
+    }
+  }
+
+  /** Validates and decodes a value from a peer. Throws an error that says why it is invalid. */
+  decode(topic: string, direction: Direction, value: unknown): unknown {
+    return this.#codecsOf(topic)[direction].decode(value as Json)
+  }
+
+  /** Throws an `UnknownKeyError` or a `ValueError` unless the topic may be used. */
+  check(topic: string): void {
+    this.#codecsOf(topic)
+  }
+
+  #codecsOf(topic: string): CallTypes<ValueCodec, ValueCodec> {
+    if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
+    if (this.#codecs === undefined || topic === drainTopic) return anyCall
+    const codecs = this.#codecs.get(topic)
+    if (codecs !== undefined) return codecs
+    const known = [...this.#codecs.keys()].map(show).join(', ')
+    const message = `the topic ${show(topic)} is not in the schema (it has ${known}); add it there or fix the name`
+    throw new UnknownKeyError(message)
+  }
+}

@@ -1,0 +1,167 @@
+import { delay, filter, firstValueFrom, merge, mergeMap, Subject, Subscription, take, takeUntil, tap } from 'rxjs'
+import { anyValue, isCodec, type TypeOf, valueCodecOf } from '../../gossip/node/contract/schema.js'
+import type { Gossip, Json, Schema } from '../../gossip/index.js'
+import { checkNode, checkOptions, numberIn, where } from '../../lib/arguments.js'
+import { LifecycleError, ValueError } from '../../lib/errors.js'
+import { reasonOf, show } from '../../lib/show.js'
+import { keyOf } from './keys.js'
+import { PeerSessions } from './peers.js'
+import { inSlices$, MemberSession } from './session.js'
+import { TopicIndex } from './topics.js'
+import type { Presence, PresenceOptions, Tracked } from './types.js'
+
+const maxGraceMs = 86_400_000
+
+/** A second presence on a node would write the same keys as the first. */
+const inUse = new WeakSet<Gossip>()
+
+/**
+ * Tracks the users that are online in each room, across all nodes. Call it once for a node, before or after its start.
+ *
+ * @throws `ConfigError` if an option is invalid, `LifecycleError` if the node has an open presence already or has stopped.
+ * @see docs/guides/presence.md
+ * @example
+ * const presence = createPresence(gossip, { schema: z.object({ typing: z.boolean() }) })
+ * const tracked = presence.track('room:1', 'ada', { typing: false })
+ * presence.list$('room:1').subscribe((list) => console.log(`${list.size} online`))
+ */
+export function createPresence<S extends Schema[string]>(
+  gossip: Gossip,
+  options: PresenceOptions & { readonly schema: S },
+): Presence<TypeOf<S, 'output'>, TypeOf<S, 'input'>>
+export function createPresence<M = Json>(gossip: Gossip, options?: PresenceOptions): Presence<M>
+export function createPresence(gossip: Gossip, options: PresenceOptions = {}): Presence<unknown> {
+  checkNode('createPresence', gossip)
+  const aSchema = where('one io-ts codec or Standard Schema validator for the whole metadata', isCodec)
+  checkOptions('createPresence', options, { schema: aSchema, graceMs: numberIn(0, maxGraceMs) })
+  if (inUse.has(gossip)) throw new LifecycleError('this node has a presence already: share it, and use several topics')
+  inUse.add(gossip)
+
+  // Each entry is one key of the node that tracks it. So it has one writer, and it ends with that node's generation.
+  const namespace = gossip.namespace('presence')
+  const { schema, graceMs = 0 } = options
+  const codec = schema === undefined ? anyValue : valueCodecOf(schema)
+  const topics = new TopicIndex(namespace.scheduler)
+  const context = { namespace, topics, codec }
+  /** The keys of this node, including those in their grace period. */
+  const ownKeys = new Set<string>()
+  const graceBegins = new Subject<string>()
+  /** `undefined` before the start. */
+  let session: MemberSession | undefined
+  let serial = 0
+  let isClosed = false
+  let closing: Promise<void> | undefined
+
+  const hasGrace = (): boolean => graceMs > 0 && session !== undefined
+  /** Reads the value back, so that this node lists exactly the JSON that its peers get. */
+  const listOwn = (key: string): void => {
+    session?.write(key, namespace.get(key))
+    topics.emit()
+  }
+  const remove = (key: string): void => {
+    ownKeys.delete(key)
+    namespace.delete(key)
+    listOwn(key)
+  }
+
+  const track = (topic: string, id: string, meta: unknown): Tracked<unknown> => {
+    const key = keyOf(serial++, checked('topic', topic), checked('id', id))
+    let isTracked = true
+    const update = (next: unknown): void => {
+      if (isClosed || !isTracked) return
+      try {
+        namespace.set(key, codec.encode(next) as Json)
+      } catch (cause) {
+        throw refusal(topic, id, cause)
+      }
+      ownKeys.add(key)
+      listOwn(key)
+    }
+    const unsubscribe = (): void => {
+      if (isClosed || !isTracked) return
+      isTracked = false
+      if (hasGrace()) graceBegins.next(key)
+      else remove(key)
+    }
+    update(meta)
+    return { update, unsubscribe }
+  }
+
+  /** No timer runs after `close`, so a TTL on the key ends its grace period. */
+  const expire = (key: string): void => {
+    const json = namespace.get(key)
+    if (hasGrace() && json !== undefined) namespace.set(key, json, { ttlMs: graceMs })
+    else remove(key)
+  }
+  const close = (): Promise<void> => {
+    isClosed = true
+    topics.complete()
+    following.unsubscribe()
+    closing ??= inSlices$(context, ownKeys, expire).forEach(() => inUse.delete(gossip))
+    return closing
+  }
+
+  const beginSession = (): void => {
+    session = new MemberSession(context, gossip.name, { isCurrent: true })
+  }
+  // Lists the entries from before the start, when the node may have had no name.
+  const started$ = gossip.members$.pipe(
+    filter(({ size }) => size > 0),
+    take(1),
+    tap(beginSession),
+    mergeMap(() => inSlices$(context, ownKeys, listOwn)),
+  )
+  const ready$ = gossip.status$.pipe(
+    filter((status) => status !== 'idle' && status !== 'joining'),
+    take(1),
+    mergeMap(() => new PeerSessions(gossip, context, graceMs).followAll$()),
+    tap(() => topics.resumeLists()),
+  )
+  // A timer ends the grace period, because a TTL would end early if the wall clock of this node jumped forward.
+  const gone$ = graceBegins.pipe(delay(graceMs, namespace.scheduler), tap(remove))
+  const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
+  const end = (): void => {
+    ownKeys.clear()
+    void close()
+  }
+  const following = new Subscription()
+  topics.pauseLists()
+  following.add(merge(started$, ready$, gone$).pipe(takeUntil(stopped$)).subscribe({ complete: end, error: end }))
+
+  return {
+    track,
+    list: (topic) => topics.list(checked('topic', topic)),
+    list$: (topic) => topics.list$(checked('topic', topic)),
+    changes$: (topic, { skipCurrent = false } = {}) => topics.changes$(checked('topic', topic), skipCurrent),
+    ready: async () => {
+      // All topics resume together, so the first list of any topic shows that all are complete.
+      if ((await firstValueFrom(topics.list$(''), { defaultValue: undefined })) !== undefined) return
+      throw new LifecycleError('the presence was closed, or its node stopped, before it was ready')
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}
+
+/** Topics and ids often come from clients, so their type may be wrong. */
+const checked = (what: 'topic' | 'id', value: unknown): string => {
+  if (typeof value === 'string') return value
+  throw new ValueError(`a presence ${what} must be a string, not ${show(value)}`)
+}
+
+const limitReasons: Partial<Record<string, string>> = {
+  maxKeyBytes: 'topic and id together are too long',
+  maxEntryBytes: 'the metadata is too large',
+  maxKeysPerPeer: 'this node has too many entries',
+  maxStateBytes: 'the entries of this node are too large together',
+}
+
+/** Explains an error of the schema or of `set` in the terms of presence. */
+const refusal = (topic: string, id: string, cause: unknown): ValueError => {
+  const limit = cause instanceof ValueError ? cause.limit : undefined
+  const reason =
+    limit === undefined
+      ? `the metadata is invalid: ${reasonOf(cause instanceof ValueError ? (cause.cause ?? cause) : cause)}`
+      : `${limitReasons[limit.name] ?? 'it exceeds a limit'} (limits.${limit.name} = ${limit.max})`
+  return new ValueError(`cannot track ${show(id)} in ${show(topic)}: ${reason}`, { cause, limit })
+}

@@ -1,0 +1,111 @@
+import { BehaviorSubject, combineLatest, type Observable, Subscription, timer } from 'rxjs'
+import { RateLimiter } from '../../lib/pure/pacing.js'
+import type { Gossip, Namespace, Peer, PeerName } from '../../gossip/index.js'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import { show } from '../../lib/show.js'
+import { createFeatureMessages } from '../messages/create-messages.js'
+import type { TopicsOf, TypedMessages } from '../messages/index.js'
+import { rateLimitFormat, registration, schema } from './protocol.js'
+
+/** A live process that has the rate limit. */
+export interface Member extends Pick<Peer, 'name' | 'zone' | 'isReady'> {
+  readonly id: number
+  readonly isLeaving: boolean
+}
+
+/** The processes that share one rate limit, as this process sees them, and its means to reach them. */
+export class Cluster {
+  readonly node: Namespace
+  readonly messages: TypedMessages<TopicsOf<typeof schema>>
+  /** These end when the store closes or the node stops. */
+  readonly subscriptions = new Subscription()
+  /** Why processes beyond the members may count the same keys, if there is a sign of that. */
+  splitReason: string | undefined
+  readonly #id: number
+  readonly #warnings = new RateLimiter({ intervalMs: 10_000 })
+  readonly #members = new BehaviorSubject<readonly Member[]>([])
+
+  /** Emits the current members, including this process, and again whenever they may have changed. */
+  readonly members$ = this.#members.asObservable()
+
+  /** @param channel Names both the gossip key of the registration and the namespace of the messages. */
+  constructor(
+    readonly gossip: Gossip,
+    private readonly channel: string,
+    private readonly name: string,
+    readonly timeoutMs: number,
+  ) {
+    this.messages = createFeatureMessages(gossip, { namespace: channel, schema })
+    this.node = gossip.namespace('rate-limit')
+    this.#id = this.randomId()
+    this.register({ isClosing: false })
+    this.subscriptions.add(
+      combineLatest([gossip.members$, this.node.values$(channel)]).subscribe(() => this.#readMembers()),
+    )
+    this.subscriptions.add(gossip.status$.subscribe({ complete: () => this.subscriptions.unsubscribe() }))
+    this.subscriptions.add(() => {
+      if (gossip.status !== 'stopped') this.node.delete(channel)
+      this.#members.next([])
+    })
+  }
+
+  get members(): readonly Member[] {
+    return this.#members.value
+  }
+
+  member(name: PeerName | undefined): Member | undefined {
+    return this.members.find((member) => member.name === name)
+  }
+
+  isSelf(name: PeerName | undefined): boolean {
+    return name !== undefined && name === this.gossip.name
+  }
+
+  register({ isClosing }: { readonly isClosing: boolean }): void {
+    if (!this.subscriptions.closed)
+      this.node.set(this.channel, { format: rateLimitFormat.version, id: this.#id, isClosing })
+  }
+
+  nowMs(): number {
+    return Math.floor(this.node.clock().monotonicMs)
+  }
+
+  timer$(delayMs: number): Observable<unknown> {
+    return timer(delayMs, this.node.scheduler)
+  }
+
+  randomId(): number {
+    return Math.floor(this.node.random() * 2 ** 30)
+  }
+
+  warn(reason: string): void {
+    if (!this.#warnings.tryAcquire(this.name, this.nowMs())) return
+    const message = `the rate limit ${show(this.name)} counts some requests without the rest of the cluster, so it may allow too many: ${reason}`
+    this.node.report({ kind: 'rate-limit-local', key: this.name, message })
+  }
+
+  #readMembers(): void {
+    const registered = [...this.gossip.members.values()].filter(
+      ({ name }) => this.node.value(name, this.channel) !== undefined,
+    )
+    const live = registered.filter(({ status }) => status === 'alive')
+    // A process that has joined after a failure has probably replaced a crashed one.
+    const lastJoinMs = Math.max(...live.map(({ since }) => since))
+    const failed = registered.filter(({ status, since }) => status === 'failed' && since >= lastJoinMs)
+    this.splitReason = failed.length >= live.length ? 'at least half of the processes are unreachable' : undefined
+
+    const members: Member[] = []
+    for (const { name, zone, isReady, isDraining } of live) {
+      const value = this.node.value(name, this.channel)
+      if (registration.is(value))
+        members.push({ name, zone, isReady, id: value.id, isLeaving: isDraining || value.isClosing })
+      else
+        this.splitReason = rateLimitFormat.explain({
+          subject: name,
+          version: versionOf(value),
+          consequence: 'it counts separately',
+        })
+    }
+    this.#members.next(members)
+  }
+}

@@ -1,0 +1,101 @@
+/** What the processes of a rate limit send each other. See docs/internals/protocol.md#rate-limits. */
+import { hash } from 'node:crypto'
+import * as t from 'io-ts'
+import { fnv, mixed } from '../../lib/pure/hash.js'
+import { Format } from '../../gossip/node/contract/format.js'
+import type { Counter, HitGroup } from './counter.js'
+
+export const rateLimitFormat = new Format('rate-limit', 1)
+
+/** As in Redis Cluster, keys hash into a fixed number of slots, and a slot moves as a whole. */
+export const slotCount = 256
+
+export const slotIndexOf = (key: string): number => mixed(fnv(key)) % slotCount
+
+/** The key of a client's counter. It is short, and with its 72 bits a client cannot find a name that has the key of another. */
+export const keyOf = (client: string): string => hash('sha256', client, 'base64').slice(0, 12)
+
+/** Stands for `Infinity`, which JSON lacks. As milliseconds it is over 100,000 years, and sums with it are still exact. */
+export const infinite = 2 ** 52
+
+/** A negative setting has the same effect as 0. */
+export const finite = (value: number): number => (value > 0 ? Math.min(value, infinite) : 0)
+
+/** Encodes times as offsets from `originMs`. A message uses the current time as its origin, so clocks need not agree. */
+export const encodeGroups = (groups: readonly HitGroup[], originMs: number): number[] => {
+  const numbers: number[] = []
+  for (const { atMs, hits } of groups) numbers.push(atMs - originMs, hits)
+  return numbers
+}
+
+export const decodeGroups = (numbers: readonly number[], originMs: number, start = 0): HitGroup[] => {
+  const groups: HitGroup[] = []
+  for (let i = start + 1; i < numbers.length; i += 2)
+    groups.push({ atMs: originMs + (numbers[i - 1] as number), hits: numbers[i] as number })
+  return groups
+}
+
+/** The numbers of a share that precede its groups. */
+type ShareHead = [number, number, number, number, number, number]
+
+export const encode = (counter: Counter, originMs: number): string => {
+  const shares = counter.map(({ writerId, version, expiresMs, sinceMs, block, groups }) => {
+    const blockMs = block.hits === 0 ? 0 : block.atMs - originMs
+    const head: ShareHead = [writerId, version, expiresMs - originMs, sinceMs - originMs, blockMs, block.hits]
+    return [...head, ...encodeGroups(groups, originMs)].join()
+  })
+  return shares.join(';')
+}
+
+export const decode = (text: string, originMs: number): Counter =>
+  (text === '' ? [] : text.split(';')).map((share) => {
+    const numbers = JSON.parse(`[${share}]`) as ShareHead
+    const [writerId, version, expiresMs, sinceMs, blockMs, hits] = numbers
+    const block = { atMs: originMs + blockMs, hits }
+    const groups = decodeGroups(numbers, originMs, 6)
+    return { writerId, version, expiresMs: originMs + expiresMs, sinceMs: originMs + sinceMs, block, groups }
+  })
+
+const integer = /-?(?:0|[1-9]\d{0,15})/.source
+const share = `${integer}(?:,${integer}){5,}`
+const counterPattern = new RegExp(`^(?:${share}(?:;${share})*)?$`)
+const counter = t.refinement(t.string, (text) => counterPattern.test(text))
+const wholeNumber = t.refinement(t.number, Number.isSafeInteger)
+
+/** Each process gossips this. The `id` tells it from an earlier process with its name, whose counters are gone. */
+export const registration = t.type({ format: t.literal(rateLimitFormat.version), id: t.number, isClosing: t.boolean })
+
+/** The owner first adds the hits that the sender has `admitted` by itself, and then applies the command. */
+const update = t.type({
+  key: t.string,
+  admitted: t.array(wholeNumber),
+  command: t.type({
+    kind: t.keyof({ increment: null, decrement: null, read: null, reset: null }),
+    windowMs: wholeNumber,
+    limit: t.number,
+    blockMs: wholeNumber,
+  }),
+})
+/** After `later`, the sender tries again. `full` refuses a new key. Neither has changed the counter. */
+const answer = t.union([t.type({ addedHits: t.number, counter }), t.keyof({ later: null, full: null })])
+/** The origin of the counter's times lies `ageMs` in the past, so a process sends the text that it has stored. */
+const copy = t.type({ key: t.string, counter, ageMs: wholeNumber })
+
+export type Update = t.TypeOf<typeof update>
+export type Answer = t.TypeOf<typeof answer>
+export type Copy = t.TypeOf<typeof copy>
+
+/** Like `t.array`, but it does not build the path of each field for an error message, which is too slow for each request. */
+const listOf = <T>({ is }: t.Type<T>) =>
+  t.refinement(t.UnknownArray, (items) => items.every(is)) as unknown as t.Type<T[]>
+
+const released = t.type({ copies: listOf(copy), claimants: t.array(t.string) })
+export type Released = t.TypeOf<typeof released>
+
+export const schema = {
+  update: { request: listOf(update), response: listOf(answer) },
+  replicate: { request: listOf(copy), response: t.type({ isLeaving: t.boolean }) },
+  catchUp: { request: t.null, response: t.unknown },
+  release: { request: t.array(t.number), response: released },
+  fetch: { request: listOf(t.string), response: released },
+}

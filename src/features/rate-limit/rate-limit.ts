@@ -1,0 +1,126 @@
+/**
+ * Builds the parts of one rate limit, and starts and ends them with the gossip node. A hit goes from the `Limiter` through the `Router`
+ * to the `Owner` of its key, which counts it in its `Table`. `Replication` then sends the counter to a backup.
+ */
+import {
+  concat,
+  defer,
+  EMPTY,
+  find,
+  mergeMap,
+  type Observable,
+  onErrorResumeNext,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
+import { delayReadyIfStarting } from '../common/readiness.js'
+import type { Gossip } from '../../gossip/index.js'
+import { checkNode, checkOptions, checkValue, numberIn, stringLike } from '../../lib/arguments.js'
+import { show } from '../../lib/show.js'
+import { Cluster } from './cluster.js'
+import type { Algorithm } from './counter.js'
+import { Limiter, type Present } from './limiter.js'
+import { Owner } from './owner.js'
+import { Replication } from './replication.js'
+import { Router } from './router.js'
+import { Table } from './table.js'
+
+/** The options of both stores. */
+export interface RateLimitOptions {
+  /**
+   * How long a request waits for the owner of its counter. Then this node reports `rate-limit-local`, and counts by itself until that
+   * owner answers again. Default `1000`.
+   */
+  readonly timeoutMs?: number | undefined
+  /**
+   * The share of the limit, from 0 to 1, by which a client may exceed it, so that ordinary requests wait for no other process. Each of
+   * N processes admits up to `floor(limit * tolerance / N)` hits of a key before the owner has acknowledged them. Default `0`.
+   */
+  readonly tolerance?: number | undefined
+}
+
+/** The methods that both stores share with the other entry points. */
+export interface Closable extends AsyncDisposable {
+  /** Resolves when the store knows its peers. Rejects with a `LifecycleError` if it closes before its node has joined. */
+  ready(): Promise<void>
+  /** Hands the counters over to the peers, and closes. Later requests are counted in this process only. Idempotent. */
+  close(): Promise<void>
+}
+
+interface StoreKind<R> {
+  /** The name of the public function, for error messages. */
+  readonly factory: string
+  readonly prefix: string
+  readonly algorithm: Algorithm
+  readonly present: Present<R>
+}
+
+/** In a larger cluster, a connection between each pair of processes would make a start too expensive. */
+const maxCatchUpMembers = 16
+const catchUpTimeoutMs = 5000
+const handoverPollMs = 20
+/** A handover waits for silent peers this long, or `timeoutMs` if that is longer. */
+const minHandoverMs = 5000
+
+export const openRateLimit = <R>(
+  gossip: Gossip,
+  name: string,
+  options: RateLimitOptions,
+  { factory, prefix, algorithm, present }: StoreKind<R>,
+): { readonly limiter: Limiter<R>; readonly closable: Closable } => {
+  checkNode(factory, gossip)
+  checkValue('the name of a rate limit', name, stringLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
+  checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000), tolerance: numberIn(0, 1) })
+  const { timeoutMs = 1000, tolerance = 0 } = options
+
+  const cluster = new Cluster(gossip, `${prefix}.${name}`, name, timeoutMs)
+  const { node, messages, subscriptions } = cluster
+  const table = new Table(cluster)
+  const replication = new Replication(cluster, table)
+  const owner = new Owner(cluster, table, replication, algorithm)
+  const limiter = new Limiter(cluster, new Router(cluster, table, owner, replication), algorithm, present, tolerance)
+
+  const started = concat(node.membersKnown$, catchUp$(cluster)).forEach(() => undefined)
+  const handover$ = defer(() => handOver$(cluster, limiter, replication))
+  delayReadyIfStarting(gossip, `the rate limit ${name}`, started)
+  subscriptions.add(gossip.delayLeave(`the counters of the rate limit ${show(name)}`, handover$, { isHandover: true }))
+
+  const close = async (): Promise<void> => {
+    cluster.register({ isClosing: true })
+    await handover$.forEach(() => undefined)
+    subscriptions.unsubscribe()
+    await messages.close()
+  }
+  return {
+    limiter,
+    closable: { ready: () => messages.ready().then(() => started), close, [Symbol.asyncDispose]: close },
+  }
+}
+
+/** Fetches the counters of a new process before it owns them, so that no request waits for their transfer or for a handshake. */
+const catchUp$ = (cluster: Cluster): Observable<unknown> =>
+  defer(() => (cluster.members.length > maxCatchUpMembers ? EMPTY : cluster.members)).pipe(
+    mergeMap(({ name }) =>
+      onErrorResumeNext(cluster.messages.request(name, 'catchUp', null, { timeoutMs: catchUpTimeoutMs })),
+    ),
+  )
+
+/** Completes when the processes that stay have all hits and counters of this one. */
+const handOver$ = (cluster: Cluster, limiter: Limiter<unknown>, replication: Replication): Observable<unknown> => {
+  if (cluster.subscriptions.closed) return EMPTY
+  // The process could not send any further hits that it admitted by itself.
+  limiter.tolerance = 0
+  const overdue$ = replication.acknowledged$.pipe(
+    startWith(undefined),
+    switchMap(() => cluster.timer$(Math.max(minHandoverMs, cluster.timeoutMs))),
+    tap(() => cluster.warn('this process ends before its peers have received all its hits')),
+  )
+  return timer(0, handoverPollMs, cluster.node.scheduler).pipe(
+    tap(() => limiter.flush()),
+    find(() => cluster.members.length === 0 || (!limiter.isBusy && replication.laggingPeers().length === 0)),
+    takeUntil(overdue$),
+  )
+}

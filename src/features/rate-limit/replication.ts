@@ -1,0 +1,144 @@
+import { filter, firstValueFrom, from, mergeMap, mergeWith, Subject, take } from 'rxjs'
+import { exhaustMapBy, paced } from '../../lib/pure/operators.js'
+import type { PeerName } from '../../gossip/index.js'
+import { RequestError } from '../messages/index.js'
+import type { Cluster } from './cluster.js'
+import { merge } from './counter.js'
+import { type Copy, encode } from './protocol.js'
+import { liveSharesOf, type Slot, type StoredCounter, type Table } from './table.js'
+
+/** A request does not wait for the backup, so a crash loses the hits of this time. */
+const intervalMs = 100
+/** A page takes a few milliseconds to merge, and the next one waits for its acknowledgement. */
+const pageBytes = 16 * 1024
+/** A replica gets at least this long to answer, because its connection may have to open first. */
+const minTimeoutMs = 2500
+
+/** A counter as it was when it entered a page, and the set from which an acknowledgement removes its key. */
+interface PageEntry {
+  readonly key: string
+  readonly stored: StoredCounter
+  readonly pending: Set<string>
+}
+
+/**
+ * Sends each change that this process makes or learns of to the replicas of its slot, until they acknowledge it. This one
+ * rule keeps the backups current, moves the counters in a deploy, and merges the sides of a partition.
+ */
+export class Replication {
+  readonly #triggers = new Subject<void>()
+  readonly #acknowledged = new Subject<void>()
+
+  /** Emits whenever a peer that stays has acknowledged a page. */
+  readonly acknowledged$ = this.#acknowledged.asObservable()
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly table: Table,
+  ) {
+    cluster.messages.answer('replicate', (copies, { peer }) => {
+      this.receive(peer, copies)
+      return { isLeaving: cluster.member(cluster.gossip.name)?.isLeaving === true }
+    })
+    cluster.messages.answer('catchUp', (_, { peer }) =>
+      cluster.members$.pipe(
+        filter(() => table.size === 0 || cluster.member(peer) !== undefined),
+        take(1),
+        mergeMap(() => this.#sendAll(peer)),
+      ),
+    )
+    const pace = { delayMs: intervalMs, pauseMs: () => intervalMs, hasWork: () => this.laggingPeers().length > 0 }
+    const transfers$ = this.#triggers.pipe(
+      mergeWith(cluster.members$),
+      paced(pace, cluster.node.scheduler),
+      mergeMap(() => this.laggingPeers()),
+      exhaustMapBy(
+        (peer) => peer,
+        (peer) => from(this.#sendAll(peer)),
+      ),
+    )
+    cluster.subscriptions.add(transfers$.subscribe())
+  }
+
+  /** Call this after a change of the table. */
+  schedule(): void {
+    this.#triggers.next()
+  }
+
+  /** The peers that stay in the cluster and lack a change. */
+  laggingPeers(): PeerName[] {
+    const names = new Set<PeerName>()
+    for (const { counters, replicas } of this.table.slots) {
+      for (const { name, pending = counters } of replicas) if (pending.size > 0) names.add(name)
+    }
+    return [...names].filter((name) => this.cluster.member(name)?.isLeaving === false)
+  }
+
+  receive(peer: PeerName | undefined, copies: readonly Copy[]): void {
+    const nowMs = this.cluster.nowMs()
+    for (const { key, counter, ageMs } of copies) {
+      const received = { text: counter, originMs: nowMs - ageMs }
+      const ours = this.table.get(key, nowMs)
+      const theirs = liveSharesOf(received, nowMs)
+      const merged = merge(ours, theirs, nowMs)
+      if (merged === theirs) this.table.set(key, received, peer)
+      else if (merged !== ours) this.table.set(key, { text: encode(merged, nowMs), originMs: nowMs }, peer)
+    }
+    this.schedule()
+  }
+
+  /** Sends a new owner what it lacks of some slots, or only these `keys`. Returns the last page, which saves a round trip. */
+  async transfer(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<Copy[]> {
+    return this.#copiesOf(await this.#sendFullPages(peer, slots, keys))
+  }
+
+  async #sendAll(peer: PeerName): Promise<void> {
+    const slots = this.table.slots.filter(({ replicas }) => replicas.some(({ name }) => name === peer))
+    try {
+      const lastPage = await this.#sendFullPages(peer, slots)
+      if (lastPage.length > 0) await this.#send(peer, lastPage)
+    } catch (error) {
+      if (error instanceof RequestError && error.code === 'TIMEOUT')
+        this.cluster.warn('the backup of a counter does not answer, so this process may be cut off')
+    }
+  }
+
+  /** Returns the pending counters that have not filled a page. */
+  async #sendFullPages(peer: PeerName, slots: readonly Slot[], keys?: readonly string[]): Promise<PageEntry[]> {
+    let page: PageEntry[] = []
+    let bytes = 0
+    for (const { counters, replicas } of slots) {
+      // This process may not know yet that the peer is a replica.
+      const replica = replicas.find(({ name }) => name === peer)
+      const pending = replica?.pending ?? new Set(counters.keys())
+      if (replica !== undefined) replica.pending = pending
+      for (const key of keys ?? pending) {
+        const stored = counters.get(key)
+        if (stored === undefined) continue
+        page.push({ key, stored, pending })
+        bytes += key.length + stored.text.length
+        if (bytes < pageBytes) continue
+        await this.#send(peer, page)
+        page = []
+        bytes = 0
+      }
+    }
+    return page
+  }
+
+  async #send(peer: PeerName, page: readonly PageEntry[]): Promise<void> {
+    const timeoutMs = Math.max(this.cluster.timeoutMs, minTimeoutMs)
+    const response$ = this.cluster.messages.request(peer, 'replicate', this.#copiesOf(page), { timeoutMs })
+    const { isLeaving } = await firstValueFrom(response$, { defaultValue: { isLeaving: true } })
+    // A peer that leaves may have handed over its counters already, so these would end with it.
+    if (isLeaving) return
+    for (const { key, stored, pending } of page)
+      if (this.table.slotOf(key).counters.get(key) === stored) pending.delete(key)
+    this.#acknowledged.next()
+  }
+
+  #copiesOf(page: readonly PageEntry[]): Copy[] {
+    const nowMs = this.cluster.nowMs()
+    return page.map(({ key, stored }) => ({ key, counter: stored.text, ageMs: nowMs - stored.originMs }))
+  }
+}

@@ -1,0 +1,125 @@
+import { repeat } from 'rxjs'
+import { highestScoring } from '../../lib/pure/hash.js'
+import type { PeerName } from '../../gossip/index.js'
+import { slices$ } from '../common/slices.js'
+import type { Cluster, Member } from './cluster.js'
+import type { Counter } from './counter.js'
+import { decode, slotCount, slotIndexOf } from './protocol.js'
+
+/** A counter is stored in its wire form, because its objects would take several times the memory. */
+export interface StoredCounter {
+  readonly text: string
+  readonly originMs: number
+}
+
+export interface Slot {
+  readonly index: number
+  readonly counters: Map<string, StoredCounter>
+  owner?: PeerName | undefined
+  /** The members that hold it, which may include this process. */
+  holders: readonly Member[]
+  /** The peers to which this process sends its changes of the slot. */
+  replicas: Replica[]
+}
+
+export interface Replica {
+  readonly name: PeerName
+  readonly id: number
+  /** The keys whose latest state the peer has not acknowledged. Until the first transfer it is absent, and all keys are pending. */
+  pending?: Set<string>
+}
+
+/** A share stays this long after its expiry, so that hits which are reported late do not count in the next window. */
+const graceMs = 2000
+const sweepPauseMs = 30_000
+
+/** The counters that this process has, and the placement of their slots. Those of a slot that has moved away stay until they expire. */
+export class Table {
+  readonly slots: readonly Slot[] = Array.from({ length: slotCount }, (_, index) => ({
+    index,
+    counters: new Map(),
+    holders: [],
+    replicas: [],
+  }))
+  /** The number of counters. */
+  size = 0
+  /** The members of the last placement. */
+  #members = new Map<PeerName, Member>()
+
+  constructor(private readonly cluster: Cluster) {
+    const sweeps$ = slices$(this, cluster.node.scheduler).pipe(repeat({ delay: () => cluster.timer$(sweepPauseMs) }))
+    cluster.subscriptions.add(sweeps$.subscribe((keys) => this.#deleteExpired(keys)))
+    cluster.subscriptions.add(cluster.members$.subscribe((members) => this.#follow(members)))
+  }
+
+  *[Symbol.iterator](): Iterator<string> {
+    for (const { counters } of this.slots) yield* counters.keys()
+  }
+
+  slotOf(key: string): Slot {
+    return this.slots[slotIndexOf(key)] as Slot
+  }
+
+  get(key: string, nowMs: number): Counter {
+    const stored = this.slotOf(key).counters.get(key)
+    return stored === undefined ? [] : liveSharesOf(stored, nowMs)
+  }
+
+  /** @param source A peer that has the change already. */
+  set(key: string, stored: StoredCounter, source?: PeerName): void {
+    const { counters, replicas } = this.slotOf(key)
+    if (!counters.has(key)) this.size += 1
+    counters.set(key, stored)
+    for (const { name, pending } of replicas) if (name !== source) pending?.add(key)
+  }
+
+  #deleteExpired(keys: readonly string[]): void {
+    const nowMs = this.cluster.nowMs()
+    for (const key of keys) {
+      if (this.get(key, nowMs).length > 0) continue
+      const { counters, replicas } = this.slotOf(key)
+      counters.delete(key)
+      this.size -= 1
+      for (const { pending } of replicas) pending?.delete(key)
+    }
+  }
+
+  /** While the holders of a slot stay as they are, only a new or changed member can beat them. */
+  #follow(members: readonly Member[]): void {
+    const before = this.#members
+    const added = members.filter((member) => !isUnchanged(member, before.get(member.name)))
+    if (added.length === 0 && members.length === before.size) return
+    this.#members = new Map(members.map((member) => [member.name, member]))
+    for (const slot of this.slots) {
+      const keepsHolders = slot.holders.every((holder) => isUnchanged(holder, this.#members.get(holder.name)))
+      this.#place(slot, keepsHolders ? [...slot.holders, ...added] : members)
+    }
+  }
+
+  /** Chooses the owner and the backup by rendezvous hashing. The backup is in another zone if there is one. */
+  #place(slot: Slot, members: readonly Member[]): void {
+    const staying = members.filter(({ isLeaving }) => !isLeaving)
+    const ready = staying.filter(({ isReady }) => isReady)
+    // A process that starts or leaves owns slots only if there is no better one.
+    const candidates = [ready, staying].find(({ length }) => length > 0) ?? members
+    const best = (eligible: readonly Member[]): Member | undefined => {
+      const names = eligible.map(({ name }) => name)
+      return eligible[names.indexOf(highestScoring(String(slot.index), names) ?? '')]
+    }
+    const owner = best(candidates)
+    const others = candidates.filter((member) => member !== owner)
+    const backup = best(others.filter(({ zone }) => zone !== owner?.zone)) ?? best(others)
+    // A starting process already gets the slots that it will own.
+    const holders = [owner, backup, best(staying)]
+    slot.holders = members.filter((member) => holders.includes(member))
+    const peers = slot.holders.filter(({ name }) => !this.cluster.isSelf(name))
+    slot.owner = owner?.name
+    slot.replicas = peers.map(({ name, id }) => slot.replicas.find((replica) => replica.id === id) ?? { name, id })
+  }
+}
+
+const isUnchanged = ({ id, zone, isReady, isLeaving }: Member, other: Member | undefined): boolean =>
+  id === other?.id && zone === other.zone && isReady === other.isReady && isLeaving === other.isLeaving
+
+export const liveSharesOf = ({ text, originMs }: StoredCounter, nowMs: number): Counter =>
+  decode(text, originMs).filter(({ expiresMs }) => expiresMs + graceMs > nowMs)

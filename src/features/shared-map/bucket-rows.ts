@@ -1,0 +1,182 @@
+import { isRight } from 'fp-ts/lib/Either.js'
+import * as t from 'io-ts'
+import { concat, concatAll, defer, map, type Observable, of, switchMap, takeLast, tap, toArray } from 'rxjs'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import { slices$ } from '../common/slices.js'
+import type { LoadedRows } from '../storage/guarded-store.js'
+import type { StoreClient, StoreReply } from '../storage/store-client.js'
+import { neverDue, type StoreRow, type StoreWrite } from '../storage/store.js'
+import type { MapContext } from './context.js'
+import { entriesCodecOf, type MapEntry, storageEpochMs, withoutExpiredValue } from './entries.js'
+import { bucketOf, buckets } from './entry-table.js'
+import { rowFormat } from './format.js'
+import { parseJson } from './json-lines.js'
+
+/** In a map of 128 MiB, this many rows hold about 1 MiB. */
+const rowsPerTurn = 8
+/** Each save erases the expired values of its row. A row that gets no other save for this long is saved only for that. */
+const erasureDelayMs = 300_000
+
+/** The entries are in the column `meta`, because `state` does not accept all strings. */
+const metaCodec = t.type({ format: t.literal(rowFormat.version), entries: entriesCodecOf(() => storageEpochMs) })
+
+export const rowTypeOf = (mapName: string): string => `grapevine-rx:map:${mapName}`
+
+/** What a save has done with the row of one bucket. */
+export type SaveOutcome =
+  | { readonly kind: 'committed' | 'conflict'; readonly bucket: number }
+  | { readonly kind: 'refused'; readonly bucket: number; readonly reason: string }
+
+/**
+ * The rows of a map in a store: one for each bucket of the table. A load merges rows into the table. A save replaces them by
+ * compare-and-set on the loaded version, so it never drops an entry that this node has not seen.
+ *
+ * Each stream emits once, or errors if the store fails.
+ */
+export class BucketRows {
+  /** The buckets in which the table may have an entry that the row lacks, or whose row has expired values. */
+  readonly dirty = new Set<number>()
+  /** The buckets whose rows this release cannot decode. They must not be saved. */
+  readonly unreadable = new Set<number>()
+  /** The version of each row, by its id, that the table has merged. */
+  readonly #versions = new Map<string, number>()
+  /** When the row of each bucket needs a save that erases its expired values, in Unix ms. */
+  readonly #erasuresMs = new Map<number, number>()
+  readonly #type: string
+
+  constructor(
+    private readonly context: MapContext,
+    private readonly client: StoreClient,
+  ) {
+    this.#type = rowTypeOf(context.name)
+    context.table.changes$.subscribe(({ entry }) => this.dirty.add(bucketOf(entry.key)))
+  }
+
+  /** Emits the buckets that have a row, or had one: a failover or a restore of the database can remove rows. */
+  list$(): Observable<readonly number[]> {
+    return this.client.list$(this.#type, '', buckets.length).pipe(
+      map(valueOf),
+      map((ids) => [...new Set([...ids, ...this.#versions.keys()])].map(Number).filter((bucket) => bucket in buckets)),
+    )
+  }
+
+  /** Merges the rows that have changed into the table. */
+  load$(batch: readonly number[]): Observable<unknown> {
+    const merge$ = ({ rows, unchanged }: LoadedRows): Observable<unknown> => {
+      const changed = batch.filter((bucket) => !unchanged.has(String(bucket)))
+      return slices$(changed, this.context.namespace.scheduler, rowsPerTurn).pipe(
+        tap((slice) => {
+          for (const bucket of slice) this.#merge(bucket, rows.get(String(bucket)))
+        }),
+        takeLast(1),
+      )
+    }
+    return this.client.load$(this.#type, batch.map(String), this.#versions).pipe(map(valueOf), switchMap(merge$))
+  }
+
+  markExpiredAsDirty(): void {
+    const { wallMs } = this.context.namespace.clock()
+    for (const [bucket, erasureMs] of this.#erasuresMs) if (erasureMs <= wallMs) this.dirty.add(bucket)
+  }
+
+  /** Saves the entries that the table has at the subscription. */
+  save$(batch: readonly number[]): Observable<readonly SaveOutcome[]> {
+    if (batch.length === 0) return of([])
+    return defer(() => {
+      const rows = batch.map((bucket) => {
+        const entries = this.#entriesToStore(bucket)
+        return { bucket, entries, write: this.#writeOf(bucket, entries) }
+      })
+      // A change during the call makes its bucket dirty again.
+      for (const bucket of batch) this.dirty.delete(bucket)
+      const recordReply = (reply: StoreReply<ReadonlySet<string>>): void => {
+        for (const { bucket, entries, write } of rows) {
+          if (reply.kind === 'value' && reply.value.has(write.id)) this.#remember(bucket, write.version, entries)
+          else this.dirty.add(bucket)
+        }
+      }
+      const writes = rows.map(({ write }) => write)
+      return this.client.save$(this.#type, writes).pipe(
+        tap(recordReply),
+        switchMap((reply) => this.#outcomes$(batch, reply)),
+      )
+    })
+  }
+
+  #outcomes$(batch: readonly number[], reply: StoreReply<ReadonlySet<string>>): Observable<readonly SaveOutcome[]> {
+    if (reply.kind === 'store-failed' && reply.isPermanent) {
+      // The database does not say which row it refuses, so each is saved alone.
+      if (batch.length > 1) return concat(...batch.map((bucket) => this.save$([bucket]))).pipe(concatAll(), toArray())
+      return of(batch.map((bucket): SaveOutcome => ({ kind: 'refused', bucket, reason: reply.reason })))
+    }
+    const saved = valueOf(reply)
+    return of(
+      batch.map((bucket): SaveOutcome => ({ kind: saved.has(String(bucket)) ? 'committed' : 'conflict', bucket })),
+    )
+  }
+
+  #entriesToStore(bucket: number): MapEntry[] {
+    const { wallMs } = this.context.namespace.clock()
+    return this.context.table.entriesIn(bucket).map((entry) => withoutExpiredValue(entry, wallMs))
+  }
+
+  /** The delay counts from now at the earliest, so nodes whose clocks disagree do not keep undoing each other's saves. */
+  #remember(bucket: number, version: number, entries: readonly MapEntry[]): void {
+    const firstExpiryMs = entries
+      .filter(({ value }) => value !== undefined)
+      .reduce((firstMs, { visibleUntil = Infinity }) => Math.min(firstMs, visibleUntil), Infinity)
+    this.#versions.set(String(bucket), version)
+    this.#erasuresMs.set(bucket, Math.max(firstExpiryMs, this.context.namespace.clock().wallMs) + erasureDelayMs)
+  }
+
+  #forget(bucket: number): void {
+    this.#versions.delete(String(bucket))
+    this.#erasuresMs.delete(bucket)
+  }
+
+  #writeOf(bucket: number, entries: readonly MapEntry[]): StoreWrite {
+    const id = String(bucket)
+    const expectedVersion = this.#versions.get(id) ?? 0
+    const meta = JSON.stringify(metaCodec.encode({ format: rowFormat.version, entries }))
+    // `list` skips a row whose state is null.
+    return { id, expectedVersion, version: this.client.nextVersion(expectedVersion), state: '{}', meta, ...neverDue }
+  }
+
+  #merge(bucket: number, row: StoreRow | undefined): void {
+    const { table } = this.context
+    const entries = row === undefined ? [] : this.#decode(row)
+    if (entries === undefined) {
+      this.unreadable.add(bucket)
+      this.#forget(bucket)
+      return
+    }
+    this.unreadable.delete(bucket)
+    if (row === undefined) this.#forget(bucket)
+    else this.#remember(bucket, row.version, entries)
+    for (const entry of entries) table.put(entry)
+
+    const storedByKey = new Map(entries.map((entry) => [entry.key, entry]))
+    const isStored = (entry: MapEntry): boolean => {
+      const stored = storedByKey.get(entry.key)
+      return stored !== undefined && !table.wins(entry, stored)
+    }
+    if (this.#entriesToStore(bucket).every(isStored)) this.dirty.delete(bucket)
+    else this.dirty.add(bucket)
+  }
+
+  /** Reports an unreadable row, and returns `undefined` for it. */
+  #decode({ id, meta }: StoreRow): readonly MapEntry[] | undefined {
+    const json = parseJson(meta)
+    const decoded = metaCodec.decode(json)
+    if (isRight(decoded)) return decoded.right.entries
+    const subject = `the row ${id} of the type "${this.#type}" in the store`
+    const consequence = 'this node neither uses nor overwrites it'
+    this.context.namespace.report(rowFormat.diagnose({ subject, version: versionOf(json), consequence }))
+    return undefined
+  }
+}
+
+const valueOf = <T>(reply: StoreReply<T>): T => {
+  if (reply.kind === 'store-failed') throw new Error(reply.reason)
+  return reply.value
+}

@@ -1,0 +1,63 @@
+import { anyValue, isCodec, KeyCodecs, type ValueCodec, valueCodecOf } from '../../gossip/node/contract/schema.js'
+import { copyJson } from '../../lib/pure/json.js'
+import { type Json, type Schema, UnknownKeyError, ValueError } from '../../gossip/index.js'
+import { reasonOf, show } from '../../lib/show.js'
+import { maxDepth } from './entries.js'
+import type { SharedMapOptions } from './types.js'
+
+export const isSchemaByKey = (schema: unknown): schema is Schema =>
+  typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isCodec)
+
+/** Applies the option `schema`: which keys a map may have, and how their values become JSON and come back. */
+export class Codecs {
+  /** A codec for each key of the schema, or one codec for any key. */
+  readonly #codecs: KeyCodecs | ValueCodec
+
+  constructor(
+    private readonly mapName: string,
+    schema: SharedMapOptions['schema'],
+  ) {
+    if (schema === undefined) this.#codecs = anyValue
+    else if (!isSchemaByKey(schema)) this.#codecs = valueCodecOf(schema)
+    else this.#codecs = new KeyCodecs(schema)
+  }
+
+  /** Throws an `UnknownKeyError` unless the map may have this key. So do all other methods. */
+  checkKey(key: string): void {
+    this.#codecOf(key)
+  }
+
+  /** Returns a copy. Throws a `ValueError` for an invalid value. */
+  encode(key: string, value: unknown): Json {
+    const codec = this.#codecOf(key)
+    try {
+      const json = codec.encode(value)
+      if (json === undefined) throw new Error('the value is undefined; call delete to remove a key')
+      return copyJson(json, maxDepth)
+    } catch (cause) {
+      const message = `cannot set ${show(key)} in the shared map "${this.mapName}": ${reasonOf(cause)}`
+      throw new ValueError(message, { cause })
+    }
+  }
+
+  /** Throws if the JSON fails validation. */
+  decode(key: string, json: Json): Json {
+    return this.#codecOf(key).decode(json) as Json
+  }
+
+  /** The value, or for an absent one the default of the key's validator, if it has one. */
+  orDefault(key: string, value: Json | undefined): Json | undefined {
+    return value === undefined ? (this.#codecOf(key).fallback?.() as Json | undefined) : value
+  }
+
+  #codecOf(key: string): ValueCodec {
+    if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
+    if (!(this.#codecs instanceof KeyCodecs)) return this.#codecs
+    const codec = this.#codecs.get(key)
+    if (codec !== undefined) return codec
+    const known = this.#codecs.names.map(show).join(', ')
+    throw new UnknownKeyError(
+      `the key ${show(key)} is not in the schema of the shared map "${this.mapName}" (it has ${known})`,
+    )
+  }
+}

@@ -1,0 +1,230 @@
+import type { Stats } from 'node:fs'
+import { chmod, copyFile, mkdir, rename, rm, stat, truncate, writeFile } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import * as t from 'io-ts'
+import { auditTime, defer, interval, map, type Observable, Subject, takeUntil, takeWhile, tap } from 'rxjs'
+import { ConfigError } from '../../gossip/index.js'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import { messageOf } from '../../lib/show.js'
+import type { MapContext } from './context.js'
+import { type DurableStorage, saveDelayMs } from './durable-storage.js'
+import { entriesOf, type MapEntry, storageEpochMs, sliceBytes, takeSlice, stringifyEntries } from './entries.js'
+import { fileFormat } from './format.js'
+import { type Line, readLines } from './json-lines.js'
+
+/**
+ * Appends, and returns when the disk has the data. It uses `O_SYNC`, because Node's permission model refuses `fsync`. On Windows, Node
+ * has no `O_SYNC`, so it calls `fsync` there if that is permitted.
+ */
+const durably = { flag: 'as', mode: 0o600, flush: process.platform === 'win32' && !('permission' in process) }
+
+const headerCodec = t.type({ format: t.literal(fileFormat.version), map: t.string, purgedUntilMs: t.number })
+
+/**
+ * Keeps a table in an append-only log of JSON lines: a header, and then slices of entries. A save appends the changes. It compacts the
+ * log by replacing the file if that has grown to twice the size of the map, or if a crash has left a partial line.
+ */
+export class MapFile implements DurableStorage {
+  readonly problem = 'the file is not saved'
+  /** Emits when there is something to save. */
+  readonly #changes = new Subject<void>()
+  /** The changes that no save has taken yet, by key. */
+  #unsaved = new Map<string, MapEntry>()
+  /** Whether the table has all that the file can give. */
+  #isLoaded: boolean
+  /** The size of the complete lines that this node has read or written. */
+  #bytes = 0
+  /** The size of the file after a failed compaction, or 0. The next attempt waits until the file has doubled. */
+  #uncompactedBytes = 0
+  /** Where to keep the damaged file before it is replaced. */
+  #damagedPath: string | undefined
+  /** The state of the latest save. After a failure, the next save writes the whole table. */
+  #state: 'saved' | 'saving' | 'failed' = 'saved'
+  /** Saves run one after the other. */
+  #lastSave = Promise.resolve()
+
+  /** Throws a `ConfigError` if the path cannot serve this map. */
+  constructor(
+    private readonly path: string,
+    private readonly context: MapContext,
+  ) {
+    const { name, namespace, table, closed$ } = context
+    this.#isLoaded = inspect(path, name) === 'missing'
+    table.changes$.subscribe(({ entry, isFromFile }) => {
+      if (isFromFile) return
+      this.#unsaved.set(entry.key, entry)
+      this.#changes.next()
+    })
+    const save = (): void => void this.#trySave()
+    const saves$ = this.#changes.pipe(auditTime(saveDelayMs, namespace.scheduler), takeUntil(closed$))
+    saves$.subscribe({ next: save, complete: save })
+  }
+
+  get isSaved(): boolean {
+    return this.#unsaved.size === 0 && this.#state === 'saved'
+  }
+
+  /** Restores one slice in each turn, and completes at the end of the file. */
+  load$(): Observable<unknown> {
+    return interval(0, this.context.namespace.scheduler).pipe(
+      tap(() => this.#loadSlice()),
+      map(() => this.#isLoaded),
+      takeWhile((isLoaded) => !isLoaded),
+    )
+  }
+
+  saveOwnWrites$(): Observable<unknown> {
+    return defer(() => this.#save())
+  }
+
+  saveAll$(): Observable<unknown> {
+    return defer(() => this.#trySave())
+  }
+
+  /** Resolves when the file holds all changes so far. */
+  #save(): Promise<void> {
+    const write = (): Promise<void> => this.#write()
+    this.#lastSave = this.#lastSave.then(write, write)
+    return this.#lastSave
+  }
+
+  /** Never rejects. A failure is on `diagnostics$` anyway. */
+  #trySave(): Promise<void> {
+    return this.#save().catch(() => undefined)
+  }
+
+  /** Restores the next slice. The first invalid line ends the loading. */
+  #loadSlice(): void {
+    if (this.#isLoaded) return
+    try {
+      const lines = readLines(this.path, this.#bytes)
+      for (const line of lines) this.#restore(line)
+      if (this.#bytes === 0) throw new Error('it has no header')
+      this.#isLoaded = lines.length === 0
+    } catch (cause) {
+      this.#isLoaded = true
+      this.#noteDamage(cause)
+    }
+  }
+
+  #restore({ json, bytes }: Line): void {
+    const { table } = this.context
+    const invalid = (): Error => new Error(`the line at byte ${this.#bytes} is invalid`)
+    if (this.#bytes === 0) {
+      if (!headerCodec.is(json)) throw invalid()
+      table.purgedUntilMs = json.purgedUntilMs
+    } else {
+      const entries = entriesOf(json, storageEpochMs)
+      if (entries === undefined) throw invalid()
+      for (const entry of entries) table.put(entry, { isFromFile: true })
+    }
+    this.#bytes += bytes
+  }
+
+  #noteDamage(cause: unknown): void {
+    const { name, namespace } = this.context
+    this.#damagedPath = `${this.path}.damaged-${Math.floor(namespace.clock().wallMs)}`
+    const message = `the file of the shared map "${name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${this.#damagedPath} when it saves`
+    namespace.report({ kind: 'map-file', message })
+  }
+
+  async #write(): Promise<void> {
+    if (this.isSaved) return
+    const changes = this.#unsaved
+    const followsFailure = this.#state === 'failed'
+    this.#unsaved = new Map()
+    this.#state = 'saving'
+    try {
+      await this.#loadRest()
+      const file = await stat(this.path).catch(() => undefined)
+      const appends = !followsFailure && file !== undefined && this.#canAppendTo(file.size)
+      if (appends) await writeFile(this.path, linesOf(changes.values()), durably)
+      else await this.#writeAll(file)
+      this.#bytes = (await stat(this.path)).size
+      this.#state = 'saved'
+    } catch (cause) {
+      const { name, namespace } = this.context
+      const message = `this node cannot save the shared map "${name}" to ${this.path}, and keeps trying: ${messageOf(cause)}`
+      if (!followsFailure) namespace.report({ kind: 'map-file', message })
+      this.#state = 'failed'
+      this.#changes.next()
+      throw cause
+    }
+  }
+
+  /** A save may come before `load$` has ended. It must not replace entries that the table has not read. */
+  async #loadRest(): Promise<void> {
+    this.#loadSlice()
+    while (!this.#isLoaded) {
+      await setImmediate()
+      this.#loadSlice()
+    }
+  }
+
+  /** The file must have a header, must end with the last line that this node knows, and must not have grown too large. */
+  #canAppendTo(fileBytes: number): boolean {
+    const maxBytes = 2 * Math.max(this.context.table.bytes, this.#uncompactedBytes) + sliceBytes
+    return fileBytes > 0 && fileBytes === this.#bytes && fileBytes < maxBytes
+  }
+
+  /** Compacts the file, or else appends the whole table. Windows cannot replace a file that is open, and Linux one that is a mount. */
+  async #writeAll(file: Stats | undefined): Promise<void> {
+    if (this.#damagedPath !== undefined) await copyFile(this.path, this.#damagedPath)
+    this.#damagedPath = undefined
+    try {
+      await this.#replace(file?.mode ?? durably.mode)
+      this.#uncompactedBytes = 0
+    } catch (cause) {
+      if (file === undefined || file.size < this.#bytes) throw cause
+      await truncate(this.path, this.#bytes) // removes a partial line
+      await this.#appendTable(this.path, { withHeader: this.#bytes === 0 })
+      this.#uncompactedBytes = file.size
+      const { name, namespace } = this.context
+      const message = `this node saves the shared map "${name}", but cannot compact ${this.path}, so the file keeps growing: ${messageOf(cause)}`
+      namespace.report({ kind: 'map-file', message })
+    }
+  }
+
+  /** Writes the whole table into a new file, and renames that. So a crash leaves either the old file or the new one. */
+  async #replace(mode: number): Promise<void> {
+    const temporary = `${this.path}.tmp`
+    await mkdir(dirname(this.path), { recursive: true })
+    await rm(temporary, { force: true })
+    try {
+      await this.#appendTable(temporary, { withHeader: true })
+      // A volume with fixed modes, such as an SMB share, refuses this.
+      await chmod(temporary, mode).catch(() => undefined)
+      await rename(temporary, this.path)
+    } finally {
+      await rm(temporary, { force: true })
+    }
+  }
+
+  async #appendTable(path: string, { withHeader }: { readonly withHeader: boolean }): Promise<void> {
+    const { name, table } = this.context
+    const header = headerCodec.encode({ format: fileFormat.version, map: name, purgedUntilMs: table.purgedUntilMs })
+    if (withHeader) await writeFile(path, `${JSON.stringify(header)}\n`, durably)
+    await writeFile(path, linesOf(table.entries()), durably)
+  }
+}
+
+/** Throws a `ConfigError` if the map must not use the file. It may use a damaged one. */
+const inspect = (path: string, name: string): 'present' | 'missing' => {
+  try {
+    const header = readLines(path, 0)[0]?.json
+    const version = versionOf(header)
+    if (version !== undefined && version !== fileFormat.version)
+      throw new Error(fileFormat.explain({ subject: 'it', version, consequence: 'this node leaves it as it is' }))
+    if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
+    return 'present'
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return 'missing'
+    throw new ConfigError(`option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, { cause })
+  }
+}
+
+function* linesOf(entries: Iterator<MapEntry, unknown>): Generator<string> {
+  for (let slice = takeSlice(entries); slice.length > 0; slice = takeSlice(entries))
+    yield `${stringifyEntries(slice, storageEpochMs)}\n`
+}

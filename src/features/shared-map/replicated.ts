@@ -1,0 +1,66 @@
+import { catchError, combineLatest, filter, map, merge, type Observable, of, timeout } from 'rxjs'
+import type { PeerName } from '../../gossip/index.js'
+import { GossipError, ValueError } from '../../lib/errors.js'
+import { messageOf, show } from '../../lib/show.js'
+import type { MapReplica } from './replica.js'
+import type { ReplicatedOptions } from './types.js'
+
+/** `replicated` could not confirm the writes. They are not undone, and may still spread. */
+export class ReplicationError extends GossipError {
+  readonly code = 'REPLICATION'
+}
+
+/** The acknowledgements of one write by the live replicas. */
+interface Acks {
+  /** The replicas that have not acknowledged it. */
+  readonly pending: readonly PeerName[]
+  /** How many have acknowledged it, and do not drain. */
+  readonly acked: number
+}
+
+/** Emits the number of peers that hold the writes so far, once these are safe. It sends nothing: it waits for the pushes. */
+export const replicated$ = (
+  replica: MapReplica,
+  { peers, timeoutMs = 10_000 }: ReplicatedOptions,
+): Observable<number> => {
+  if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !(timeoutMs > 0 && timeoutMs < 2 ** 31)) {
+    throw new ValueError(
+      `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
+    )
+  }
+  const { name, namespace, ownWrites, storage } = replica
+  const lastWrite = ownWrites.count
+  const fail = (reason: string, cause?: unknown): never => {
+    throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
+  }
+  // Only a node that is current knows all replicas.
+  const isEnough = ({ pending, acked }: Acks): boolean =>
+    peers === undefined ? pending.length === 0 && replica.isCurrent() : acked >= peers
+  const acks$ = merge(ownWrites.progress$, replica.isCurrent$).pipe(
+    map(() => acksOf(replica, lastWrite)),
+    filter(isEnough),
+  )
+  const saved$ = (storage?.saveOwnWrites$() ?? of(undefined)).pipe(
+    catchError((cause: unknown) => fail(`cannot save them: ${messageOf(cause)}`, cause)),
+  )
+  const timedOut = (): never => fail(explainTimeout(replica, acksOf(replica, lastWrite), { peers, timeoutMs }))
+  return combineLatest({ acks: acks$, saved: saved$ }).pipe(
+    map(({ acks }) => acks.acked),
+    timeout({ first: timeoutMs, scheduler: namespace.scheduler, with: timedOut }),
+  )
+}
+
+const acksOf = ({ gossip, replicaSet, ownWrites }: MapReplica, write: number): Acks => {
+  const pending = new Set(ownWrites.lacking(write).map((replica) => replica.name))
+  const counts = (peer: PeerName): boolean => !pending.has(peer) && gossip.peers.get(peer)?.isDraining !== true
+  return { pending: [...pending], acked: [...replicaSet.live.keys()].filter(counts).length }
+}
+
+const explainTimeout = (replica: MapReplica, { pending, acked }: Acks, options: ReplicatedOptions): string => {
+  const wanted = options.peers ?? acked + pending.length
+  const reasons = [`${acked} of ${wanted} peers hold them after ${options.timeoutMs} ms`]
+  if (pending.length > 0) reasons.push(`no acknowledgement from ${pending.slice(0, 3).join(', ')}`)
+  if (!replica.isCurrent()) reasons.push('the map is not ready')
+  if (replica.storage?.isSaved === false) reasons.push(replica.storage.problem)
+  return reasons.join('; ')
+}

@@ -1,0 +1,246 @@
+import {
+  auditTime,
+  BehaviorSubject,
+  concat,
+  defer,
+  EMPTY,
+  exhaustMap,
+  filter,
+  map,
+  merge,
+  type Observable,
+  repeat,
+  retry,
+  Subject,
+  switchMap,
+  take,
+  takeUntil,
+  takeWhile,
+  tap,
+  throwError,
+  timer,
+} from 'rxjs'
+import { backoffMs } from '../../lib/pure/backoff.js'
+import { messageOf } from '../../lib/show.js'
+import type { StoreClient } from '../storage/store-client.js'
+import { BucketRows, type SaveOutcome } from './bucket-rows.js'
+import type { MapContext } from './context.js'
+import { type DurableStorage, saveDelayMs } from './durable-storage.js'
+import { bucketOf, buckets as allBuckets } from './entry-table.js'
+import type { StoreGuard } from './store-guard.js'
+
+/** The context of those parts of a replica that depend on its store. */
+export interface MapStoreContext extends MapContext {
+  readonly storeGuard: StoreGuard
+  /** `undefined` unless the entries are kept in a store. */
+  readonly storeSync: StoreSync | undefined
+}
+
+const pollIntervalMs = 5000
+const maxBatchBytes = 8 * 2 ** 20
+/** In a map of 128 MiB, this many rows hold about `maxBatchBytes`. */
+const rowsPerBatch = 64
+const outageBackoff = { firstMs: 100, maxMs: 1000 }
+/** The wait after a conflict stays short, because a writer that waits longer than its rivals keeps losing. */
+const conflictBackoff = { firstMs: 10, maxMs: 100 }
+
+/** The sequence numbers of the first and the last write to a bucket that this node has yet to commit. */
+interface UncommittedWrites {
+  readonly first: number
+  readonly last: number
+}
+
+/**
+ * Treats a store as one more replica of the map. Buckets wait in one queue, and each batch of them is loaded, merged and, if necessary,
+ * saved. A write of this node queues its bucket. A periodic poll queues all buckets, which is anti-entropy in both directions.
+ *
+ * Only a successful save by this node commits its writes. Finding them in a loaded row is not enough, because a failover of the database
+ * can lose a row that is already visible.
+ */
+export class StoreSync implements DurableStorage {
+  readonly #rows: BucketRows
+  readonly #queue = new Set<number>()
+  readonly #uncommitted = new Map<number, UncommittedWrites>()
+  /** The sequence number of the last write. */
+  #lastWrite = 0
+  /** All writes up to this sequence number are committed. */
+  readonly #committedUpTo = new BehaviorSubject(0)
+  readonly #saveRequests = new Subject<void>()
+  /** Emits the reason when the database refuses a row with a write of this node. */
+  readonly #refusals = new Subject<string>()
+  /** The buckets that the initial load still lacks. `undefined` until the store has listed them. */
+  #unloaded: Set<number> | undefined
+  readonly #isLoaded = new BehaviorSubject(false)
+  /** Emits when `isLoaded` becomes true, also to later subscribers. */
+  readonly loaded$: Observable<unknown> = this.#isLoaded.pipe(filter(Boolean), take(1))
+  /** Why the last batch or poll has failed. */
+  #failure: string | undefined
+
+  constructor(
+    private readonly context: Omit<MapStoreContext, 'storeSync'>,
+    client: StoreClient,
+  ) {
+    const { id, namespace, table, storeGuard, closed$ } = context
+    this.#rows = new BucketRows(context, client)
+    const ownWrites$ = table.changes$.pipe(filter(({ entry }) => entry.writerId === id))
+    ownWrites$.subscribe(({ entry }) => this.#requireCommit(bucketOf(entry.key)))
+
+    const written$ = merge(
+      ownWrites$.pipe(auditTime(saveDelayMs, namespace.scheduler)),
+      this.#saveRequests.pipe(auditTime(0, namespace.scheduler)),
+    ).pipe(map(() => this.#uncommitted.keys()))
+    const syncs$ = merge(written$, this.#polls$()).pipe(
+      tap((buckets) => this.#enqueue(buckets)),
+      exhaustMap(() => this.#drainQueue$()),
+    )
+    concat(storeGuard.accepted$, syncs$).pipe(takeUntil(closed$)).subscribe()
+  }
+
+  /** Whether the table has the stored entries, from the store or from a peer that has them. The map is not ready before. */
+  get isLoaded(): boolean {
+    return this.#isLoaded.value
+  }
+
+  get isSaved(): boolean {
+    return this.#uncommitted.size === 0 && this.#rows.dirty.size === 0
+  }
+
+  get problem(): string {
+    return this.#failure ?? 'the store has not committed them'
+  }
+
+  markLoaded(): void {
+    if (!this.isLoaded) this.#isLoaded.next(true)
+  }
+
+  load$(): Observable<unknown> {
+    return merge(this.loaded$, this.context.storeGuard.startTimeout$).pipe(take(1))
+  }
+
+  saveOwnWrites$(): Observable<unknown> {
+    const refused$ = this.#refusals.pipe(switchMap((reason) => throwError(() => new Error(reason))))
+    return merge(refused$, this.#commit$()).pipe(take(1))
+  }
+
+  saveAll$(): Observable<unknown> {
+    return defer(() => {
+      for (const bucket of this.#rows.dirty) this.#requireCommit(bucket)
+      return this.#commit$()
+    })
+  }
+
+  #commit$(): Observable<unknown> {
+    return defer(() => {
+      const lastWrite = this.#lastWrite
+      this.#saveRequests.next()
+      return this.#committedUpTo.pipe(
+        filter((committed) => committed >= lastWrite),
+        take(1),
+      )
+    })
+  }
+
+  #requireCommit(bucket: number): void {
+    this.#lastWrite += 1
+    const first = this.#uncommitted.get(bucket)?.first ?? this.#lastWrite
+    this.#uncommitted.set(bucket, { first, last: this.#lastWrite })
+  }
+
+  #enqueue(buckets: Iterable<number>): void {
+    for (const bucket of buckets) this.#queue.add(bucket)
+  }
+
+  /** Emits all buckets that have a row or need one: now, and then periodically. */
+  #polls$(): Observable<readonly number[]> {
+    return this.#retried$(this.#rows.list$()).pipe(
+      tap((stored) => {
+        this.#unloaded ??= new Set(stored)
+        this.#recordLoad([])
+        this.#rows.markExpiredAsDirty()
+      }),
+      map((stored) => [...this.#uncommitted.keys(), ...this.#rows.dirty, ...stored, ...this.#rows.unreadable]),
+      repeat({ delay: () => timer(pollIntervalMs, this.context.namespace.scheduler) }),
+    )
+  }
+
+  /** Works off the queue, one batch at a time, and completes when it is empty. */
+  #drainQueue$(): Observable<unknown> {
+    if (this.#queue.size === 0) return EMPTY
+    const { random, scheduler } = this.context.namespace
+    let consecutiveConflicts = 0
+    const pause$ = () =>
+      timer(consecutiveConflicts === 0 ? 0 : backoffMs(consecutiveConflicts, conflictBackoff, random), scheduler)
+    return this.#retried$(defer(() => this.#syncNextBatch$())).pipe(
+      tap((conflicts) => {
+        this.#failure = undefined
+        this.#enqueue(conflicts)
+        consecutiveConflicts = conflicts.length === 0 ? 0 : consecutiveConflicts + 1
+      }),
+      map(() => this.#queue.size),
+      repeat({ delay: pause$ }),
+      takeWhile((queued) => queued > 0),
+    )
+  }
+
+  /**
+   * Emits the buckets whose save has had a conflict. It loads even before the first attempt to save: a writer that saved back to back
+   * would leave its rivals no time between their load and their save.
+   */
+  #syncNextBatch$(): Observable<readonly number[]> {
+    const batch = [...this.#queue].slice(0, this.#batchSize)
+    for (const bucket of batch) this.#queue.delete(bucket)
+    return this.#rows.load$(batch).pipe(
+      map(() => batch.filter((bucket) => !this.#rows.unreadable.has(bucket))),
+      tap((loaded) => this.#recordLoad(loaded)),
+      switchMap((loaded) => this.#save$(loaded)),
+      tap({ error: () => this.#enqueue(batch) }),
+    )
+  }
+
+  /** While all is saved, the rows are about as large as the buckets. The poll of a small map then needs only one load. */
+  get #batchSize(): number {
+    if (!this.isLoaded || !this.isSaved || this.#failure !== undefined) return rowsPerBatch
+    const rowBytes = this.context.table.bytes / allBuckets.length
+    return Math.max(rowsPerBatch, Math.floor(maxBatchBytes / rowBytes))
+  }
+
+  #save$(loaded: readonly number[]): Observable<readonly number[]> {
+    const unsaved = loaded.filter((bucket) => this.#uncommitted.has(bucket) || this.#rows.dirty.has(bucket))
+    const lastWrite = this.#lastWrite
+    return this.#rows.save$(unsaved).pipe(
+      tap((outcomes) => this.#recordSave(outcomes, lastWrite)),
+      map((outcomes) => outcomes.filter(({ kind }) => kind === 'conflict').map(({ bucket }) => bucket)),
+    )
+  }
+
+  #recordLoad(buckets: readonly number[]): void {
+    for (const bucket of buckets) this.#unloaded?.delete(bucket)
+    if (this.#unloaded?.size === 0) this.markLoaded()
+  }
+
+  /** The save has included all writes up to `lastWrite`. Later writes were made during the save. */
+  #recordSave(outcomes: readonly SaveOutcome[], lastWrite: number): void {
+    for (const { bucket } of outcomes.filter(({ kind }) => kind === 'committed')) {
+      const last = this.#uncommitted.get(bucket)?.last ?? 0
+      if (last <= lastWrite) this.#uncommitted.delete(bucket)
+      else this.#uncommitted.set(bucket, { first: lastWrite + 1, last })
+    }
+    const limits = Array.from(this.#uncommitted.values(), ({ first }) => first - 1)
+    this.#committedUpTo.next(Math.min(this.#lastWrite, ...limits))
+    for (const outcome of outcomes)
+      if (outcome.kind === 'refused' && this.#uncommitted.has(outcome.bucket)) this.#refusals.next(outcome.reason)
+  }
+
+  /** Retries for as long as the store fails. `StoreClient` reports the outage. */
+  #retried$<T>(call$: Observable<T>): Observable<T> {
+    const { random, scheduler } = this.context.namespace
+    return call$.pipe(
+      tap({
+        error: (cause: unknown) => {
+          this.#failure = messageOf(cause)
+        },
+      }),
+      retry({ delay: (_, failures) => timer(backoffMs(failures, outageBackoff, random), scheduler) }),
+    )
+  }
+}

@@ -1,0 +1,186 @@
+/** A cluster and its store recognize each other by one row, which the first node writes. docs/internals/protocol.md has its format. */
+import * as t from 'io-ts'
+import {
+  catchError,
+  defer,
+  EMPTY,
+  endWith,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  type Observable,
+  of,
+  repeat,
+  share,
+  Subject,
+  switchMap,
+  take,
+  takeUntil,
+  tap,
+  throwError,
+  throwIfEmpty,
+} from 'rxjs'
+import { perform } from '../../lib/pure/operators.js'
+import type { Gossip, Namespace } from '../../gossip/index.js'
+import { ConfigError } from '../../lib/errors.js'
+import { Format, versionOf } from '../../gossip/node/contract/format.js'
+import { randomId } from '../../lib/random.js'
+import { show } from '../../lib/show.js'
+import type { GuardedStore } from './guarded-store.js'
+import { versionAfter } from './row-version.js'
+import { neverDue, NotSavedError, type StoreOptions } from './store.js'
+
+export const identityFormat = new Format('store-identity', 1)
+export const identityType = 'grapevine-rx:store'
+const rowId = 'identity'
+
+const recheckMs = 60_000
+const maxConflicts = 8
+
+const identityCodec = t.type({
+  format: t.literal(identityFormat.version),
+  storeId: t.string,
+  /** The name of the cluster that owns the store. */
+  cluster: t.string,
+  /** Whether an earlier save of this identity has succeeded. A row that is merely visible may still be lost in a failover. */
+  isDurable: t.boolean,
+})
+
+type Identity = t.TypeOf<typeof identityCodec>
+
+/** The version is 0 if the row does not exist. */
+interface IdentityRow {
+  readonly version: number
+  readonly identity: Identity | undefined
+}
+
+/** Whether a node may use a store. It holds for the life of the node. */
+export type IdentityVerdict =
+  { readonly kind: 'accepted'; readonly storeId: string } | { readonly kind: 'refused'; readonly error: ConfigError }
+
+/** Sets a store up for one node, checks that it belongs to the node's cluster, and reports if its identity changes later. */
+export class IdentityCheck {
+  /** `undefined` until an attempt has succeeded. */
+  verdict: IdentityVerdict | undefined
+  readonly #node: Namespace
+  readonly #stopped$: Observable<unknown>
+  readonly #attempt$: Observable<IdentityVerdict>
+  readonly #settled = new Subject<IdentityVerdict>()
+
+  /** Emits the verdict before the subscribers of `verdict$` get it. It starts no attempt, and does not replay. */
+  readonly settled$ = this.#settled.asObservable()
+
+  /** Emits the verdict, or errors if the store fails. Concurrent subscribers share one attempt. */
+  readonly verdict$ = defer(() => (this.verdict === undefined ? this.#attempt$ : of(this.verdict)))
+
+  constructor(
+    gossip: Gossip,
+    private readonly store: GuardedStore,
+    private readonly options: StoreOptions,
+  ) {
+    this.#node = gossip.namespace('storage')
+    this.#stopped$ = gossip.status$.pipe(ignoreElements(), endWith(undefined))
+    this.#attempt$ = store.setUp$().pipe(
+      switchMap(() => this.#storeId$()),
+      map((storeId): IdentityVerdict => ({ kind: 'accepted', storeId })),
+      catchError(refusalOrFailure$),
+      tap((verdict) => this.#settle(verdict)),
+      takeUntil(this.#stopped$),
+      throwIfEmpty(() => new Error('the node has stopped')),
+      // An attempt makes several calls, so it may take longer than one caller waits.
+      share({ resetOnRefCountZero: false }),
+    )
+  }
+
+  #storeId$(): Observable<string> {
+    return this.#load$().pipe(
+      switchMap(({ version, identity: stored }) => {
+        const identity = this.#identityAfter(stored)
+        return identity.isDurable ? of(identity.storeId) : this.#commit$(identity, version)
+      }),
+      repeat(maxConflicts),
+      throwIfEmpty(() => new Error('its identity row is locked, or other processes keep changing it')),
+      take(1),
+    )
+  }
+
+  /** @throws `ConfigError` if the store belongs to another cluster. */
+  #identityAfter(stored: Identity | undefined): Identity {
+    const { cluster } = this.#node
+    const { shareWith, adoptFrom } = this.options
+    if (stored !== undefined && [cluster, shareWith].includes(stored.cluster)) return stored
+    if (stored !== undefined && stored.cluster !== adoptFrom) throw otherClusterError(stored.cluster, cluster)
+    // An adopted store gets a new id, because it may be a copy.
+    return { format: identityFormat.version, storeId: randomId(8), cluster: shareWith ?? cluster, isDurable: false }
+  }
+
+  /** Emits the id of the store, or nothing after a conflict. The second save only spares later nodes a write. */
+  #commit$(identity: Identity, expectedVersion: number): Observable<string> {
+    const version = versionAfter(expectedVersion, this.#node)
+    return this.#save$(identity, expectedVersion, version).pipe(
+      filter((saved) => saved.has(rowId)),
+      switchMap(() => this.#save$({ ...identity, isDurable: true }, version, versionAfter(version, this.#node))),
+      map(() => identity.storeId),
+    )
+  }
+
+  #save$(identity: Identity, expectedVersion: number, version: number): Observable<ReadonlySet<string>> {
+    const state = JSON.stringify(identity)
+    return this.store.save$(identityType, [{ id: rowId, expectedVersion, version, state, meta: '{}', ...neverDue }])
+  }
+
+  #load$(): Observable<IdentityRow> {
+    return this.store.load$(identityType, [rowId]).pipe(
+      map(({ rows }) => {
+        const { version = 0, state = null } = rows.get(rowId) ?? {}
+        return { version, identity: state === null ? undefined : decodeIdentity(state) }
+      }),
+    )
+  }
+
+  #settle(verdict: IdentityVerdict): void {
+    this.verdict = verdict
+    if (verdict.kind === 'refused') this.#node.report({ kind: 'store-mismatch', message: verdict.error.message })
+    else this.#reportChanges$(verdict.storeId).pipe(takeUntil(this.#stopped$)).subscribe()
+    this.#settled.next(verdict)
+  }
+
+  #reportChanges$(storeId: string): Observable<never> {
+    return interval(recheckMs, this.#node.scheduler).pipe(
+      // The features report an outage.
+      exhaustMap(() => this.#load$().pipe(catchError(() => EMPTY))),
+      filter(({ identity }) => identity?.storeId !== storeId),
+      perform(({ identity }) => this.#node.report({ kind: 'store-mismatch', message: explainChange(identity) })),
+    )
+  }
+}
+
+const refusalOrFailure$ = (error: unknown): Observable<IdentityVerdict> => {
+  if (error instanceof ConfigError) return of({ kind: 'refused', error })
+  const isPermanent = error instanceof NotSavedError && error.isPermanent
+  if (!isPermanent) return throwError(() => error as Error)
+  const message = `the database refuses the identity row of the store: ${error.message}; keep the primary key of the table, and limit your constraints to your own types`
+  return of({ kind: 'refused', error: new ConfigError(message, { cause: error }) })
+}
+
+const decodeIdentity = (state: string): Identity => {
+  const json: unknown = JSON.parse(state)
+  if (identityCodec.is(json)) return json
+  const subject = 'the identity of the store'
+  const consequence = 'this node does not use the store'
+  throw new ConfigError(identityFormat.explain({ subject, version: versionOf(json), consequence }))
+}
+
+const otherClusterError = (owner: string, cluster: string): ConfigError =>
+  new ConfigError(
+    `the store belongs to the cluster ${show(owner)}, so the cluster ${show(cluster)} does not use it; ` +
+      'use another database or another "schema", or give the store one of these options: ' +
+      `adoptFrom: ${show(owner)} for a renamed cluster or a copied database, or shareWith: ${show(owner)} to share all rows`,
+  )
+
+const explainChange = (identity: Identity | undefined): string => {
+  const change = identity === undefined ? 'lost its id' : `a new id, from the cluster ${show(identity.cluster)}`
+  return `the store has ${change}: it was emptied, replaced or adopted while this node was running; check the database, then stop all processes that have used the old id`
+}

@@ -1,0 +1,22 @@
+/**
+ * Stores: one database for entities, jobs, shared maps and seeds.
+ *
+ * @see docs/guides/database.md
+ * @module
+ */
+export type { Awaitable } from '../common/awaited.js'
+export type { PostgresPool } from './postgres-driver.js'
+export { postgresStore, type PostgresStoreOptions } from './postgres.js'
+export type { SqliteDatabase } from './sqlite-driver.js'
+export { sqliteStore } from './sqlite.js'
+export { storeSeeds } from './store-seeds.js'
+export {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  type Store,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'

@@ -1,0 +1,133 @@
+import { checkOptions, stringLike } from '../../lib/arguments.js'
+import { ConfigError } from '../../lib/errors.js'
+import { reasonOf, show } from '../../lib/show.js'
+import {
+  isFromStandby,
+  isPermissionDenied,
+  isRowRefused,
+  type PostgresPool,
+  provesNoCommit,
+  type Query,
+  queryOf,
+} from './postgres-driver.js'
+import { type Statements, statementsFor, writeParameters } from './postgres-sql.js'
+import { checkSchemaVersion } from './schema-version.js'
+import {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  storeOptionRules,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'
+
+/** The options of {@link postgresStore}. */
+export interface PostgresStoreOptions extends StoreOptions {
+  /** The PostgreSQL schema for the tables. Use it for nothing else, because migration tools drop unknown tables. Default: `grapevine`. */
+  readonly schema?: string | undefined
+}
+
+/**
+ * A store in PostgreSQL. The first node that uses it creates its tables. Give it a pool of its own, and end the pool after the node has
+ * left.
+ *
+ * @throws `ConfigError` if the first argument is not a pool, or an option is invalid.
+ * @see docs/guides/database.md
+ * @example const store = postgresStore(new pg.Pool({ connectionString, connectionTimeoutMillis: 4000, query_timeout: 10_000 }))
+ */
+export const postgresStore = (pool: PostgresPool, options: PostgresStoreOptions = {}): SqlStore => {
+  checkOptions('postgresStore', options, { ...storeOptionRules, schema: aSchemaName })
+  const { schema = 'grapevine', ...storeOptions } = options
+  const query = explainingStandby(queryOf(pool))
+  const sql = statementsFor(schema)
+  const selectIds = async (text: string, values: unknown[]): Promise<string[]> =>
+    (await query<{ id: string }>(text, values)).map(({ id }) => id)
+  return {
+    ...storeOptions,
+    setUpSql: sql.setUp,
+    setUp: () => setUp(query, sql, schema),
+    load: async (type, ids, knownVersions) => {
+      const versions = ids.map((id) => knownVersions?.get(id) ?? 0)
+      return (await query<SelectedRow>(sql.load, [type, ids, versions])).map(rowOf)
+    },
+    save: (type, writes) =>
+      selectIds(statementFor(writes, sql), [type, ...valuesOf(writes)]).catch((error: unknown) => {
+        throw provesNoCommit(error) ? new NotSavedError(error, { isPermanent: isRowRefused(error) }) : error
+      }),
+    due: async (types, nowMs, limit) => {
+      const rows = await query<Omit<DueRow, 'dueMs'> & { dueMs: string }>(sql.due, [types, nowMs, limit])
+      return rows.map((row) => ({ ...row, dueMs: Number(row.dueMs) }))
+    },
+    list: (type, afterId, limit) => selectIds(sql.list, [type, afterId, limit]),
+  }
+}
+
+const aSchemaName = stringLike('up to 63 letters, digits, "_" or "-", without the prefix "pg_"', /^(?!pg_)[\w-]{1,63}$/)
+
+/** A standby counts as an outage, because a failover may promote it. */
+const explainingStandby =
+  (query: Query): Query =>
+  (text, values) =>
+    query<never>(text, values).catch((error: unknown) => {
+      throw isFromStandby(error) ? new Error('the server is a standby; connect the store to the primary') : error
+    })
+
+const setUp = async (query: Query, sql: Statements, schema: string): Promise<void> => {
+  try {
+    await checkEncoding(query, sql)
+    await createTables(query, sql)
+    const [row] = await query<{ version: string }>(sql.readVersion)
+    checkSchemaVersion(`the schema "${schema}"`, row && Number(row.version))
+  } catch (cause) {
+    if (!isPermissionDenied(cause)) throw cause
+    const advice = 'run store.setUpSql as an administrator, and grant this role the use of the schema and its tables'
+    throw new ConfigError(`the store cannot set up the schema "${schema}": ${reasonOf(cause)}; ${advice}`, { cause })
+  }
+}
+
+/** `SQL_ASCII` stores the bytes of UTF-8 as they are. */
+const checkEncoding = async (query: Query, sql: Statements): Promise<void> => {
+  const [row] = await query<{ encoding: string }>(sql.readEncoding)
+  if (row?.encoding === 'UTF8' || row?.encoding === 'SQL_ASCII') return
+  throw new ConfigError(
+    `the database has the encoding ${show(row?.encoding)}, which cannot hold all strings; create one with ENCODING 'UTF8'`,
+  )
+}
+
+/** If several processes create the tables at once, the others wait for the first one's commit, fail, and then find the tables. */
+const createTables = async (query: Query, sql: Statements): Promise<void> => {
+  const hasTables = async (): Promise<boolean> => (await query(sql.findTables)).length > 0
+  if (await hasTables()) return
+  try {
+    await query(sql.setUp)
+  } catch (error) {
+    if (!(await hasTables())) throw error
+  }
+}
+
+type SelectedRow = Record<keyof StoreRow, string | null> & { readonly id: string }
+
+const rowOf = ({ id, version, state, meta, dueMs, eventKind, eventDueMs }: SelectedRow): StoreRow | UnchangedRow => {
+  // The query omits the contents of a row whose version the caller knows.
+  if (meta === null) return { id, isUnchanged: true }
+  return { id, version: Number(version), state, meta, dueMs: timeOf(dueMs), eventKind, eventDueMs: timeOf(eventDueMs) }
+}
+
+const timeOf = (column: string | null): number | null => (column === null ? null : Number(column))
+
+const isOneUpdate = (writes: readonly StoreWrite[]): boolean => writes.length === 1 && writes[0]?.expectedVersion !== 0
+
+const valuesOf = (writes: readonly StoreWrite[]): unknown[] => {
+  const columns = writeParameters.map((name) => writes.map((write) => write[name]))
+  return isOneUpdate(writes) ? columns.flat() : columns
+}
+
+/** A save is one statement, so an error of the server undoes all of it. The shortest one that fits takes the least time to plan. */
+const statementFor = (writes: readonly StoreWrite[], sql: Statements): string => {
+  if (isOneUpdate(writes)) return sql.updateOne
+  const newRows = writes.filter(({ expectedVersion }) => expectedVersion === 0).length
+  if (newRows === 0) return sql.update
+  return newRows === writes.length ? sql.insert : sql.insertAndUpdate
+}

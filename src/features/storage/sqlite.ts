@@ -1,0 +1,267 @@
+import { resolve } from 'node:path'
+import { defer, firstValueFrom, type Observable, of, retry, throwError, timer } from 'rxjs'
+import { backoffMs } from '../../lib/pure/backoff.js'
+import { checkOptions, checkValue, hasMethod, where } from '../../lib/arguments.js'
+import { ConfigError } from '../../lib/errors.js'
+import { systemRandom } from '../../lib/random.js'
+import { reasonOf } from '../../lib/show.js'
+import { maxRowVersion } from './row-version.js'
+import { checkSchemaVersion, tablesFormat } from './schema-version.js'
+import { openSqlite, type SqliteDatabase, type SqliteFile } from './sqlite-driver.js'
+import {
+  type DueRow,
+  NotSavedError,
+  type SqlStore,
+  storeOptionRules,
+  type StoreOptions,
+  type StoreRow,
+  type StoreWrite,
+  type UnchangedRow,
+} from './store.js'
+
+/**
+ * A store in SQLite, for the processes of one machine.
+ *
+ * @param database The path of a file. The store opens or creates it with `node:sqlite`, or else with better-sqlite3, and closes it
+ * when the node has stopped. You may pass an open connection instead, and close that yourself. Use it for nothing else, because the
+ * store runs transactions, and sets `synchronous` and `busy_timeout`.
+ * @throws `ConfigError` if an argument is invalid, neither driver is installed, or the file cannot be opened.
+ * @see docs/guides/database.md
+ * @example const store = sqliteStore('app.db')
+ */
+export const sqliteStore = (database: string | SqliteDatabase, options: StoreOptions = {}): SqlStore => {
+  checkValue('the first argument of sqliteStore', database, aDatabase)
+  checkOptions('sqliteStore', options, storeOptionRules)
+  const connection = new Connection(typeof database === 'string' ? resolve(database) : database)
+  return {
+    ...options,
+    setUpSql,
+    setUp: () => whenUnlocked(() => connection.setUp()),
+    load: (type, ids, knownVersions) =>
+      whenUnlocked(() => ids.flatMap((id) => connection.load(type, id, knownVersions?.get(id)))),
+    save: (type, writes) => whenUnlocked(() => connection.save(type, writes)),
+    due: (types, nowMs, limit) => whenUnlocked(() => types.flatMap((type) => connection.due(type, nowMs, limit))),
+    list: (type, afterId, limit) => whenUnlocked(() => connection.selectIds(list, type, afterId, limit)),
+    release: () => connection.release(),
+  }
+}
+
+const aDatabase = where('the path of a file, or a database of node:sqlite or better-sqlite3', (value) =>
+  typeof value === 'string' ? value !== '' && value !== ':memory:' : hasMethod(value, 'prepare'),
+)
+
+/** The retries take about 2 s in all. */
+const lockBackoff = { firstMs: 1, maxMs: 8 }
+const maxLockRetries = 300
+
+/** SQLite's own `busy_timeout` would block the event loop while another process writes, so the store waits between attempts instead. */
+const whenUnlocked = <T>(work: () => T): Promise<T> => {
+  const pause$ = (error: unknown, failures: number): Observable<unknown> =>
+    reasonOf(error).includes('database is locked')
+      ? timer(backoffMs(failures, lockBackoff, systemRandom))
+      : throwError(() => error as Error)
+  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- the work either returns or throws
+  return firstValueFrom(defer(() => of(work())).pipe(retry({ count: maxLockRetries, delay: pause$ })))
+}
+
+/** A connection with its prepared statements. */
+class Connection {
+  /** A statement is prepared at its first use, because the table may not exist before. */
+  readonly #statements = new Map<string, ReturnType<SqliteDatabase['prepare']>>()
+  #isSynchronous = false
+  /** The file that this connection has opened itself. */
+  #file: SqliteFile | undefined
+
+  constructor(private readonly source: string | SqliteDatabase) {
+    if (typeof source === 'string') this.#open()
+    else source.exec(failWhenLocked)
+  }
+
+  /** Closes the file. The next call opens it again, because another node of this process may still use the store. */
+  release(): void {
+    this.#file?.close()
+    this.#file = undefined
+    this.#statements.clear()
+    this.#isSynchronous = false
+  }
+
+  setUp(): void {
+    checkClient(this.#open())
+    this.#open().exec('PRAGMA journal_mode = WAL')
+    if (this.select(findTables).length === 0) this.#inTransaction(() => this.#open().exec(setUpSql))
+    checkSchemaVersion('the SQLite database', this.select<{ version: number }>(readVersion)[0]?.version)
+  }
+
+  load(type: string, id: string, knownVersion: number | undefined): (StoreRow | UnchangedRow)[] {
+    const isUnchanged = knownVersion !== undefined && this.select(findVersion, type, id, knownVersion).length > 0
+    return isUnchanged ? [{ id, isUnchanged }] : this.select<StoreRow>(load, type, id)
+  }
+
+  due(type: string, nowMs: number, limit: number): DueRow[] {
+    const kinds = this.select<{ kind: string }>(eventKinds, type, type)
+    const events = kinds.flatMap(({ kind }) => this.select<DueRow>(dueEvents, type, kind, nowMs, limit))
+    return [...this.select<DueRow>(dueTimers, type, nowMs, limit), ...events]
+  }
+
+  select<Row>(sql: string, ...values: (string | number | null)[]): Row[] {
+    const statement = this.#statements.get(sql) ?? this.#open().prepare(sql)
+    this.#statements.set(sql, statement)
+    return statement.all(...values) as Row[]
+  }
+
+  selectIds(sql: string, ...values: (string | number | null)[]): string[] {
+    return this.select<{ id: string }>(sql, ...values).map(({ id }) => id)
+  }
+
+  save(type: string, writes: readonly StoreWrite[]): string[] {
+    const write = ({
+      id,
+      expectedVersion,
+      version,
+      state,
+      meta,
+      dueMs,
+      eventKind,
+      eventDueMs,
+    }: StoreWrite): string[] => {
+      const values = [version, state, meta, dueMs, eventKind, eventDueMs, type, id]
+      return expectedVersion === 0
+        ? this.selectIds(insert, ...values)
+        : this.selectIds(update, ...values, expectedVersion)
+    }
+    return this.#inTransaction(() => writes.flatMap(write))
+  }
+
+  #open(): SqliteDatabase {
+    if (typeof this.source !== 'string') return this.source
+    if (this.#file === undefined) {
+      this.#file = openSqlite(this.source)
+      this.#file.exec(failWhenLocked)
+    }
+    return this.#file
+  }
+
+  /** Only a failed commit leaves in doubt what was written. */
+  #inTransaction<T>(work: () => T): T {
+    let isCommitting = false
+    try {
+      this.#syncEachCommit()
+      this.#open().exec('BEGIN IMMEDIATE')
+    } catch (error) {
+      throw new NotSavedError(error)
+    }
+    try {
+      const result = work()
+      isCommitting = true
+      this.#open().exec('COMMIT')
+      return result
+    } catch (error) {
+      this.#rollBack()
+      const isPermanent = violatesConstraint(error) || lacksPrimaryKey(error)
+      throw isCommitting ? error : new NotSavedError(error, { isPermanent })
+    }
+  }
+
+  /** With a write-ahead log, better-sqlite3 would lose the last commits in a power cut. The setting needs a lock, so it may fail. */
+  #syncEachCommit(): void {
+    if (!this.#isSynchronous) this.#open().exec('PRAGMA synchronous = FULL')
+    this.#isSynchronous = true
+  }
+
+  #rollBack(): void {
+    try {
+      this.#open().exec('ROLLBACK')
+    } catch {
+      // After some errors, such as a full disk, SQLite has rolled back by itself.
+    }
+  }
+}
+
+const checkClient = (database: SqliteDatabase): void => {
+  const statement = database.prepare('SELECT 1 AS one')
+  const rows: unknown = hasMethod(statement, 'all') ? statement.all() : undefined
+  if (!Array.isArray(rows))
+    throw new ConfigError('sqliteStore needs a synchronous client, such as node:sqlite or better-sqlite3')
+  const [{ one }] = rows as [{ one?: unknown }]
+  if (one !== 1)
+    throw new ConfigError(
+      'sqliteStore needs rows as objects with plain numbers; switch off "readBigInts", "returnArrays" and "defaultSafeIntegers"',
+    )
+}
+
+const sqliteConstraint = 19
+
+/** better-sqlite3 names the result code. `node:sqlite` gives its number, whose low byte is the class. */
+const violatesConstraint = (error: unknown): boolean => {
+  const { code, errcode } = Object(error) as { code?: unknown; errcode?: unknown }
+  return String(code).startsWith('SQLITE_CONSTRAINT') || Number(errcode) % 256 === sqliteConstraint
+}
+
+/** This error has no result code of its own. */
+const lacksPrimaryKey = (error: unknown): boolean => reasonOf(error).includes('does not match any PRIMARY KEY')
+
+const randomVersion = `1 + abs(random() % ${maxRowVersion})`
+
+/** postgres-sql.ts explains the defaults, the trigger and the view. */
+const setUpSql = `CREATE TABLE IF NOT EXISTS grapevine_rows (
+  type TEXT NOT NULL,
+  id TEXT NOT NULL,
+  version INTEGER NOT NULL DEFAULT (${randomVersion}),
+  state TEXT,
+  meta TEXT NOT NULL DEFAULT '{"format":1}',
+  due_ms INTEGER DEFAULT (strftime('%s', 'now') * 1000),
+  event_kind TEXT,
+  event_due_ms INTEGER,
+  saved_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
+  PRIMARY KEY (type, id)
+);
+CREATE INDEX IF NOT EXISTS grapevine_rows_due ON grapevine_rows (type, due_ms) WHERE due_ms IS NOT NULL;
+CREATE INDEX IF NOT EXISTS grapevine_rows_events ON grapevine_rows (type, event_kind, event_due_ms) WHERE event_kind IS NOT NULL;
+CREATE INDEX IF NOT EXISTS grapevine_rows_live ON grapevine_rows (type, id) WHERE state IS NOT NULL;
+CREATE TRIGGER IF NOT EXISTS grapevine_renew_version AFTER UPDATE ON grapevine_rows WHEN new.version = old.version BEGIN
+  SELECT RAISE(ABORT, 'this UPDATE sets a state to NULL or to invalid JSON; only a command may delete an entity')
+    WHERE new.state IS NOT old.state AND NOT (typeof(new.state) = 'text' AND json_valid(new.state));
+  UPDATE grapevine_rows SET version = ${randomVersion}, saved_at = CURRENT_TIMESTAMP WHERE rowid = new.rowid;
+END;
+CREATE VIEW IF NOT EXISTS grapevine_schema_version AS SELECT ${tablesFormat.version} AS version;`
+
+const failWhenLocked = 'PRAGMA busy_timeout = 0'
+
+const findTables = `SELECT 1 FROM sqlite_master WHERE name = 'grapevine_rows'`
+
+const readVersion = 'SELECT version FROM grapevine_schema_version'
+
+const findVersion = 'SELECT 1 FROM grapevine_rows WHERE type = ? AND id = ? AND version = ?'
+
+const load = `
+  SELECT id, version, state, meta, due_ms AS dueMs, event_kind AS eventKind, event_due_ms AS eventDueMs
+  FROM grapevine_rows WHERE type = ? AND id = ?`
+
+/** A loose index scan: it finds each kind with one lookup, however many events wait. */
+const eventKinds = `
+  WITH RECURSIVE kinds (kind) AS (
+    SELECT min(event_kind) FROM grapevine_rows WHERE type = ? AND event_kind IS NOT NULL
+    UNION ALL
+    SELECT (SELECT min(event_kind) FROM grapevine_rows WHERE type = ? AND event_kind > kind) FROM kinds WHERE kind IS NOT NULL
+  )
+  SELECT kind FROM kinds WHERE kind IS NOT NULL`
+
+const dueTimers = `
+  SELECT type, id, NULL AS eventKind, due_ms AS dueMs FROM grapevine_rows
+  WHERE type = ? AND due_ms <= ? ORDER BY due_ms LIMIT ?`
+
+const dueEvents = `
+  SELECT type, id, event_kind AS eventKind, event_due_ms AS dueMs FROM grapevine_rows
+  WHERE type = ? AND event_kind = ? AND event_due_ms <= ? ORDER BY event_due_ms LIMIT ?`
+
+const list = `
+  SELECT id FROM grapevine_rows INDEXED BY grapevine_rows_live
+  WHERE type = ? AND id > ? AND state IS NOT NULL ORDER BY id LIMIT ?`
+
+const insert = `
+  INSERT INTO grapevine_rows (version, state, meta, due_ms, event_kind, event_due_ms, type, id) VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+  ON CONFLICT (type, id) DO NOTHING RETURNING id`
+
+const update = `
+  UPDATE grapevine_rows SET version = ?, state = ?, meta = ?, due_ms = ?, event_kind = ?, event_due_ms = ?, saved_at = CURRENT_TIMESTAMP
+  WHERE type = ? AND id = ? AND version = ? RETURNING id`

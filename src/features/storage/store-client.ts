@@ -1,0 +1,178 @@
+import {
+  catchError,
+  defer,
+  map,
+  merge,
+  type Observable,
+  of,
+  onErrorResumeNext,
+  retry,
+  switchMap,
+  take,
+  tap,
+  throwError,
+  timer,
+} from 'rxjs'
+import { backoffMs } from '../../lib/pure/backoff.js'
+import { RateLimiter } from '../../lib/pure/pacing.js'
+import type { Diagnostic, Gossip, Namespace, PeerName } from '../../gossip/index.js'
+import { reasonOf } from '../../lib/show.js'
+import { GuardedStore, type LoadedRows } from './guarded-store.js'
+import { IdentityCheck, type IdentityVerdict } from './identity.js'
+import { versionAfter } from './row-version.js'
+import { type DueRow, NotSavedError, type Store, type StoreWrite } from './store.js'
+
+/** The feature that uses a store. */
+export interface StoreUser {
+  /** Names it in diagnostics, such as `the map "flags"`. */
+  readonly subject: string
+  /** The `key` of those diagnostics. */
+  readonly key?: string
+  /** How long a call may take. Default: 5,000. */
+  readonly timeoutMs?: number
+}
+
+/** How a call of the store has ended. */
+export type StoreReply<T> = { readonly kind: 'value'; readonly value: T } | FailedCall
+
+export interface FailedCall {
+  readonly kind: 'store-failed'
+  readonly reason: string
+  /** Whether the call may have written its rows, or still may. */
+  readonly isInDoubt: boolean
+  /** Whether the database refuses the contents of one of its rows, so that the same save would fail again. */
+  readonly isPermanent: boolean
+}
+
+type Operation = 'setUp' | 'load' | 'save' | 'due' | 'list' | 'unsubscribe'
+
+const defaultTimeoutMs = 5000
+const reportIntervalMs = 60_000
+const identityBackoff = { firstMs: 100, maxMs: 1000 }
+
+/** All features of a node share one check of each store. */
+const identityChecks = new WeakMap<Gossip, WeakMap<Store, IdentityCheck>>()
+
+/**
+ * How a feature calls a store. Each call is cold, emits one reply within the timeout by the node's scheduler, and never errors. A failure
+ * is also reported. No call reaches a store that belongs to another cluster.
+ *
+ * A caller must allow for two things:
+ * - A loaded row may not be durable yet. Only a successful save proves that the row survives a failover.
+ * - A conflict does not prove that nothing was written, because a database client may resend a save. Only a later load shows the outcome.
+ */
+export class StoreClient {
+  readonly timeoutMs: number
+  /** Emits once whether this node may use the store. While the store fails, it reports that and retries. */
+  readonly identity$: Observable<IdentityVerdict>
+  /** Why the last attempt of `identity$` has failed, until it has emitted. */
+  setUpFailure: FailedCall | undefined
+  readonly #node: Namespace
+  readonly #store: GuardedStore
+  readonly #identity: IdentityCheck
+  readonly #reports = new RateLimiter({ intervalMs: reportIntervalMs })
+
+  constructor(
+    gossip: Gossip,
+    store: Store,
+    readonly user: StoreUser,
+  ) {
+    this.#node = gossip.namespace('storage')
+    this.timeoutMs = user.timeoutMs ?? defaultTimeoutMs
+    const { scheduler, random } = this.#node
+    const teardownFailed = (thrown: unknown) => this.#fail('unsubscribe', thrown)
+    this.#store = new GuardedStore(store, { scheduler, timeoutMs: this.timeoutMs, teardownFailed })
+
+    const checks = identityChecks.get(gossip) ?? new WeakMap<Store, IdentityCheck>()
+    // A node that has stopped can report no failure.
+    if (!checks.has(store)) onErrorResumeNext(gossip.status$, this.#store.release$()).subscribe()
+    this.#identity = checks.get(store) ?? new IdentityCheck(gossip, this.#store, store)
+    identityChecks.set(gossip, checks.set(store, this.#identity))
+
+    const reportAndWait$ = (error: unknown, failures: number): Observable<unknown> => {
+      this.setUpFailure = this.#fail('setUp', error)
+      return timer(backoffMs(failures, identityBackoff, random), scheduler)
+    }
+    // Any call may bring the verdict during the backoff. The feature must compare it with its peers before that call goes on.
+    const attempts$ = this.#identity.verdict$.pipe(retry({ delay: reportAndWait$ }))
+    this.identity$ = merge(this.#identity.settled$, attempts$).pipe(
+      take(1),
+      tap(() => {
+        this.setUpFailure = undefined
+      }),
+    )
+  }
+
+  /** The id that the feature publishes, so that its peers can compare their stores. `undefined` until the store has accepted the node. */
+  get storeId(): string | undefined {
+    const { verdict } = this.#identity
+    return verdict?.kind === 'accepted' ? verdict.storeId : undefined
+  }
+
+  /** The `version` for a write that expects this one. */
+  nextVersion(expectedVersion: number): number {
+    return versionAfter(expectedVersion, this.#node)
+  }
+
+  load$(
+    type: string,
+    ids: readonly string[],
+    knownVersions?: ReadonlyMap<string, number>,
+  ): Observable<StoreReply<LoadedRows>> {
+    return this.#reply$('load', this.#store.load$(type, ids, knownVersions))
+  }
+
+  /** Emits the ids of the rows that are committed. */
+  save$(
+    type: string,
+    writes: readonly StoreWrite[],
+    timeoutMs = this.timeoutMs,
+  ): Observable<StoreReply<ReadonlySet<string>>> {
+    return this.#reply$('save', this.#store.save$(type, writes, timeoutMs))
+  }
+
+  /** Emits up to `limit` rows of each queue, the earliest first. */
+  due$(types: readonly string[], nowMs: number, limit: number): Observable<StoreReply<readonly DueRow[]>> {
+    return this.#reply$('due', this.#store.due$(types, nowMs, limit))
+  }
+
+  /** Emits the next ids, in the order of the store. */
+  list$(type: string, afterId: string, limit: number): Observable<StoreReply<ReadonlySet<string>>> {
+    return this.#reply$('list', this.#store.list$(type, afterId, limit))
+  }
+
+  #reply$<T>(operation: Operation, call$: Observable<T>): Observable<StoreReply<T>> {
+    return defer(() => (this.storeId === undefined ? this.#onceAccepted$(call$) : call$)).pipe(
+      map((value): StoreReply<T> => ({ kind: 'value', value })),
+      catchError((error: unknown) => of(this.#fail(operation, error))),
+    )
+  }
+
+  #onceAccepted$<T>(call$: Observable<T>): Observable<T> {
+    const result$ = this.#identity.verdict$.pipe(
+      switchMap((verdict) => (verdict.kind === 'accepted' ? call$ : throwError(() => verdict.error))),
+    )
+    return this.#store.inTime$(result$)
+  }
+
+  #fail(operation: Operation, error: unknown): FailedCall {
+    const isUnsaved = error instanceof NotSavedError
+    const reason = `"${operation}" of the store has failed: ${reasonOf(isUnsaved ? error.cause : error)}`
+    if (this.#reports.tryAcquire(operation, this.#node.scheduler.now()))
+      this.#node.report({ kind: 'store-failed', ...about(this.user, reason) })
+    const wasSent = this.storeId !== undefined
+    const isInDoubt = operation === 'save' && wasSent && !isUnsaved
+    return { kind: 'store-failed', reason, isInDoubt, isPermanent: isUnsaved && error.isPermanent }
+  }
+}
+
+/** The diagnostic about a peer that publishes another `storeId` for the same feature. */
+export const otherStoreReport = (user: StoreUser, peer: PeerName): Omit<Diagnostic, 'severity'> => {
+  const problem = `${peer} uses another store than this node, so they exchange no work; give all processes of a cluster the same database and schema, or give these two different cluster names`
+  return { kind: 'store-mismatch', peer, ...about(user, problem) }
+}
+
+const about = ({ subject, key }: StoreUser, problem: string): Pick<Diagnostic, 'message' | 'key'> => ({
+  message: `${subject}: ${problem}`,
+  ...(key !== undefined && { key }),
+})

@@ -1,0 +1,231 @@
+import {
+  auditTime,
+  defer,
+  EMPTY,
+  filter,
+  ignoreElements,
+  merge,
+  type Observable,
+  of,
+  repeat,
+  Subject,
+  switchMap,
+  take,
+  takeUntil,
+  throwError,
+  timer,
+} from 'rxjs'
+import { hostFor } from '../../gossip/node/contract/host.js'
+import { formatAddress } from '../../lib/pure/address.js'
+import { filterMap } from '../../lib/pure/operators.js'
+import type { Gossip, Namespace, SeedRegistry } from '../../gossip/index.js'
+import { checkValue } from '../../lib/arguments.js'
+import { ConfigError } from '../../lib/errors.js'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import { LeaseWatch, parseOrUndefined } from './lease-watch.js'
+import {
+  asMember,
+  asObserver,
+  isOfMember,
+  type SeedEntry,
+  seedRowState,
+  type SeedRule,
+  seedsFormat,
+  seedsType,
+  whenLeaving,
+  whileJoining,
+} from './seed-row.js'
+import { StoreClient } from './store-client.js'
+import { aStore, neverDue, type Store } from './store.js'
+
+/**
+ * Lets the nodes of a cluster find each other through their database, without a DNS name or a list of addresses. Up to five members
+ * renew their addresses in one row. A new node joins through those, and bootstraps a cluster only if the row is empty, or if no
+ * member has renewed it for 15 s. While the database is down, new nodes wait and members are unaffected.
+ *
+ * If the store belongs to another cluster, or a constraint refuses the row, a new node stops with a `ConfigError`.
+ *
+ * @throws `ConfigError` if the argument is not a store.
+ * @example createGossip({ cluster: 'shop', host: '0.0.0.0', port: 7820, seeds: storeSeeds(postgresStore(pool)) })
+ * @see docs/guides/vms-and-paas.md
+ */
+export const storeSeeds = (store: Store): SeedRegistry => {
+  checkValue('the argument of storeSeeds', store, aStore)
+  return {
+    read$: (gossip) => defer(() => new SeedRegistration(gossip, store).read$()),
+    register$: (gossip) => defer(() => new SeedRegistration(gossip, store).register$()),
+  }
+}
+
+/** The longest pause after a poll, by its outcome. Each pause is up to a quarter shorter, so that the nodes rarely conflict. */
+const pausesMs = { conflict: 200, failed: 1000, joining: 1000, listed: 5000, unlisted: 30_000 }
+/** Three renewals. It also leaves unlisted members the time to detect that all listed ones have crashed. */
+const expiryMs = 15_000
+/** A member polls at most this long after a change of the membership, and the jitter spreads the members over that time. */
+const reactionMs = 2000
+/** A leave waits no longer for the database or for a successor. The peers then remove the entry, or it expires. */
+const withdrawalMs = 2000
+
+/** The version is 0 if the row does not exist. */
+interface SeedRow {
+  readonly version: number
+  readonly entries: readonly SeedEntry[]
+}
+
+type PollResult =
+  | { readonly kind: 'failed' | 'conflict' }
+  | { readonly kind: 'listed' | 'unlisted'; readonly seeds: readonly string[]; readonly loaded: SeedRow }
+
+/** Reads the seeds for one node, and keeps its entry in the row. */
+class SeedRegistration {
+  readonly #node: Namespace
+  readonly #client: StoreClient
+  readonly #processId: number
+  readonly #watch: LeaseWatch
+  #hasSeeds = false
+  #hasListedItself = false
+
+  constructor(
+    private readonly gossip: Gossip,
+    store: Store,
+  ) {
+    this.#node = gossip.namespace('seeds')
+    this.#client = new StoreClient(gossip, store, { subject: 'the seeds' })
+    this.#watch = new LeaseWatch(this.#client, this.#node.clock, seedsType, this.#node.cluster)
+    this.#processId = Math.floor(this.#node.random() * 2 ** 32)
+  }
+
+  read$(): Observable<readonly string[]> {
+    return this.#onceAccepted$(this.#load$()).pipe(filterMap((row) => row?.entries.map(({ address }) => address)))
+  }
+
+  register$(): Observable<readonly string[]> {
+    const leaving = new Subject<void>()
+    const withdrawal$ = defer(() => {
+      leaving.next()
+      return this.#rule === asObserver ? EMPTY : this.#withdraw$()
+    })
+    this.gossip.delayLeave('the seeds in the store', withdrawal$, { isHandover: true })
+    return this.#onceAccepted$(this.#follow$()).pipe(takeUntil(leaving))
+  }
+
+  get #rule(): SeedRule {
+    const host = hostFor(this.gossip)
+    const self = host.self()
+    if (self === undefined || host.settings.isObserver) return asObserver
+    return self.hasJoined ? asMember : whileJoining
+  }
+
+  #onceAccepted$<T>(work$: Observable<T>): Observable<T> {
+    return this.#client.identity$.pipe(
+      switchMap((verdict) => (verdict.kind === 'accepted' ? work$ : throwError(() => verdict.error))),
+    )
+  }
+
+  /** Polls after each pause, and earlier if a peer is gone: that peer may have been listed since the last poll. */
+  #follow$(): Observable<readonly string[]> {
+    const { membership$, random, scheduler } = this.#node
+    const departures$ = membership$.pipe(
+      filter(({ kind }) => kind === 'failed' || kind === 'left' || kind === 'restarted'),
+      auditTime(Math.ceil(reactionMs * random()), scheduler),
+    )
+    const cycle$ = defer(() => {
+      const rule = this.#rule
+      const untilNextPoll$ = ({ kind }: PollResult): Observable<never> =>
+        merge(this.#pause$(kind === 'unlisted' && rule !== asMember ? 'joining' : kind), departures$).pipe(
+          take(1),
+          ignoreElements(),
+        )
+      return this.#poll$(rule).pipe(
+        switchMap((result) =>
+          merge('seeds' in result ? merge(of(result.seeds), this.#age$(result.loaded)) : EMPTY, untilNextPoll$(result)),
+        ),
+      )
+    })
+    return cycle$.pipe(repeat())
+  }
+
+  #age$({ entries }: SeedRow): Observable<never> {
+    return this.#watch.poll$(entries.map(({ renewal }) => renewal)).pipe(ignoreElements())
+  }
+
+  #withdraw$(): Observable<unknown> {
+    return this.#poll$(whenLeaving).pipe(
+      repeat({ delay: () => this.#pause$('conflict') }),
+      filter(({ kind }) => kind === 'unlisted'),
+      take(1),
+      takeUntil(timer(withdrawalMs, this.#node.scheduler)),
+    )
+  }
+
+  #pause$(outcome: keyof typeof pausesMs): Observable<unknown> {
+    return timer(Math.ceil(pausesMs[outcome] * (1 - this.#node.random() / 4)), this.#node.scheduler)
+  }
+
+  /** Loads the row, and saves what the rule makes of it. */
+  #poll$(rule: SeedRule): Observable<PollResult> {
+    return this.#load$().pipe(
+      switchMap((row) => (row === undefined ? of<PollResult>({ kind: 'failed' }) : this.#apply$(rule, row))),
+    )
+  }
+
+  #apply$(rule: SeedRule, row: SeedRow): Observable<PollResult> {
+    const version = this.#client.nextVersion(row.version)
+    const own = { address: formatAddress(this.gossip.address), renewal: version, processId: this.#processId }
+    const unexpired = row.entries.filter(({ renewal }) => this.#watch.ageMsOf(renewal) < expiryMs)
+    const listed = unexpired.find(({ address }) => address === own.address)
+    if (listed !== undefined) this.#checkOwnEntry(listed)
+    const others = unexpired.filter((entry) => entry !== listed)
+    const entries = rule({ own, listed, others, hasSeeds: this.#hasSeeds, peers: [...this.gossip.peers.values()] })
+    const seeds = (rule === asMember ? others : others.filter(isOfMember)).map(({ address }) => address)
+    const succeed$ = (stored: readonly SeedEntry[]): Observable<PollResult> => {
+      this.#hasSeeds = true
+      if (!stored.includes(own)) return of({ kind: 'unlisted', seeds, loaded: row })
+      this.#hasListedItself = true
+      // A node that is its own only seed bootstraps a cluster, so it gets its address only after the commit.
+      return of({ kind: 'listed', seeds: [...seeds, own.address], loaded: row })
+    }
+    if (entries === undefined) return succeed$(row.entries)
+
+    const state = JSON.stringify({ format: seedsFormat.version, entries })
+    const write = { id: this.#node.cluster, expectedVersion: row.version, version, state, meta: '{}', ...neverDue }
+    return this.#client.save$(seedsType, [write]).pipe(
+      switchMap((reply): Observable<PollResult> => {
+        if (reply.kind === 'value') return reply.value.size === 0 ? of({ kind: 'conflict' }) : succeed$(entries)
+        // A node that has joined works without its entry, so it goes on.
+        if (!reply.isPermanent || rule !== whileJoining || this.#rule === asMember) return of({ kind: 'failed' })
+        throw new ConfigError(
+          `the database refuses the row of the seeds: ${reply.reason}; keep the primary key of the table, and limit your constraints to your own types`,
+        )
+      }),
+    )
+  }
+
+  /** Two machines with the same address would otherwise run two clusters in silence. */
+  #checkOwnEntry({ address, processId }: SeedEntry): void {
+    if (!this.#hasListedItself || processId === this.#processId) return
+    const message =
+      `another process also lists ${address} as its address in the store, so the two cannot meet: ` +
+      'set "host" or "advertise" of each to an address at which the other machines reach it'
+    this.#node.report({ kind: 'address-unreachable', message, address })
+  }
+
+  /** Emits `undefined` after it has reported a failure of the store, or a row that this release cannot read. */
+  #load$(): Observable<SeedRow | undefined> {
+    const { cluster } = this.#node
+    return this.#client.load$(seedsType, [cluster]).pipe(
+      switchMap((reply) => {
+        if (reply.kind === 'store-failed') return of(undefined)
+        const { version = 0, state = null } = reply.value.rows.get(cluster) ?? {}
+        if (state === null) return of({ version, entries: [] })
+        const json = parseOrUndefined(state)
+        if (seedRowState.is(json)) return of({ version, entries: json.entries })
+        const consequence = 'this node neither uses nor changes it'
+        this.#node.report(
+          seedsFormat.diagnose({ subject: 'the row of the seeds', version: versionOf(json), consequence }),
+        )
+        return of(undefined)
+      }),
+    )
+  }
+}

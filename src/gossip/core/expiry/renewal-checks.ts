@@ -1,0 +1,153 @@
+import {
+  defer,
+  filter,
+  ignoreElements,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  takeWhile,
+  tap,
+} from 'rxjs'
+import type { Delay } from '../failure-detection/local-health.js'
+import { ofKind, perform, whenDue } from '../../../lib/pure/operators.js'
+import { pickSome } from '../../../lib/pure/random.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import type { Exchange, ExchangeReply } from '../rounds/exchange.js'
+import { digestOf } from '../state/digests/digest.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { maxHoldMs, renewalCheckFanout, renewalCheckIntervalMs, renewalMarginMs } from '../state/tuning.js'
+
+type CheckState = State<'own' | 'peers' | 'budget' | 'deadlines'>
+
+interface CheckSources {
+  readonly steps$: Observable<unknown>
+  readonly delays$: Observable<Delay>
+  readonly merged$: Observable<Merged>
+}
+
+/**
+ * Applications take an expiry for a failure, so it gets the two protections of the failure detector:
+ *
+ * - The node asks first. In the last `renewalMarginMs` of a value it asks the writer for a renewal, and other peers if the writer does
+ *   not answer. That bypasses a relay that hangs and a link that is cut, and does not delay the expiry.
+ * - The node does not blame a writer for its own pause. It holds the values until their writers have answered, for at most `maxHoldMs`.
+ *
+ * While renewals arrive in time, the node asks nothing.
+ */
+export const renewalChecks = (
+  { steps$, delays$, merged$ }: CheckSources,
+  ask: Exchange,
+  state: CheckState,
+  scheduler: SchedulerLike,
+): Observable<never> =>
+  defer(() => {
+    const checker = new RenewalChecker(ask, state)
+    return merge(
+      delays$.pipe(perform((delay) => beginHold(state, delay))),
+      merged$.pipe(perform((merged) => confirmByWrite(state, merged))),
+      steps$.pipe(
+        whenDue(() => checker.dueMs, scheduler),
+        tap(() => endHolds(state)),
+        mergeMap(() => checker.check$()),
+      ),
+    )
+  })
+
+const beginHold = ({ deadlines, now }: CheckState, { idleMs }: Delay): void => {
+  if (deadlines.earliestMs === Infinity) return
+  deadlines.holds.push({ fromMs: now.monotonicMs - idleMs, toMs: now.monotonicMs, timeoutMs: now.awakeMs + maxHoldMs })
+}
+
+const endHolds = (state: CheckState): void => {
+  const { deadlines, now } = state
+  if (deadlines.holds.length === 0) return
+  const writers = writersOfEndingValues(state)
+  deadlines.holds = deadlines.holds.filter(
+    ({ toMs, timeoutMs }) => now.awakeMs < timeoutMs && !writers.every((writer) => writer.isConfirmedSince(toMs)),
+  )
+}
+
+/** Writes arrive in order, so one that comes directly from its writer is as good as an answer, unless it may have waited in a pause. */
+const confirmByWrite = ({ deadlines, now }: CheckState, { message, changes }: Merged): void => {
+  if (deadlines.holds.length > 0) return
+  for (const { kind, peer } of changes) {
+    if (kind === 'written' && peer.name === message.sender.name) peer.confirmedMs = now.monotonicMs
+  }
+}
+
+const writersOfEndingValues = ({ peers, deadlines, now }: State<'peers' | 'deadlines'>): Replica[] =>
+  [...deadlines.ownersEndingBy(now.monotonicMs + renewalMarginMs)].flatMap((name) => peers.get(name) ?? [])
+
+/** Decides when the node asks for renewals, and which peers. */
+class RenewalChecker {
+  /** The peers that may still answer in time. They get no further request, so a slow cluster gets little more load. */
+  readonly #awaited = new Set<Replica>()
+  #lastCheckMs = -Infinity
+  #lastOverdue = new Set<Replica>()
+
+  constructor(
+    private readonly ask: Exchange,
+    private readonly state: CheckState,
+  ) {}
+
+  /** The awake time of the next check. */
+  get dueMs(): number {
+    const { deadlines, now } = this.state
+    const marginStartsMs = now.awakeMs + Math.ceil(deadlines.earliestMs - renewalMarginMs - now.monotonicMs)
+    const checkMs = Math.max(marginStartsMs, this.#lastCheckMs + renewalCheckIntervalMs)
+    return Math.min(checkMs, deadlines.holds[0]?.timeoutMs ?? Infinity)
+  }
+
+  /** Asks a few of the overdue writers, and helpers if that is not enough. A value that simply runs out usually costs this node one exchange. */
+  check$(): Observable<never> {
+    const { state } = this
+    const overdue = writersOfEndingValues(state).filter(({ mayLackRenewals }) => mayLackRenewals)
+    const writers = this.#pick(overdue)
+    const needsHelp = overdue.some((writer) => !writers.includes(writer) || this.#lastOverdue.has(writer))
+    const helpers = needsHelp ? this.#pickHelpers(new Set(overdue), writers) : []
+    this.#lastCheckMs = state.now.awakeMs
+    this.#lastOverdue = new Set(overdue)
+    return merge(
+      ...writers.map((writer) => this.#confirm$(writer)),
+      // Not all writers may fit into a digest, so each helper gets them in another order.
+      ...helpers.map((helper) => this.#reply$(helper, pickSome(state.random, overdue, overdue.length))),
+    ).pipe(ignoreElements())
+  }
+
+  /** An overdue writer may hang, so the other peers come first. */
+  #pickHelpers(overdue: ReadonlySet<Replica>, asked: readonly Replica[]): Replica[] {
+    const preferred = this.#pick(this.state.peers.live.filter((peer) => !overdue.has(peer)))
+    const others = this.#pick([...overdue].filter((peer) => !asked.includes(peer)))
+    return [...preferred, ...others].slice(0, renewalCheckFanout)
+  }
+
+  #pick(peers: readonly Replica[]): Replica[] {
+    const idle = peers.filter((peer) => peer.status === 'alive' && !this.#awaited.has(peer))
+    return pickSome(this.state.random, idle, renewalCheckFanout)
+  }
+
+  #confirm$(writer: Replica): Observable<unknown> {
+    const askedMs = this.state.now.monotonicMs
+    return this.#reply$(writer, [writer]).pipe(
+      filter(({ message }) => message.sender.name === writer.name),
+      tap(() => {
+        writer.confirmedMs = Math.max(writer.confirmedMs, askedMs)
+      }),
+    )
+  }
+
+  /** A missing reply is no evidence against the peer. All readers ask a writer that hangs, and a few probers are enough. */
+  #reply$(peer: Replica, writers: readonly Replica[]): Observable<ExchangeReply> {
+    this.#awaited.add(peer)
+    return this.ask({ purpose: 'probe', to: peer.address, digest: digestOf(this.state, writers) }).pipe(
+      // The request may have entered a connection that had closed during a pause, so a late peer is asked again.
+      tap(({ after }) => {
+        if (after === undefined) this.#awaited.delete(peer)
+      }),
+      takeWhile(({ kind }) => kind !== 'timed-out'),
+      ofKind('replied'),
+    )
+  }
+}

@@ -1,0 +1,105 @@
+import { filter, map, merge, type Observable, sample, skip, startWith, take, withLatestFrom } from 'rxjs'
+import { formatAddress, isSameAddress } from '../../../lib/pure/address.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { exhaustMapBy, filterMap } from '../../../lib/pure/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import { isOpen, type Outcome } from '../rounds/exchange.js'
+import type { CoreDiagnostic } from '../state/events.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { resultOf } from './probes.js'
+import type { HeardSuspicion } from './suspicions.js'
+
+/** Faults of the network that make no peer fail, so that only a diagnostic shows them. */
+
+/** The node waits this many heartbeats for a digest at its address. In a healthy cluster one arrives every round or two. */
+const heartbeatsToReport = 6
+
+/**
+ * Notices that no peer reaches this node at the address that it advertises: the option `advertise` has a typo, or the node is behind NAT.
+ *
+ * Such a node reaches its peers, and they answer. So it refutes each suspicion, and the cluster looks healthy. The signs are that a peer
+ * suspects the node, and that no digest has ever arrived that was sent to its address.
+ */
+export const addressFaults = (
+  merged$: Observable<Merged>,
+  suspicions$: Observable<HeardSuspicion>,
+  heartbeats$: Observable<unknown>,
+  { own }: State<'own'>,
+): Observable<CoreDiagnostic> => {
+  const address = (): string => formatAddress(own.address)
+  const reachedAt$ = merged$.pipe(
+    filterMap(({ message }) => (message.type === 'digest' && message.to === address() ? message.to : undefined)),
+    startWith(undefined),
+  )
+  // Intervals without any message do not count, because the node may be isolated.
+  const connectedBeats$ = merged$.pipe(sample(heartbeats$), skip(heartbeatsToReport - 1))
+  const unreached$ = suspicions$.pipe(
+    filter(({ suspect }) => suspect === own),
+    sample(connectedBeats$),
+    withLatestFrom(reachedAt$),
+    filter(([, reachedAt]) => reachedAt !== address()),
+    map(([{ report }]) => [...new Set([...report.unreachableFrom, ...report.unansweredBy])].join(', ')),
+    map(
+      (peers) =>
+        `no peer reaches this node at ${address()}, the address that it advertises (tried by ${peers}): ` +
+        'set the option "advertise" to an address and port to which the peers can connect, or open them in the firewall',
+    ),
+  )
+  // Containers on different machines often have the same internal address.
+  const shared$ = merged$.pipe(
+    filter(({ message: { sender } }) => isSameAddress(sender.address, own.address) && sender.name !== own.name),
+    map(
+      ({ message: { sender } }) =>
+        `${sender.name} advertises the same address as this node, ${address()}: ` +
+        'set the option "advertise" of each node to an address at which the others reach it',
+    ),
+  )
+  return merge(unreached$, shared$).pipe(
+    map((message) => ({ kind: 'address-unreachable', message, address: address() })),
+  )
+}
+
+/** A probe over a new connection takes at most this many round trips, with all handshakes. */
+const newConnectionRoundTrips = 5
+
+/**
+ * Notices that a large message is stuck on the way to a live peer, as it is on a link with a wrong MTU. The sign is an exchange that never
+ * gets its reply, although the peer answers the next probe over a new connection at once.
+ */
+export const stuckConnections = (
+  outcomes$: Observable<Outcome>,
+  { settings, roundTrips }: State<'roundTrips'>,
+): Observable<CoreDiagnostic> => {
+  // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
+  const promptMs = (): number => Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
+  // While answers take seconds, the transport may have closed a connection that only waited for a busy peer.
+  const isOverloaded = (): boolean => Math.max(promptMs(), roundTrips.timeoutMs) >= settings.exchangeTimeoutMs
+  const watch$ = ({ request }: Outcome): Observable<CoreDiagnostic> => {
+    const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
+    const isBypassed$ = later$.pipe(
+      filter(({ kind, request: { route } }) => kind === 'replied' || route === 'new'),
+      take(1),
+      filter((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack'),
+      map(({ elapsedMs }) => elapsedMs <= promptMs() && !isOverloaded()),
+    )
+    return later$.pipe(
+      filter((outcome) => outcome.request === request && !isOpen(outcome)),
+      take(1),
+      withLatestFrom(isBypassed$),
+      filter(([{ kind }, isBypassed]) => kind === 'abandoned' && isBypassed),
+      map(([{ elapsedMs }]) => {
+        const peer = (request.peer as Replica).name
+        const address = formatAddress(request.to)
+        const message =
+          `${peer} answers small probes over new connections, but an exchange with it has been stuck for ${formatDuration(elapsedMs)}: ` +
+          'check the MTU and the packet loss of the link'
+        return { kind: 'transport', message, peer, address }
+      }),
+    )
+  }
+  return outcomes$.pipe(
+    filter(({ kind, request }) => kind === 'late' && request.peer !== undefined && request.route !== 'new'),
+    exhaustMapBy(({ request }) => request.peer, watch$),
+  )
+}

@@ -1,0 +1,159 @@
+import { defer, filter, map, merge, type Observable, tap } from 'rxjs'
+import { type Emit, handle, mapToMany } from '../../../lib/pure/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import type { Rumor } from '../replication/rumors.js'
+import { raiseHeartbeat } from '../replication/upkeep.js'
+import { announcementOf } from '../state/digests/scuttle-depth.js'
+import { Suspicion } from '../state/evidence/suspicion.js'
+import type { PeerState } from '../state/maps/peer-state.js'
+import type { RumorMessage, SuspicionReport } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
+import { confirmPhi, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
+import { InboundConnections } from './inbound-connections.js'
+import type { Unreached } from './indirect-probes.js'
+import type { Evaluation } from './phi-evaluations.js'
+
+/**
+ * Suspicions and refutations (SWIM, section 4.2).
+ *
+ * A node that cannot reach a peer pushes a suspicion to all nodes. Nodes that cannot reach the peer either confirm it. The peer refutes it
+ * with a higher heartbeat, which has the role of SWIM's incarnation number.
+ */
+
+export interface HeardSuspicion {
+  readonly suspect: PeerState
+  readonly report: SuspicionReport
+  readonly origin: Origin
+}
+
+export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<HeardSuspicion> =>
+  merged$.pipe(
+    mapToMany(({ message, origin }) =>
+      (message as RumorMessage).suspicions?.flatMap((report) => {
+        const suspect = peers.stateOf(report.name)
+        if (suspect?.status !== 'alive' || suspect.generation !== report.generation) return []
+        const isPlausible =
+          report.heartbeat < Number.MAX_SAFE_INTEGER && report.heartbeat - suspect.heartbeat <= maxHeartbeatsAhead
+        return isPlausible ? { suspect, report, origin } : []
+      }),
+    ),
+  )
+
+/** Records the suspicions of other nodes. Emits a suspect if the report says anything new. */
+export const suspectedByOthers = (heard$: Observable<HeardSuspicion>, state: State<'peers'>): Observable<Replica> =>
+  heard$.pipe(
+    handle(({ report }, emit) => {
+      const peer = state.peers.get(report.name)
+      if (peer === undefined || report.heartbeat < peer.heartbeat) return
+      const isNews = recordSuspicion(state, peer, report)
+      if (isNews) emit(peer)
+    }),
+  )
+
+/** Suspects the peers that no helper has reached, and confirms the suspicion of a peer that fails this node's probes, too. */
+export const suspectedHere = (
+  unreached$: Observable<Unreached>,
+  evaluations$: Observable<Evaluation>,
+  state: State<'own' | 'peers' | 'lossRate'>,
+): Observable<Replica> => {
+  const confirmations$ = evaluations$.pipe(
+    filter(({ peer }) => peer.suspicion !== undefined && probesPhi(state, peer) >= confirmPhi),
+    map(({ peer }) => ({ peer, unreachableFrom: [] })),
+  )
+  return merge(unreached$, confirmations$).pipe(
+    handle(({ peer, unreachableFrom }, emit) => {
+      const isUnreachable = (peer.failedProbes?.unreachable ?? 0) > 0
+      const isNews = recordSuspicion(state, peer, {
+        heartbeat: peer.suspicion?.heartbeat ?? unreachedHeartbeat(state, peer),
+        unansweredBy: isUnreachable ? [] : [state.own.name],
+        unreachableFrom: isUnreachable ? [state.own.name, ...unreachableFrom] : unreachableFrom,
+      })
+      if (isNews) emit(peer)
+    }),
+  )
+}
+
+/** Returns whether the report says anything new. */
+const recordSuspicion = (
+  { now }: State,
+  peer: Replica,
+  report: Omit<SuspicionReport, 'name' | 'generation'>,
+): boolean => {
+  peer.suspicion ??= new Suspicion()
+  return peer.suspicion.merge(report, now)
+}
+
+/** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
+export const suspicionRumors = (
+  suspects$: Observable<Replica>,
+  evaluations$: Observable<Evaluation>,
+  { roundTrips, settings, now }: State<'roundTrips'>,
+): Observable<Rumor> => {
+  const intervalMs = (): number => Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
+  const repetitions$ = evaluations$.pipe(
+    filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
+    map(({ peer }) => ({ peer, pushes: 1 })),
+  )
+  return merge(suspects$.pipe(map((peer) => ({ peer, pushes: undefined }))), repetitions$).pipe(
+    tap(({ peer: { suspicion } }) => {
+      if (suspicion !== undefined) suspicion.spreadMs = now.awakeMs
+    }),
+    map(({ peer, pushes }) => ({ kind: 'rumor', topic: 'status', peer, pushes })),
+  )
+}
+
+/** Refutes suspicions of this node. The sender of any refuted suspicion gets the refutation, because it may have missed the rumor. */
+export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'own'>): Observable<Outgoing | Rumor> =>
+  defer(() => {
+    const { own, now, settings } = state
+    let spreadMs = -Infinity
+    return heard$.pipe(
+      handle(({ suspect, report, origin }, emit: Emit<Outgoing | Rumor>) => {
+        const isNew = suspect === own && own.heartbeat <= report.heartbeat
+        if (isNew) raiseHeartbeat(state, report.heartbeat)
+        // During a resync the replica is outdated and must not be sent.
+        if (suspect.heartbeat <= report.heartbeat || suspect.resync !== undefined) return
+        const deltas = [announcementOf(suspect, now.monotonicMs)]
+        for (const message of smallRumor(state, { deltas })) emit(replyTo(origin, message))
+        const isBeingSpread = !isNew && now.awakeMs - spreadMs < refutationPushes * settings.rumorDelayMs
+        if (suspect !== own || isBeingSpread) return
+        spreadMs = now.awakeMs
+        emit({ kind: 'rumor', topic: 'urgent', peer: own })
+      }),
+    )
+  })
+
+/**
+ * Sends a suspected or failed peer the suspicion that it has to refute (Lifeguard's buddy system): in each exchange with it, and at once
+ * over the connections that it has opened.
+ */
+export const suspectNotices = (
+  suspects$: Observable<Replica>,
+  merged$: Observable<Merged>,
+  state: State<'own' | 'peers'>,
+): Observable<Outgoing> =>
+  defer(() => {
+    const inbound = new InboundConnections()
+    const notified = new WeakSet<Suspicion>()
+    const notice = ({ suspicionReport: report }: Replica, origin: Origin): Outgoing[] =>
+      report ? smallRumor(state, { suspicions: [report] }).map((message) => replyTo(origin, message)) : []
+    const inExchanges$ = merged$.pipe(
+      handle((merged, emit: Emit<Outgoing>) => {
+        inbound.note(merged)
+        const { type, sender } = merged.message
+        const peer = type === 'digest' || type === 'reply' ? state.peers.get(sender.name) : undefined
+        if (peer?.generation === sender.generation) notice(peer, merged.origin).forEach(emit)
+      }),
+    )
+    const atOnce$ = suspects$.pipe(
+      handle((peer, emit: Emit<Outgoing>) => {
+        if (peer.suspicion === undefined || notified.has(peer.suspicion)) return
+        notified.add(peer.suspicion)
+        for (const origin of inbound.from(peer.name)) notice(peer, origin).forEach(emit)
+      }),
+    )
+    return merge(inExchanges$, atOnce$)
+  })

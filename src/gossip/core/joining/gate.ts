@@ -1,0 +1,197 @@
+import { merge, type Observable } from 'rxjs'
+import { formatAddress, hostOf, isSameAddress } from '../../../lib/pure/address.js'
+import { type Emit, handle, perform } from '../../../lib/pure/operators.js'
+import { RateLimiter } from '../../../lib/pure/pacing.js'
+import { type CoreDiagnostic, sharedAddressMessage } from '../state/events.js'
+import { commonVersion, formatVersions, protocolVersions, type WireError } from '../state/messages/codec.js'
+import type { DigestMessage, InnerMessage, PeerName, RefusalMessage, Sender } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo, sendTo } from '../state/routing.js'
+import { refusesName } from './name-claim.js'
+import { answerObserver } from './observer.js'
+
+const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
+const sameKeys = 'give all nodes the same "encryptionKeys"'
+
+type GateState = State<'own' | 'peers' | 'seeds' | 'claim' | 'joining' | 'deadlines'>
+
+interface Mismatch {
+  readonly reported: CoreDiagnostic['kind']
+  readonly advice: string
+}
+
+const unknownProgram: Mismatch = { reported: 'refused-message', advice: 'find out which program connects to this port' }
+
+/** The invalid messages that show a node with another version, key or certificate. Any other comes from an unknown program. */
+const mismatches: { readonly [K in WireError['kind']]?: Mismatch } = {
+  'unknown-version': { reported: 'refused-message', advice: upgradeInSteps },
+  'other-key': { reported: 'other-key', advice: sameKeys },
+  'refused-key': { reported: 'refused-by-peer', advice: sameKeys },
+  'not-admitted': {
+    reported: 'not-admitted',
+    advice: 'if it belongs to the cluster, correct its certificate or the option "admit"',
+  },
+}
+
+/**
+ * Lets the messages of this cluster and protocol version pass. Answers all others with a refusal that names the mismatch. It also answers
+ * observers, so that no other part learns of them.
+ */
+export const gate = (
+  messages$: Observable<Incoming>,
+  undecodable$: Observable<{ readonly error: WireError; readonly origin: Origin }>,
+  state: GateState,
+): Observable<Admitted> => {
+  const keeper = new Gatekeeper(state)
+  const admitted$ = messages$.pipe(
+    handle((incoming, emit: Emit<Admitted>) => {
+      const admitted = keeper.admit(incoming)
+      if (admitted !== undefined) emit(admitted)
+    }),
+  )
+  return merge(admitted$, undecodable$.pipe(perform(({ error, origin }) => keeper.refuseInvalid(error, origin))))
+}
+
+/** Decides about each message at the gate, and limits how often the node refuses and reports the same sender. */
+class Gatekeeper {
+  /** Each address is reported only once, because a misconfigured node sends every second. */
+  readonly #once = new RateLimiter({ intervalMs: Infinity })
+  readonly #onceAMinute = new RateLimiter({ intervalMs: 60_000 })
+
+  constructor(private readonly state: GateState) {}
+
+  /** Returns the message if it passes. Otherwise this method has answered or dropped it. */
+  admit({ message, origin }: Incoming): Admitted | undefined {
+    const { own, settings, journal } = this.state
+    const { sender } = message
+    if (message.type === 'refusal') {
+      this.#reportRefusal(message, origin)
+      return { kind: 'refusal', message, origin }
+    }
+    if (message.cluster !== settings.cluster) {
+      this.#refuseCluster(message, origin)
+      return undefined
+    }
+    if (message.type !== 'digest') return { kind: 'message', message, origin }
+    if (settings.isObserver) return undefined
+    const isOwnProcess = sender.name === own.name && sender.generation === own.generation
+    if (isOwnProcess && isSameAddress(sender.address, own.address)) return { kind: 'echo', message, origin }
+    if (message.from !== undefined) {
+      journal.emit(replyTo(origin, answerObserver(this.state, message)))
+      return undefined
+    }
+    if (!refusesName(this.state, sender)) return { kind: 'message', message, origin }
+    this.#refuseName(message, origin)
+    return { kind: 'rival', message, origin }
+  }
+
+  /** Reports an invalid message, and tells its sender why if that helps. Upgrades cause unknown types, so those are no problem. */
+  refuseInvalid({ kind, detail, refusal, versions }: WireError, origin: Origin): void {
+    const { seeds, now, journal } = this.state
+    if (kind === 'unknown-type') return
+    const address = origin.from
+    if (kind === 'wrong-shape' && seeds.at(address)?.entry.isInRange === true) return this.#skipForeignPort(address)
+    if (kind in mismatches) seeds.refused(address, false)
+    if (versions !== undefined) {
+      const expected = formatVersions(protocolVersions)
+      const received = formatVersions(versions)
+      this.#answer({ reason: 'protocol-version', expected, received }, origin)
+      // The refusal makes the sender change to the common version, so there is no problem to report.
+      if (commonVersion(versions) !== undefined) return
+    }
+    // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
+    if (refusal !== undefined && this.#onceAMinute.tryAcquire(address, now.monotonicMs)) this.#answer(refusal, origin)
+    if ((kind === 'refused-key' || kind === 'not-admitted') && this.#isReused(address, false)) return
+    // These refusals are not authenticated, so an attacker could flood the log with them.
+    if (kind === 'refused-key' && !this.#onceAMinute.tryAcquire(hostOf(address), now.monotonicMs)) return
+    const subject = kind === 'refused-key' ? `${address} cannot read the messages of this node` : address
+    const { reported, advice } = mismatches[kind] ?? unknownProgram
+    journal.report({ kind: reported, message: `${subject}: ${detail}; ${advice}`, address })
+  }
+
+  /** Another program in a range of ports is like another cluster there: it does not delay the bootstrap. */
+  #skipForeignPort(address: string): void {
+    const { seeds, now, journal } = this.state
+    seeds.refused(address, true)
+    if (!this.#once.tryAcquire(`foreign-port ${address}`, now.monotonicMs)) return
+    const message = `another program listens on ${address}, which is in the range of "seeds"; choose a range that it does not use`
+    journal.report({ kind: 'refused-message', message, address })
+  }
+
+  #refuseCluster(message: InnerMessage, origin: Origin): void {
+    const { settings, journal } = this.state
+    const { cluster, sender } = message
+    if (this.#markReported('wrong-cluster', sender)) {
+      const text = `${sender.name} (${origin.from}) belongs to cluster ${cluster}, this node to ${settings.cluster}: refused; check "cluster" and "seeds" there`
+      journal.report({ kind: 'wrong-cluster', message: text, peer: sender.name, address: origin.from })
+    }
+    const exchange = message.type === 'digest' ? message.exchange : undefined
+    this.#answer({ reason: 'cluster', expected: settings.cluster, received: cluster, exchange }, origin)
+  }
+
+  /** Refuses a process that uses the name of this node, reports it, and tells peers to do the same. */
+  #refuseName({ sender, exchange }: DigestMessage, origin: Origin): void {
+    const { own, peers, settings, random, journal } = this.state
+    const expected = formatAddress(own.address)
+    const received = formatAddress(sender.address)
+    this.#answer({ reason: 'name', expected, received, exchange }, origin)
+    if (!this.#markReported('name', sender)) return
+    this.#reportConflict(own.name, expected, received)
+    const message = { type: 'refusal', ...envelopeOf(this.state), reason: 'name', expected, received } as const
+    for (const peer of peers.live.pick(random, settings.goodbyeFanout)) journal.emit(sendTo(peer, message))
+  }
+
+  /** A peer has refused this node, or a process that uses the peer's name. */
+  #reportRefusal({ sender, reason, expected, received, exchange }: RefusalMessage, { from }: Origin): void {
+    const { own, seeds, journal } = this.state
+    if (reason === 'name') {
+      if (sender.name !== own.name) this.#reportConflict(sender.name, expected, received)
+      return
+    }
+    // A node that cannot read a digest does not know the number of its exchange.
+    if (exchange === undefined) seeds.refused(from, reason === 'cluster')
+    if (this.#isReused(from, reason === 'cluster') || !this.#markReported('refused-by-peer', sender)) return
+    const explanation = {
+      cluster: `cluster is ${received} here, ${expected} there; check "cluster" and "seeds" here`,
+      'protocol-version': `it speaks ${expected}, this node ${received}; ${upgradeInSteps}`,
+      certificate: `it expects ${expected}, but ${received}; give each node a certificate for its name, and check the clocks`,
+      admission: `"admit" does not accept ${received}; check the option "admit" there`,
+    }[reason]
+    const message = `${sender.name} (${from}) refuses this node: ${explanation}`
+    journal.report({ kind: 'refused-by-peer', message, address: from })
+  }
+
+  /**
+   * Whether a refusal only shows that the address of a peer has gone to another process. Nobody has to act then.
+   *
+   * A node of another cluster says so. One with another key or certificate cannot, so the peer must have failed or left. This node must
+   * also have a live peer, because otherwise its own key or certificate may be the wrong one.
+   */
+  #isReused(address: string, isOtherCluster: boolean): boolean {
+    const { peers } = this.state
+    const owners = [...peers.all()].filter((peer) => formatAddress(peer.address) === address)
+    if (owners.length === 0) return false
+    return isOtherCluster || (peers.live.size > 0 && owners.every(({ status }) => status !== 'alive'))
+  }
+
+  #reportConflict(name: PeerName, keeps: string, loses: string): void {
+    const { journal } = this.state
+    const message =
+      keeps === loses
+        ? sharedAddressMessage(keeps)
+        : `two processes use the name ${name}: the one at ${keeps} keeps it, the one at ${loses} has to stop; ` +
+          'give each process a name of its own'
+    journal.report({ kind: 'name-conflict', message, peer: name, address: loses })
+  }
+
+  #answer(refusal: Omit<RefusalMessage, 'type' | 'cluster' | 'sender'>, origin: Origin): void {
+    const { journal } = this.state
+    journal.emit(replyTo(origin, { type: 'refusal', ...envelopeOf(this.state), ...refusal }))
+  }
+
+  /** Records a report about the sender's address. Returns false if there was one before. */
+  #markReported(kind: string, { address }: Sender): boolean {
+    const { now } = this.state
+    return this.#once.tryAcquire(`${kind} ${formatAddress(address)}`, now.monotonicMs)
+  }
+}

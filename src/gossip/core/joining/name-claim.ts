@@ -1,0 +1,255 @@
+/**
+ * This node's claim to its name. A process that starts under a name in use must not replace the live node, so it asks first.
+ *
+ * - **new:** no other node knows this process yet. It refuses only later processes with its name.
+ * - **contested** (`claim.incumbent`): an earlier process may hold the name. This node probes it, and sends nobody its values.
+ * - **established** (`claim.isEstablished`): other nodes know this process. It refuses every process with its name.
+ * - **yielded** (`claim.hasYielded`): another process keeps the name, and this node stops.
+ *
+ * | from           | to          | when                                                     | where             |
+ * | -------------- | ----------- | -------------------------------------------------------- | ----------------- |
+ * | new            | contested   | gossip tells of an earlier live process elsewhere        | `checkOwnName`    |
+ * | new            | established | this node has introduced itself in a complete exchange   | `joining.ts`      |
+ * | contested      | established | the earlier process is gone, or does not answer          | `incumbentChecks` |
+ * | new, contested | yielded     | a process with this name refuses this node               | `nameRefusals`    |
+ * | established    | yielded     | a later process with this name refuses this node         | `nameRefusals`    |
+ * | any            | yielded     | the heartbeat of a later process keeps rising            | `laterProcesses`  |
+ * | any            | the same    | a later process has ended, so this node outranks it      | `raiseAbove`      |
+ * | any            | yielded     | this node has outranked others too often within a minute | `raiseAbove`      |
+ */
+import {
+  distinctUntilChanged,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  startWith,
+  switchMap,
+  take,
+  tap,
+  timer,
+} from 'rxjs'
+import { type Address, formatAddress, isSameAddress } from '../../../lib/pure/address.js'
+import { filterMap, handle, mapToMany, ofKind } from '../../../lib/pure/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
+import { digestOf } from '../state/digests/digest.js'
+import { sharedAddressMessage } from '../state/events.js'
+import { type Generation, generationAfter, isFromFarFuture } from '../state/generation.js'
+import type { Effect } from '../state/journal.js'
+import type { Delta, DigestRow, Sender } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Admitted } from '../state/routing.js'
+
+/** Another process keeps the name, so this node has to stop. */
+type Yielded = Extract<Effect, { kind: 'yielded' }>
+
+/** If the node must raise its generation more often, another process with its name is doing the same. */
+const maxRaisesPerMinute = 3
+/** For this many heartbeats the node watches a later process at another address. Then it yields to that process, or replaces it. */
+const watchedBeats = 12
+/** A process that never refuses this node counts as alive if its heartbeat rises during this many watches. */
+const maxWatches = 5
+
+/**
+ * Checks the gossip about this node's own name, before the node answers the message.
+ *
+ * Usually peers repeat what this node sent. An earlier process at another address may still hold the name: see `incumbentChecks`. Anything newer
+ * comes from an earlier process whose clock was ahead, or from a live process with the same name. The node replaces a process that had its
+ * address at once, by raising its generation. A new node also replaces one that has left. `laterProcesses` decides about the others.
+ */
+export const checkOwnName = (state: State<'own' | 'claim'>, { aboutOwnName }: Merged): void => {
+  const { own, claim, journal } = state
+  for (const heard of aboutOwnName) {
+    if (!isCredible(state, heard)) continue
+    const isHere = 'address' in heard && isSameAddress(heard.address, own.address)
+    // An established node may have been replaced twice, and must not outrank the second replacement.
+    const isVacated = heard.status === 'left' && !claim.isEstablished
+    if (heard.generation < own.generation) {
+      const isIncumbent = 'address' in heard && !isHere && heard.status === 'alive' && !claim.isEstablished
+      if (isIncumbent) claim.incumbent ??= { name: heard.name, address: heard.address, generation: heard.generation }
+    } else if (heard.generation === own.generation ? exceedsOwnState(state, heard) : isHere || isVacated) {
+      const yielded = raiseAbove(state, heard.generation)
+      if (yielded !== undefined) journal.emit(yielded)
+      return // one message causes at most one raise
+    }
+  }
+}
+
+/** Whether the sender of a reply has ignored this node's digest, because it knows a later generation of the name. */
+export const wasOutranked = (state: State<'own'>, { request, aboutOwnName }: Merged): boolean =>
+  aboutOwnName.some((heard) => heard.generation > generationIn(state, request) && isCredible(state, heard))
+
+/** The generation with which this node has sent a request. It may have raised its generation since. */
+export const generationIn = ({ own }: State<'own'>, request: Request | undefined): Generation =>
+  (request?.digest.rows.find(({ name }) => name === own.name) ?? own).generation
+
+/**
+ * Probes an earlier process that may hold the name. Emits when this node takes the name over: nobody listens at that address, a node of
+ * another name is there, or nobody answers within `pauseToleranceMs`.
+ */
+export const incumbentChecks = (
+  merged$: Observable<Merged>,
+  ask: Exchange,
+  state: State<'own' | 'claim' | 'budget' | 'roundTrips'>,
+  scheduler: SchedulerLike,
+): Observable<unknown> => {
+  const { own, claim, roundTrips, settings } = state
+  const vacancy$ = (incumbent: Sender): Observable<unknown> =>
+    merge(
+      timer(0, roundTrips.timeoutMs, scheduler).pipe(
+        mergeMap(() => ask(rivalProbe(state, incumbent.address))),
+        ofKind('unreachable'),
+      ),
+      merged$.pipe(
+        filter(
+          ({ message: { sender } }) => sender.name !== own.name && isSameAddress(sender.address, incumbent.address),
+        ),
+      ),
+      timer(settings.pauseToleranceMs + roundTrips.timeoutMs, scheduler),
+    ).pipe(take(1))
+  return merged$.pipe(
+    filterMap(() => claim.incumbent),
+    exhaustMap(vacancy$),
+    tap(() => {
+      claim.incumbent = undefined
+      claim.isEstablished = true
+    }),
+  )
+}
+
+/** Whether this node refuses a process that asks it under its own name. Of two that nobody knows yet, the earlier process refuses. */
+export const refusesName = ({ own, claim }: State<'own' | 'claim'>, { name, generation }: Sender): boolean => {
+  if (name !== own.name || generation === own.generation || own.status === 'left') return false
+  return claim.isEstablished || own.generation < generation
+}
+
+/** Yields the name to a process that refuses this node. Of two that others know, the earlier process gives way to its replacement. */
+export const nameRefusals = (outcomes$: Observable<Outcome>, state: State<'own' | 'claim'>): Observable<Yielded> =>
+  outcomes$.pipe(
+    ofKind('refused'),
+    filter(({ message: { reason, sender } }) => reason === 'name' && sender.name === state.own.name),
+    filter(({ message: { sender } }) => !state.claim.isEstablished || sender.generation > state.own.generation),
+    handle(({ message: { sender } }, emit) => emit(yieldName(state, sender.address))),
+  )
+
+/** Probes a process that this node has refused. If only that process is established, it refuses in turn, and this node stops. */
+export const rivalChecks = (
+  admitted$: Observable<Admitted>,
+  state: State<'own' | 'claim' | 'budget'>,
+): Observable<Request> =>
+  admitted$.pipe(
+    filter(({ kind }) => kind === 'rival' && !state.claim.isEstablished),
+    map(({ message }) => rivalProbe(state, message.sender.address)),
+  )
+
+/**
+ * Watches a later generation of this node's name at another address. The node yields to a live process, and replaces one that has ended.
+ *
+ * A probe distinguishes the two: a process that holds the name refuses it. An ordinary answer is no reason to yield, because it comes
+ * from a process without an established claim, which may stop at this node's refusal. A rising heartbeat is no proof either, because
+ * the last heartbeats of an ended process may arrive late.
+ */
+export const laterProcesses = (
+  merged$: Observable<Merged>,
+  ask: Exchange,
+  state: State<'own' | 'claim' | 'budget'>,
+  scheduler: SchedulerLike,
+): Observable<Yielded> => {
+  const { own, settings } = state
+  const watchMs = watchedBeats * settings.heartbeatIntervalMs
+  const rivalReports$ = merged$.pipe(
+    mapToMany(({ aboutOwnName }) => aboutOwnName),
+    filter((heard) => heard.generation > own.generation && isCredible(state, heard)),
+  )
+  const watch$ = (seen: DigestRow | Delta): Observable<Yielded> => {
+    const { generation } = seen
+    // Rows have no address, so a process that is known from rows waits for its delta.
+    let address: Address | undefined
+    let { heartbeat } = seen
+    let roseMs = -Infinity
+    const observations$ = rivalReports$.pipe(
+      startWith(seen),
+      filter((heard) => heard.generation === generation),
+      tap((heard) => {
+        if ('address' in heard) address = heard.address
+        if (heard.heartbeat <= heartbeat || heard.status !== 'alive') return
+        heartbeat = heard.heartbeat
+        roseMs = scheduler.now()
+      }),
+    )
+    const probes$ = interval(settings.heartbeatIntervalMs, scheduler).pipe(
+      filter(() => generation > own.generation),
+      mergeMap(() => (address === undefined ? [] : ask(rivalProbe(state, address)))),
+    )
+    const isAlive$ = interval(watchMs, scheduler).pipe(
+      map(() => scheduler.now() - roseMs < watchMs / 2),
+      filter((hasRisen, watches) => !hasRisen || watches + 1 >= maxWatches),
+    )
+    return merge(isAlive$, merge(observations$, probes$).pipe(ignoreElements())).pipe(
+      take(1),
+      filter(() => generation > own.generation),
+      handle((isAlive, emit) => {
+        const yielded = isAlive ? yieldName(state, address) : raiseAbove(state, generation)
+        if (yielded !== undefined) emit(yielded)
+      }),
+    )
+  }
+  // A watch ends with a raise above its generation, so only a still later one needs another watch.
+  return rivalReports$.pipe(
+    distinctUntilChanged((watched, heard) => heard.generation <= watched.generation),
+    switchMap(watch$),
+  )
+}
+
+const isCredible = ({ own, now }: State<'own'>, { generation }: DigestRow | Delta): boolean =>
+  own.status !== 'left' && !isFromFarFuture(generation, now.wallMs)
+
+/**
+ * Whether a peer claims more for this process than the process has published. The gc version may equal the max version: a peer
+ * shows the goal of a resync there.
+ */
+const exceedsOwnState = ({ own }: State<'own'>, heard: DigestRow | Delta): boolean => {
+  const claimedVersion = Math.max('address' in heard ? heard.senderMaxVersion : heard.maxVersion, heard.gcVersion)
+  return heard.heartbeat > own.heartbeat || claimedVersion > own.maxVersion || heard.status === 'left'
+}
+
+/** Continues as a later generation. A node that has done so too often yields instead. */
+const raiseAbove = (state: State<'own' | 'claim'>, generation: number): Yielded | undefined => {
+  const { own, claim, now, random, journal } = state
+  const raisesMs = claim.raisesMs.filter((atMs) => now.monotonicMs - atMs < 60_000)
+  // A false claim about this process is a peer's mistake: no other process has this generation.
+  if (raisesMs.length >= maxRaisesPerMinute)
+    return generation > own.generation ? yieldName(state, own.address) : undefined
+  claim.raisesMs = [...raisesMs, now.monotonicMs]
+  own.reissue(generationAfter(generation, now.wallMs, random))
+  const message =
+    `another process named ${own.name} looks newer than this one, which takes a later generation: an earlier process whose clock was ahead, ` +
+    'or another node that advertises the same address; if it is frequent, look at the clock and at the option "advertise"'
+  journal.report({ kind: 'generation-raised', message, peer: own.name, address: formatAddress(own.address) })
+  return undefined
+}
+
+/** Reports that another process keeps the name. `rival`: where that process is, if known. */
+const yieldName = ({ own, claim, journal }: State<'own' | 'claim'>, rival: Address | undefined): Yielded => {
+  claim.hasYielded = true
+  const where = rival === undefined ? 'another process' : `another process, at ${formatAddress(rival)},`
+  const message =
+    rival !== undefined && isSameAddress(rival, own.address)
+      ? `this node stops: ${sharedAddressMessage(formatAddress(rival))}`
+      : `${where} uses the name ${own.name}: this one stops; give each process a name of its own`
+  journal.report({ kind: 'name-conflict', message, peer: own.name, address: formatAddress(rival ?? own.address) })
+  return { kind: 'yielded', message, rival }
+}
+
+/** A probe of another process with this node's name. If that process holds the name, it refuses the probe. */
+const rivalProbe = (state: State<'own' | 'budget'>, to: Address): Request => ({
+  purpose: 'probe',
+  to,
+  digest: digestOf(state, []),
+})

@@ -1,0 +1,251 @@
+import {
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  Subject,
+  takeUntil,
+  tap,
+} from 'rxjs'
+import type { Address } from '../../../lib/pure/address.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { pickSome } from '../../../lib/pure/random.js'
+import { mergeDelta, type MergeState } from '../replication/merge.js'
+import type { Exchange, ExchangeReply, Request } from '../rounds/exchange.js'
+import { type MissingDelta, missingDelta } from '../state/digests/comparison.js'
+import { digestOfRows, requestRow } from '../state/digests/digest.js'
+import { entryRoomBytes, packDelta } from '../state/digests/scuttle-depth.js'
+import { explainFailure } from '../state/events.js'
+import { digestMaxVersion, digestRowOf, type PeerState, senderOf } from '../state/maps/peer-state.js'
+import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../state/messages/message.js'
+import { RowList } from '../state/messages/codec.js'
+import type { State } from '../state/node-state.js'
+import { adoptFailure, forget, recover } from '../state/peers/status-changes.js'
+
+/** After this many rounds without a reply, the observer looks for another member. */
+const maxSilentRounds = 2
+/** Service discovery may list hundreds of seeds, and a range has up to 1,000 ports. */
+const maxSeedsPerRound = 30
+
+type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining' | 'deadlines'>
+
+/** `askedMs`: when the observer requested the page, on the monotonic clock. */
+type Page = ExchangeReply & { readonly askedMs: number }
+
+/**
+ * Copies the view of one member, the source, without joining the cluster. Emits `joined` when it has read a whole view for the first time.
+ *
+ * In each round the observer reads the view in pages, ordered by name. Most clusters fit into one page. The observer probes nobody: a
+ * peer has the status that it has at the source. So one reachable member is enough, through a tunnel for example.
+ *
+ * The observer gets no pushes. So a value expires only when a view from after its deadline has brought no renewal.
+ */
+export const observe = (
+  rounds$: Observable<unknown>,
+  exchange: Exchange,
+  state: ObserverState,
+): Observable<{ readonly kind: 'joined' }> =>
+  defer(() => {
+    const reader = new PageReader(exchange, state)
+    const reading$ = rounds$.pipe(
+      mergeMap(() => reader.beginRound$()),
+      expand((reply) => reader.mergeAndContinue$(reply)),
+      ignoreElements(),
+    )
+    const joined$ = reader.pages$.pipe(
+      filter(({ next }) => next === undefined && state.peers.merging.size === 0 && !state.joining.hasJoined),
+      tap(() => {
+        state.joining.hasJoined = true
+      }),
+      map(() => ({ kind: 'joined' }) as const),
+    )
+    return merge(joined$, reading$)
+  })
+
+/** Finds a source for an observer, and remembers how far the observer has read its view. */
+class PageReader {
+  readonly #pages = new Subject<ReplyMessage>()
+  /** Emits each page when it has been merged. */
+  readonly pages$ = this.#pages.asObservable()
+  #source: Address | undefined
+  #silentRounds = 0
+  /** The name at which the next page begins. */
+  #from = ''
+  /** The seeds that this search has not asked yet. A long list takes several rounds. */
+  #untried: Address[] = []
+  /** The pages of the current view show the renewals up to this time of the monotonic clock. */
+  #viewMs = -Infinity
+
+  constructor(
+    private readonly exchange: Exchange,
+    private readonly state: ObserverState,
+  ) {
+    this.#holdFrom(-Infinity)
+  }
+
+  /** Asks the source for the next page. Without a source that answers, it asks some seeds and one peer. */
+  beginRound$(): Observable<Page> {
+    const { peers, seeds, random } = this.state
+    this.#silentRounds += 1
+    if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#page$({ to: this.#source })
+    if (this.#untried.length === 0) {
+      this.#untried = pickSome(random, seeds.others, seeds.others.length).map(({ address }) => address)
+    }
+    return merge(
+      this.#nextSeeds$(maxSeedsPerRound),
+      ...peers.live.pick(random, 1).map(({ address }) => this.#page$({ to: address })),
+    )
+  }
+
+  /** Makes the sender of a page the source, merges the page, and asks for the next one if there is any. */
+  mergeAndContinue$({ message, request, askedMs }: Page): Observable<Page> {
+    this.#source = request.to
+    this.#silentRounds = 0
+    this.#untried = []
+    const hasAdvanced = mergePage(this.state, message, this.#from)
+    const pageMs = message.isJoining === true ? -Infinity : askedMs - (message.heldMs ?? 0)
+    this.#viewMs = this.#from === '' ? pageMs : Math.min(this.#viewMs, pageMs)
+    if (message.next === undefined) this.#holdFrom(this.#viewMs)
+    this.#from = message.next ?? ''
+    this.#pages.next(message)
+    return message.next !== undefined && hasAdvanced ? this.#page$({ to: request.to }) : EMPTY
+  }
+
+  #holdFrom(fromMs: number): void {
+    this.state.deadlines.holds = [{ fromMs, toMs: Infinity, timeoutMs: Infinity }]
+  }
+
+  /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
+  #page$(candidate: Pick<Request, 'to' | 'route'>): Observable<Page> {
+    const askedMs = this.state.now.monotonicMs
+    return this.exchange({ purpose: 'probe', ...candidate, digest: pageDigest(this.state, this.#from) }).pipe(
+      tap(({ kind }) => {
+        // The transport limits the new addresses in each second, so this seed waits for a later round.
+        if (kind === 'unsent' && candidate.route === 'new') this.#untried.push(candidate.to)
+      }),
+      mergeMap((outcome) => {
+        if (outcome.kind === 'unreachable' && outcome.isClosed === true) return this.#nextSeeds$(1)
+        return outcome.kind === 'replied' ? [{ ...outcome, askedMs }] : []
+      }),
+      takeUntil(this.pages$),
+    )
+  }
+
+  #nextSeeds$(count: number): Observable<Page> {
+    const addresses = this.#untried.splice(0, count)
+    return merge(...addresses.map((to) => this.#page$({ to, route: 'new' })))
+  }
+}
+
+const pageDigest = (state: State<'peers' | 'budget'>, from: string): Request['digest'] => {
+  const known = peersFrom(from, state.peers.all()).map((peer) => digestRowOf(peer, state.now.monotonicMs))
+  const { rows } = digestOfRows(state, known)
+  return { from, rows, complete: rows.length === known.length }
+}
+
+/** Returns whether the next page differs from this one. A state that exceeds the observer's limits must not cause a busy loop. */
+const mergePage = (state: MergeState, { sender, rows, deltas, next = '' }: ReplyMessage, from: string): boolean => {
+  const { own, peers } = state
+  const versionOfNext = (): number | undefined => {
+    const replica = peers.get(next)
+    return replica && digestMaxVersion(replica)
+  }
+  const versionBefore = versionOfNext()
+  for (const replica of rows.flatMap(({ name }) => peers.get(name) ?? [])) forget(state, replica)
+  for (const delta of deltas) if (delta.name !== own.name) copyPeer(state, delta, sender.name)
+  return next > from || versionOfNext() !== versionBefore
+}
+
+const copyPeer = (state: MergeState, delta: Delta, source: PeerName): void => {
+  const { name, generation, status, ageMs } = delta
+  state.peers.forgotten.readmit(name) // an earlier source may have started too late to know the peer
+  mergeDelta(state, delta, source)
+  const replica = state.peers.get(name)
+  if (replica?.generation !== generation) return
+  if (status === 'failed' && replica.status === 'alive') adoptFailure(state, replica, ageMs, source)
+  if (status === 'alive' && replica.status === 'failed') recover(state, replica)
+  if (replica.announced) return
+  replica.announced = true // unlike a member, an observer shows peers that were gone before it started
+  state.journal.emit({ kind: 'peers' })
+}
+
+const peersFrom = (from: string, peers: Iterable<PeerState>): PeerState[] =>
+  [...peers].filter(({ name }) => name >= from).sort((one, other) => (one.name < other.name ? -1 : 1))
+
+/** Answers the digest of an observer with one page of this node's view. Nothing changes here, so no member learns of the observer. */
+export const answerObserver = (
+  state: State<'own' | 'peers' | 'joining' | 'deadlines'>,
+  digest: DigestMessage,
+): ReplyMessage => {
+  const { own, peers, joining, deadlines, now, settings, sizes } = state
+  const { cluster, maxMessageBytes } = settings
+  const sender = senderOf(own)
+  const members = peersFrom(digest.from ?? '', [own, ...peers.all()])
+  const nextBytes = members.reduce((most, { name }) => Math.max(most, sizes.entry('next', name)), 0)
+  let budget = maxMessageBytes - sizes.envelope(cluster, sender, '') - nextBytes
+
+  const why = digest.why === undefined ? undefined : lastFailureOf(state, digest.why, budget)
+  if (why !== undefined) budget -= sizes.entry('why', why)
+  const unknown = new RowList(sizes)
+  // The observer must not forget a peer that this node has not met yet, or expire a value that this node still holds.
+  const knowsMembers = joining.hasJoined && !joining.awaitsMembers
+  const isJoining = !knowsMembers || undefined
+  const heldMs = deadlines.earliestMs <= now.monotonicMs ? Math.ceil(now.monotonicMs - deadlines.earliestMs) : undefined
+  if (heldMs !== undefined) budget -= sizes.entry('held', heldMs)
+  for (const { name } of digest.rows)
+    if (knowsMembers && peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
+  const page = packPage(state, members, digest, budget - unknown.bytes)
+  return {
+    type: 'reply',
+    cluster,
+    sender,
+    exchange: digest.exchange,
+    isJoining,
+    heldMs,
+    why,
+    rows: unknown.rows,
+    ...page,
+  }
+}
+
+/** The page ends when the message is full, or after the last row of a digest that is not complete. */
+const packPage = (
+  { settings, sizes, now }: State,
+  members: readonly PeerState[],
+  { rows, complete }: DigestMessage,
+  budget: number,
+): Pick<ReplyMessage, 'deltas' | 'next'> => {
+  const rowsByName = new Map(rows.map((row) => [row.name, row]))
+  const lastName = complete ? undefined : rows.at(-1)?.name
+  const deltas: Delta[] = []
+  let bytesLeft = budget
+  for (const peer of members) {
+    if (lastName !== undefined && peer.name > lastName) return { deltas, next: peer.name }
+    const missing = differenceOf(peer, rowsByName.get(peer.name))
+    if (missing === undefined) continue
+    const packed = packDelta(missing, bytesLeft, sizes, now.monotonicMs, entryRoomBytes(settings))
+    if (packed !== undefined) deltas.push(packed.delta)
+    if (packed?.delta.toVersion !== peer.maxVersion) return { deltas, next: peer.name }
+    bytesLeft -= packed.bytes
+  }
+  return { deltas }
+}
+
+/** A delta without entries carries a changed status. */
+const differenceOf = (peer: PeerState, row: DigestRow | undefined): MissingDelta | undefined =>
+  missingDelta(peer, row) ??
+  (row?.status === peer.status ? undefined : { peer, fromVersion: peer.maxVersion, isWholeMap: false })
+
+/** The explanation loses words at its end if long names make it exceed the budget. */
+const lastFailureOf = ({ peers, now, sizes }: State<'peers'>, peer: PeerName, budget: number): string | undefined => {
+  const failure = peers.get(peer)?.lastFailure
+  if (failure === undefined) return undefined
+  const words = `It failed ${formatDuration(now.wallMs - failure.at)} ago. ${explainFailure(failure)}`.split(' ')
+  while (words.length > 0 && sizes.entry('why', words.join(' ')) > budget) words.pop()
+  return words.length > 0 ? words.join(' ') : undefined
+}

@@ -1,0 +1,163 @@
+// The exchanges that replication starts between the rounds.
+import {
+  auditTime,
+  defer,
+  filter,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  of,
+  type SchedulerLike,
+  share,
+  take,
+  tap,
+  timer,
+} from 'rxjs'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import { type Emit, handle } from '../../../lib/pure/operators.js'
+import { type Exchange, type Outcome, type Request, roomForExchange } from '../rounds/exchange.js'
+import { digestOf, digestOfRows, type DigestState, takeLargestDigest, requestRow } from '../state/digests/digest.js'
+import type { Effect } from '../state/journal.js'
+import { digestRowOf, type PeerState } from '../state/maps/peer-state.js'
+import type { PeerName } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { goodbyeWitnesses, maxRequested } from '../state/tuning.js'
+import type { Merged } from './incoming-deltas.js'
+import { acceptsDelta } from './merge.js'
+
+/**
+ * Checks indirect reports: the node requests each unknown peer at the sender's address, and believes the reply. So a chain of such replies leads
+ * from each live peer to a node that has heard from that peer directly.
+ */
+export const indirectReportChecks = (
+  merged$: Observable<Merged>,
+  state: State<'own' | 'peers' | 'budget' | 'roundTrips'>,
+): Observable<Request> =>
+  defer(() => {
+    const { own, now, roundTrips } = state
+    // Several nodes send the same rumor, and one reply is enough.
+    const requestedMs = new BoundedMap<PeerName, number>(maxRequested)
+    const isDue = (name: PeerName): boolean =>
+      now.awakeMs - (requestedMs.get(name) ?? -Infinity) >= roundTrips.timeoutMs
+    return merged$.pipe(
+      handle(({ indirectReports, message: { sender, type } }, emit: Emit<Request>) => {
+        const wanted = indirectReports.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
+        if (wanted.length === 0) return
+        for (const { name } of wanted) requestedMs.set(name, now.awakeMs)
+        const rows = [...wanted.map(({ name }) => requestRow(name)), digestRowOf(own, now.monotonicMs)]
+        emit({ purpose: 'probe', to: sender.address, digest: digestOfRows(state, rows), isForRumor: type === 'rumor' })
+      }),
+    )
+  })
+
+/** After peers have recovered, asks about the failed peers that this node no longer gossips. They may have left while it was cut off. */
+export const missedGoodbyeChecks = (
+  merged$: Observable<Merged>,
+  state: State<'own' | 'peers' | 'budget'>,
+  scheduler: SchedulerLike,
+): Observable<Request> =>
+  merged$.pipe(
+    filter(({ changes }) => changes.some(({ kind }) => kind === 'recovered')),
+    auditTime(state.settings.heartbeatIntervalMs, scheduler),
+    filter(() => state.peers.longFailed.length > 0),
+    map(() => digestOf(state, state.peers.longFailed)),
+    mergeMap((digest) =>
+      state.peers.live
+        .pick(state.random, goodbyeWitnesses)
+        .map(({ address }): Request => ({ purpose: 'probe', to: address, digest })),
+    ),
+  )
+
+/** Two attempts usually suffice. More are needed if messages are lost, or if the peer has a large state. */
+const maxAttempts = 4
+
+/** What one exchange has shown. */
+interface ExchangeResult {
+  /** Whether this node now has the values of the peer, and knows all its peers. */
+  readonly hasPeerState: boolean
+  /** The version of this node's values that the peer had when it replied. */
+  readonly deliveredVersion: number
+}
+
+const noReply: ExchangeResult = { hasPeerState: false, deliveredVersion: -1 }
+
+/**
+ * Exchanges that a library requests. Each is repeated until a reply shows that the peer had all that this node wrote before the request,
+ * and that this node knows all its peers. So of two nodes that exchange with the same peer, the later one learns of the earlier one.
+ *
+ * All features of a starting node ask for the same peers, so requests share each exchange that has not begun yet.
+ */
+export const requestedExchanges = (
+  requested$: Observable<{ readonly peer: PeerName; readonly id: number }>,
+  { merged$, outcomes$ }: { merged$: Observable<Merged>; outcomes$: Observable<Outcome> },
+  ask: Exchange,
+  state: DigestState & State<'inFlight'>,
+  scheduler: SchedulerLike,
+): Observable<Effect> => {
+  const { own, peers, settings } = state
+  const planned = new Map<PeerName, Observable<ExchangeResult>>()
+
+  const exchange$ = (peer: Replica | undefined): Observable<ExchangeResult> => {
+    if (peer?.status !== 'alive') return of(noReply)
+    const request = { purpose: 'peer', to: peer.address, peer, digest: takeLargestDigest(state) } as const
+    const replied$ = merged$.pipe(
+      filter((merged) => merged.request === request),
+      map(({ message, hasAllPeers }) => ({
+        hasPeerState: hasAllPeers && peer.maxVersion >= peer.heardVersion,
+        deliveredVersion: deliveredVersionIn(message, own),
+      })),
+    )
+    const failed$ = ask(request).pipe(
+      filter(({ kind }) => kind !== 'late'),
+      map(() => noReply),
+    )
+    return merge(replied$, failed$).pipe(take(1))
+  }
+
+  /** A catch-up that is in flight exchanges the values of both sides. A second digest beside it would make both send them twice. */
+  const afterCatchUp$ = (peer: Replica | undefined): Observable<unknown> => {
+    if (peer?.catchUp?.version !== Infinity) return of(true)
+    const ended$ = outcomes$.pipe(filter(({ request }) => request.to === peer.address))
+    return merge(ended$, timer(settings.probeTimeoutMs, scheduler)).pipe(take(1))
+  }
+
+  const plan$ = (name: PeerName, attempt: number): Observable<ExchangeResult> => {
+    const due$ =
+      attempt === 1
+        ? timer(0, scheduler).pipe(mergeMap(() => afterCatchUp$(peers.get(name))))
+        : timer(settings.rumorDelayMs, scheduler)
+    const result$ = due$.pipe(
+      mergeMap(() => roomForExchange(outcomes$, state)),
+      tap(() => planned.delete(name)),
+      mergeMap(() => exchange$(peers.get(name))),
+      share(),
+    )
+    planned.set(name, result$)
+    return result$
+  }
+
+  /** Emits once, when the attempts are over. */
+  const attempts$ = (name: PeerName, ownVersion: number, attempt = 1): Observable<unknown> => {
+    if (peers.get(name)?.status !== 'alive' || attempt > maxAttempts) return of(true)
+    const result$ = planned.get(name) ?? plan$(name, attempt)
+    return result$.pipe(
+      mergeMap(({ hasPeerState, deliveredVersion }) =>
+        hasPeerState && deliveredVersion >= ownVersion ? of(true) : attempts$(name, ownVersion, attempt + 1),
+      ),
+    )
+  }
+
+  return requested$.pipe(
+    mergeMap(({ peer, id }) => attempts$(peer, own.maxVersion).pipe(map((): Effect => ({ kind: 'exchanged', id })))),
+  )
+}
+
+/** A reply has a row about this node only if its sender lacks something. The result is -1 if the sender has no usable copy. */
+const deliveredVersionIn = (reply: Merged['message'], own: PeerState): number => {
+  const row = reply.type === 'reply' ? reply.rows.find(({ name }) => name === own.name) : undefined
+  if (row === undefined) return Infinity
+  const isResyncing = row.maxVersion < row.gcVersion
+  return row.generation === own.generation && !isResyncing ? row.maxVersion : -1
+}

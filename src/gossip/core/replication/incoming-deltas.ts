@@ -1,0 +1,85 @@
+import type { Observable } from 'rxjs'
+import { handle } from '../../../lib/pure/operators.js'
+import type { Request } from '../rounds/exchange.js'
+import type { Delta, DigestRow, InnerMessage, PeerName } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Incoming } from '../state/routing.js'
+import { manyNewPeers } from '../state/tuning.js'
+import { mergeAddress, mergeDelta, mergeRevival, mergeRow, type MergeState, type PeerChange } from './merge.js'
+
+type IncomingState = MergeState & State<'offers'>
+
+/** A message of this cluster. */
+export interface Arrival extends Incoming<InnerMessage> {
+  /** For a reply: the request that it answers. */
+  readonly request?: Request | undefined
+}
+
+/** A message, and what merging it has changed. */
+export interface Merged extends Arrival {
+  readonly changes: readonly PeerChange[]
+  /** The changes that other nodes may not have heard of, so this node passes them on. */
+  readonly news: readonly PeerChange[]
+  /** The rows and deltas about this node's own name. They are not merged. */
+  readonly aboutOwnName: readonly (DigestRow | Delta)[]
+  /**
+   * The deltas about unknown third peers, in a message that this node did not ask for. They are not merged, because anybody can send
+   * them under any name.
+   */
+  readonly indirectReports: readonly Delta[]
+  /** Whether the message is a reply of anti-entropy after which this node knows all peers of the sender. */
+  readonly hasAllPeers: boolean
+}
+
+/** Merges each message into the replicas, and emits once what it has changed. Each subscription merges again, so share the result. */
+export const incomingDeltas = (arrivals$: Observable<Arrival>, state: IncomingState): Observable<Merged> =>
+  arrivals$.pipe(handle((arrival, emit) => emit(mergeMessage(state, arrival))))
+
+/** Whether a message has brought nothing but writes of known peers, as most messages of a busy cluster do. */
+export const hasOnlyWrites = ({ message, changes, aboutOwnName, indirectReports }: Merged): boolean =>
+  message.type === 'rumor' &&
+  message.suspicions === undefined &&
+  message.probes === undefined &&
+  aboutOwnName.length + indirectReports.length === 0 &&
+  changes.every(({ kind }) => kind === 'written')
+
+const mergeMessage = (state: IncomingState, { message, origin, request }: Arrival): Merged => {
+  const { own, peers, offers } = state
+  const sender = message.sender.name
+  const changes: PeerChange[] = []
+  const news: PeerChange[] = []
+  const aboutOwnName: (DigestRow | Delta)[] = []
+  const indirectReports: Delta[] = []
+  const record = (isNews: boolean, found: readonly PeerChange[]): void => {
+    for (const change of found) {
+      changes.push(change)
+      if (isNews || change.kind === 'refuted') news.push(change)
+    }
+  }
+  // A certificate already proves who the sender is.
+  const isIndirectReport = (name: PeerName): boolean =>
+    request === undefined && name !== sender && origin.names === undefined && peers.get(name) === undefined
+  // A cut delta that no rumor has announced is old state, which the other nodes have. Ask before the delta is merged.
+  const isNews = ({ name, toVersion, senderMaxVersion }: Delta): boolean =>
+    message.type === 'rumor' ||
+    request?.isForRumor === true ||
+    offers.get(name)?.isRumor === true ||
+    (name === sender && (toVersion === senderMaxVersion || peers.get(name)?.generation !== message.sender.generation))
+
+  const peersBefore = peers.size
+  const rows = message.type === 'digest' || message.type === 'reply' ? message.rows : []
+  mergeAddress(state, message.sender, rows)
+  for (const row of rows) {
+    if (row.name !== own.name) record(false, mergeRow(state, row, sender))
+    else if (row.generation !== 0) aboutOwnName.push(row)
+  }
+  const deltas = 'deltas' in message ? message.deltas : []
+  if (peers.failed.size > 0) for (const delta of deltas) record(false, mergeRevival(state, delta))
+  for (const delta of deltas) {
+    if (delta.name === own.name) aboutOwnName.push(delta)
+    else if (isIndirectReport(delta.name)) indirectReports.push(delta)
+    else record(isNews(delta), mergeDelta(state, delta, sender))
+  }
+  const hasAllPeers = request !== undefined && request.purpose !== 'probe' && peers.size - peersBefore < manyNewPeers
+  return { message, origin, request, changes, news, aboutOwnName, indirectReports, hasAllPeers }
+}

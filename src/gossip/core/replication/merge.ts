@@ -1,0 +1,279 @@
+import { formatAddress, isSameAddress } from '../../../lib/pure/address.js'
+import { isFromFarFuture } from '../state/generation.js'
+import { Resync } from '../state/maps/resync.js'
+import type { Delta, DigestRow, PeerName, Sender } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { maxEntriesPerPeer } from '../state/own/own-peer.js'
+import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
+import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { declareLeft, emitUpdates, evictGone, introduce, mergeResync, recover } from '../state/peers/status-changes.js'
+import { defaultPauseToleranceMs, outdatedRounds, refutationMargin } from '../state/tuning.js'
+
+/** One thing that a row or a delta has changed about a peer. */
+export interface PeerChange {
+  /**
+   * - `written`: the replica has a higher version.
+   * - `refuted`: a heartbeat of the peer has refuted a suspicion.
+   * - `reported-failed`: the sender has declared the peer failed, and this node has not.
+   */
+  readonly kind: 'introduced' | 'written' | 'left' | 'recovered' | 'refuted' | 'reported-failed'
+  readonly peer: Replica
+  /** For `written`: the version that the replica had before. */
+  readonly fromVersion?: number
+  /** For `written`, if all writes were renewals: see `neededByMs`. */
+  readonly neededByMs?: number | undefined
+}
+
+export type MergeState = State<'own' | 'peers' | 'lossRate' | 'health'>
+
+/** What a row or a delta says about the life of a peer. */
+type PeerStatus = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
+
+const none: readonly PeerChange[] = []
+
+/**
+ * Takes the address from a message of the peer itself, or from a newer copy of its state.
+ *
+ * @param rows Those of the message. An old version of the peer shows that the message was delayed, and may predate a move.
+ */
+export const mergeAddress = (
+  { peers, journal }: State<'peers'>,
+  { name, generation, address }: Sender,
+  rows: readonly DigestRow[] = [],
+): void => {
+  const replica = peers.get(name)
+  if (replica?.generation !== generation || isSameAddress(replica.address, address)) return
+  if (rows.some((row) => row.name === name && row.maxVersion < replica.heardVersion)) return
+  replica.address = address
+  journal.emit({ kind: 'peers' })
+}
+
+/** Merges heartbeat, status and age of a row. A row adds no peer: the node notes the name, and requests its state. */
+export const mergeRow = (state: MergeState, row: DigestRow, sender: PeerName): readonly PeerChange[] => {
+  if (row.generation === 0 || isLongGone(state, row, sender)) return none
+  const peer = state.peers.get(row.name)
+  if (peer?.generation !== row.generation) {
+    if (acceptsRow(state, row, sender)) state.peers.request(row.name)
+    return none
+  }
+  peer.heardOf(row.maxVersion, state.now.monotonicMs)
+  return mergePeerStatus(state, peer, row, sender)
+}
+
+export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): readonly PeerChange[] => {
+  if (!acceptsDelta(state, delta, sender)) return none
+  const known = state.peers.get(delta.name)
+  if (known?.generation !== delta.generation) {
+    const peer = introduce(state, delta, sender)
+    const written = mergeEntries(state, peer, delta)
+    if (delta.status === 'left') declareLeft(state, peer, state.now.monotonicMs - delta.ageMs)
+    return [{ kind: 'introduced', peer }, ...written]
+  }
+  if (delta.senderMaxVersion > known.maxVersion) mergeAddress(state, delta)
+  // Subscribers see a peer recover before its writes, and leave after them.
+  return delta.status === 'left'
+    ? [...mergeEntries(state, known, delta), ...mergePeerStatus(state, known, delta, sender)]
+    : [...mergePeerStatus(state, known, delta, sender), ...mergeEntries(state, known, delta)]
+}
+
+/** Revives a failed peer that is alive in a delta. That comes before all deltas of a message, which may remove failed peers to get capacity. */
+export const mergeRevival = (state: MergeState, delta: Delta): readonly PeerChange[] => {
+  const { name, generation, status, heartbeat } = delta
+  const peer = state.peers.get(name)
+  const isRevival = peer?.status === 'failed' && peer.generation === generation && status === 'alive'
+  return isRevival ? mergeHeartbeat(state, peer, heartbeat) : none
+}
+
+/** A newer heartbeat is a sign of life, unless its sender reports the peer as failed. */
+const mergePeerStatus = (
+  state: MergeState,
+  peer: Replica,
+  seen: PeerStatus,
+  sender: PeerName,
+): readonly PeerChange[] => {
+  const { status, heartbeat, ageMs } = seen
+  const sinceMs = state.now.monotonicMs - ageMs
+  if (peer.status === 'left') {
+    if (status === 'left') peer.statusSinceMs = Math.min(peer.statusSinceMs, sinceMs)
+    return none
+  }
+  if (status === 'alive') return mergeHeartbeat(state, peer, heartbeat)
+  const isNewer = heartbeat > peer.heartbeat
+  const refutation = isNewer ? takeHeartbeat(state, peer, heartbeat) : none
+  if (status === 'left') {
+    declareLeft(state, peer, sinceMs)
+    return [{ kind: 'left', peer }]
+  }
+  if (peer.status === 'failed') {
+    // The greatest age counts: otherwise each new node would start a new grace time.
+    peer.statusSinceMs = isNewer ? sinceMs : Math.min(peer.statusSinceMs, sinceMs)
+    return refutation
+  }
+  if (heartbeat < peer.heartbeat) return none
+  failedProbesOf(state, peer).reportedFailedBy.add(sender)
+  return [...refutation, { kind: 'reported-failed', peer }]
+}
+
+const mergeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): readonly PeerChange[] => {
+  if (heartbeat <= peer.heartbeat) return none
+  // Other nodes still pass on the last heartbeats of a crashed peer, so only one that refutes the suspicion ends a failure.
+  if (peer.status === 'failed' && peer.suspicion?.isRefutedBy(heartbeat) === false) return none
+  const refutation = takeHeartbeat(state, peer, heartbeat)
+  peer.intervals.arrived(state.now.awakeMs, state.health.backlogUntilMs)
+  if (heartbeat > (peer.failedProbes?.staleHeartbeat ?? 0)) peer.failedProbes = undefined
+  if (peer.status === 'alive') return refutation
+  recover(state, peer)
+  return [...refutation, { kind: 'recovered', peer }]
+}
+
+/** A heartbeat above that of the suspicion refutes it. */
+const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): readonly PeerChange[] => {
+  peer.heartbeat = heartbeat
+  if (peer.suspicion?.isRefutedBy(heartbeat) !== true) return none
+  const refutationMs = state.now.awakeMs - peer.suspicion.sinceMs
+  const wasUnreachable = peer.suspicion.unreachableFrom.length > 0
+  // A pause or a partition delays a refutation, too, but says nothing about the distance to the peer.
+  const showsDistance =
+    wasUnreachable && refutationMargin * refutationMs <= defaultPauseToleranceMs(state.settings.roundIntervalMs)
+  if (showsDistance) peer.slowestRefutationMs = Math.max(peer.slowestRefutationMs, refutationMs)
+  peer.clearDoubts()
+  recordFalseAlarm(state, peer)
+  if (wasUnreachable) state.peers.refutedMs = state.now.awakeMs
+  return [{ kind: 'refuted', peer }]
+}
+
+/**
+ * Whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node notes that it gossips
+ * forgotten peers. The goodbye of a known peer counts at any age, and an observer shows all that its source keeps.
+ */
+export const isLongGone = (state: State<'peers'>, peer: PeerStatus, sender: PeerName): boolean => {
+  const { settings, peers } = state
+  if (peer.status === 'alive' || settings.isObserver || peer.ageMs < graceMs(settings, peer.status)) return false
+  const known = peers.get(peer.name)
+  if (peer.status === 'left' && peer.generation === known?.generation) return false
+  if (known === undefined) noteOutdated(state, peer, sender)
+  return true
+}
+
+/** Whether to request the state of the peer in a digest row. `compare` requests the peers that both nodes gossip. */
+export const acceptsRow = (state: State<'peers'>, row: DigestRow, sender: PeerName): boolean => {
+  const known = state.peers.get(row.name)
+  if (known === undefined) return acceptsGeneration(state, row) && acceptsNewPeer(state, row, sender)
+  return row.generation > known.generation && !state.peers.isGossiped(known) && acceptsGeneration(state, row)
+}
+
+export const acceptsDelta = (state: State<'peers'>, delta: Delta, sender: PeerName): boolean => {
+  if (isLongGone(state, delta, sender)) return false
+  const known = state.peers.get(delta.name)
+  if (known?.generation === delta.generation) return true
+  if (!acceptsGeneration(state, delta)) return false
+  return known === undefined ? acceptsNewPeer(state, delta, sender) : delta.generation > known.generation
+}
+
+const acceptsGeneration = ({ now, journal }: State, { name, generation }: PeerStatus): boolean => {
+  if (!isFromFarFuture(generation, now.wallMs)) return true
+  const message = `${name} claims to have started more than 100 years from now, and is ignored: correct its clock and restart it`
+  journal.report({ kind: 'clock-skew', message, peer: name })
+  return false
+}
+
+/** A live peer may replace one that failed or left. */
+const acceptsNewPeer = (state: State<'peers'>, peer: PeerStatus, sender: PeerName): boolean => {
+  const { peers, settings, journal } = state
+  if (peers.forgotten.lastKnown(peer) !== undefined) {
+    noteOutdated(state, peer, sender)
+    return false
+  }
+  if (peer.status === 'alive' ? !peers.isFull : !peers.isTaken) return true
+  const message = `more than maxPeers = ${settings.maxPeers} peers: ${peer.name} is not taken in; raise it, or find out where the peers come from`
+  journal.report({ kind: 'limit-exceeded', message, peer: peer.name }, 'maxPeers') // once for all peers, whose names may be invented
+  return false
+}
+
+/** The sender gossips a peer that this node has forgotten. It was suspended, or has a longer `failedGraceMs`. */
+const noteOutdated = ({ peers, settings, now }: State<'peers'>, seen: PeerStatus, sender: PeerName): void => {
+  const replica = peers.get(sender)
+  const restMs = goneGossipMs(settings) - seen.ageMs
+  const forMs = seen.status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs
+  if (replica !== undefined) replica.outdatedUntilMs = Math.max(replica.outdatedUntilMs, now.monotonicMs + forMs)
+}
+
+/** Shows the next slice of a complete resync. After the last one, it applies the writes that have arrived meanwhile. */
+export const continueResync = (state: State<'peers'>, replica: Replica): void => {
+  const { resync } = replica
+  mergeResync(state, replica)
+  if (resync === undefined || replica.resync === resync) return
+  for (const delta of resync.postponedDeltas(state.now.monotonicMs)) mergeEntries(state, replica, delta)
+}
+
+/** Applies the entries of a delta to a replica. A peer whose state exceeds the limits is reported and declined. */
+const mergeEntries = (state: State<'peers'>, replica: Replica, delta: Delta): readonly PeerChange[] => {
+  const { peers, settings, now, journal } = state
+  const { name, maxVersion } = replica
+  const nowMs = now.monotonicMs
+  const decline = (message: string): void => {
+    journal.report({ kind: 'limit-exceeded', message, peer: name, address: formatAddress(replica.address) })
+    replica.decline()
+  }
+  if (replica.resync?.isDone === true) replica.resync.postpone(delta, nowMs)
+  const applied = makeRoom(state, replica, delta)
+    ? peers.trackChange(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
+    : undefined
+  replica.heardOf(delta.senderMaxVersion, nowMs)
+  if (applied === undefined) {
+    const message = `${name} has more than fits: all peers together may take maxStateBytes = ${settings.maxStateBytes}; publish less, or raise it`
+    decline(message)
+    return none
+  }
+  emitUpdates(state, replica, applied.changes)
+  if (replica.resync?.isDone === true) peers.merging.add(replica)
+  if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
+  if (applied.overKeyLimit) {
+    const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
+    decline(message)
+  } else if (replica.maxVersion > maxVersion) replica.backPressure = undefined
+  if (applied.advanced) reportLargeEntry(state, delta)
+  if (replica.maxVersion <= maxVersion) return none
+  return [{ kind: 'written', peer: replica, fromVersion: maxVersion, neededByMs: applied.neededByMs }]
+}
+
+/** Such an entry is not dropped, because the nodes that get the peer's state from this one would never learn of it. */
+const reportLargeEntry = ({ settings: { maxEntryBytes }, journal }: State, { name, entries }: Delta): void => {
+  const entry = entries.find(({ bytes }) => bytes > maxEntryBytes)
+  if (entry === undefined) return
+  const message = `${name} publishes an entry of ${entry.bytes} bytes, more than maxEntryBytes = ${maxEntryBytes}: this node keeps and relays it; raise the limit here, or ignore this during a rolling update`
+  journal.report({ kind: 'limit-exceeded', message, peer: name, key: entry.key }, `maxEntryBytes ${name}`)
+}
+
+/**
+ * Makes room for a delta, and returns whether its bytes fit. Collected tombstones go first. If the peer is alive, peers that failed or
+ * left follow.
+ */
+const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): boolean => {
+  const { peers, settings, now } = state
+  const maxEntries = maxEntriesPerPeer(settings)
+  const isNearLimit =
+    (replica.resync ?? replica).entries.size + delta.entries.length > maxEntries ||
+    delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
+  if (!isNearLimit || !replica.canApply(delta)) return true
+  peers.trackChange(replica, () => replica.collect(delta, now.monotonicMs))
+  const missingBytes = peers.bytes + growthBytes(replica, delta, maxEntries) - settings.maxStateBytes
+  return missingBytes <= 0 || (replica.status === 'alive' && replica.announced && evictGone(state, missingBytes))
+}
+
+/** How many bytes a copy grows by a delta. If the limit of keys may cut the delta, this is the most that any part of it needs. */
+const growthBytes = (replica: Replica, delta: Delta, maxEntries: number): number => {
+  const { resync, maxVersion } = replica
+  const startsResync = Resync.isStartedBy(delta, resync?.goal ?? maxVersion)
+  const copy = startsResync ? undefined : (resync ?? replica)
+  let bytes = copy?.entries.bytes ?? 0
+  let maxBytes = bytes
+  for (const entry of delta.entries) {
+    if (copy !== undefined && entry.version <= copy.maxVersion) continue
+    bytes += entry.bytes - (copy?.entries.get(entry.key)?.bytes ?? 0)
+    maxBytes = Math.max(maxBytes, bytes)
+  }
+  const mayBeCut = (copy?.entries.size ?? 0) + delta.entries.length > maxEntries
+  return (mayBeCut ? maxBytes : bytes) - replica.bytes
+}

@@ -1,0 +1,273 @@
+import {
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  ignoreElements,
+  map,
+  type Observable,
+  of,
+  type SchedulerLike,
+  startWith,
+  switchMap,
+  tap,
+  timer,
+  withLatestFrom,
+} from 'rxjs'
+import { distinct } from '../../../lib/pure/address.js'
+import { type Emit, filterMap, handle, whenDue } from '../../../lib/pure/operators.js'
+import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
+import { mayAnnounce } from '../state/join-progress.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import { configuredZoneOf } from '../state/maps/peer-state.js'
+import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { PushTarget } from '../state/peers/push-target.js'
+import type { Replica } from '../state/peers/replica.js'
+import { type Outgoing, rumorWith, sendTo } from '../state/routing.js'
+import { entriesPerTurn, maxLastPushes, maxRenewalWaitMs, turnPauseMs } from '../state/tuning.js'
+import { takeForwards } from './broadcast.js'
+import type { Merged } from './incoming-deltas.js'
+import { packRumor, reachesAllPeers, rumorBytes } from './rumors.js'
+
+type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'budget' | 'forwards' | 'pace'>
+
+interface Push {
+  readonly message: RumorMessage
+  readonly toVersion: number
+  readonly bytes: number
+}
+
+/**
+ * Pushes this node's own writes, each once to each target: the eager push of Plumtree (Leitão, Pereira and Rodrigues 2007). In a large
+ * cluster the targets forward them with their own: see `broadcast`.
+ *
+ * - A write goes out as soon as the application returns to the event loop. Only a busy node collects writes: see `PushPace`.
+ * - A target gets writes up to the window of its last pull. Beyond that it gets an announcement, and its pull confirms what has
+ *   arrived. So little waits in the network, and a target that does not read costs no memory.
+ *
+ * @param changes$ Emits after each input, which may have changed this node's map.
+ */
+export const pushes = (
+  changes$: Observable<unknown>,
+  state: PushState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> =>
+  defer(() => {
+    const { own, forwards, pace, settings } = state
+    let announcementMs = Infinity
+    const mayPush = (): boolean => own.status === 'alive' && settings.rumorFanout > 0 && mayAnnounce(state)
+    const ownDueMs = (): number => {
+      const hasWrites = own.maxVersion > own.pushedVersion
+      const dueMs = Math.min(announcementMs, hasWrites ? pace.dueMs('own', own.neededByMs, maxWaitMs(state)) : Infinity)
+      return dueMs < Infinity && mayPush() ? dueMs : Infinity
+    }
+    const forwardsDueMs = (): number =>
+      forwards.fromVersions.size > 0 ? pace.dueMs('forwarded', forwards.neededByMs, maxWaitMs(state)) : Infinity
+    return changes$.pipe(
+      whenDue(() => Math.min(ownDueMs(), forwardsDueMs()), scheduler),
+      handle((_, emit: Emit<Outgoing>) => {
+        let written = new Map<Replica, Push>()
+        if (ownDueMs() < Infinity) {
+          const targets = directTargets(state)
+          written = pushTo(state, targets)
+          announcementMs = nextAnnouncementMs(state, targets)
+        }
+        const forwarded = takeForwards(state)
+        const messages = combine(state, written, forwarded)
+        pace.pushed({ own: written.size, forwarded: forwarded.size, all: messages.length })
+        messages.forEach(emit)
+      }),
+    )
+  })
+
+/** This node's share of the time that a renewal may wait. With zones, a write may pass the tree of its zone and then the whole tree. */
+const maxWaitMs = (state: PushState): number => {
+  if (reachesAllPeers(state)) return maxRenewalWaitMs.hop
+  const trees = configuredZoneOf(state.own) === undefined ? 1 : 2
+  return Math.floor(maxRenewalWaitMs.total / (trees * state.peers.ring.depth))
+}
+
+/** When the first target that has not been told of all writes may get an announcement. */
+const nextAnnouncementMs = (state: PushState, targets: readonly Replica[]): number => {
+  const untold = targets.map((peer) => pushedTo(state, peer)).filter((one) => one.toldVersion < state.own.maxVersion)
+  return Math.min(...untold.map(({ announcements }) => announcements.endsMs))
+}
+
+/** One message for each target, or two if this node's own writes take more than the half that the forwarded ones leave. */
+const combine = (
+  state: PushState,
+  written: ReadonlyMap<Replica, Push>,
+  forwarded: ReadonlyMap<Replica, readonly Delta[]>,
+): Outgoing[] => {
+  const messages: Outgoing[] = []
+  for (const [peer, { message, bytes }] of written) {
+    const deltas = forwarded.get(peer)
+    if (deltas === undefined) messages.push(sendTo(peer, message))
+    else if (bytes > rumorBytes(state)) messages.push(sendTo(peer, message), sendTo(peer, rumorWith(state, deltas)))
+    else messages.push(sendTo(peer, rumorWith(state, [...message.deltas, ...deltas])))
+  }
+  for (const [peer, deltas] of forwarded) if (!written.has(peer)) messages.push(sendTo(peer, rumorWith(state, deltas)))
+  return messages
+}
+
+/** The targets of this node's writes: all peers of a small cluster, and otherwise its children in its own tree. */
+export const directTargets = (state: PushState): Replica[] => {
+  const { own, peers, settings } = state
+  if (settings.rumorFanout === 0) return []
+  return reachesAllPeers(state) ? [...peers.live] : peers.childrenFor(own.name)
+}
+
+/** A new target is assumed to have the writes of the last push, and pulls them otherwise. */
+const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): PushTarget => {
+  if (peer.pushed?.generation !== own.generation)
+    peer.pushed = new PushTarget(own.generation, own.pushedVersion, settings)
+  return peer.pushed
+}
+
+const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Map<Replica, Push> => {
+  const { own, now } = state
+  const { maxVersion } = own
+  // Most targets lack the same writes. They get the same message, so that it is packed and encoded once.
+  const packed = new Map<number, Push | undefined>()
+  const since = (version: number): Push | undefined => {
+    if (!packed.has(version)) packed.set(version, pack(state, version))
+    return packed.get(version)
+  }
+  const byTarget = new Map<Replica, Push>()
+  for (const peer of targets) {
+    const pushed = pushedTo(state, peer)
+    if (pushed.toldVersion === maxVersion || pushed.announcements.isActive(now.awakeMs)) continue
+    pushed.toldVersion = maxVersion
+    const writes = since(pushed.sentVersion)
+    const fits = writes?.toVersion === maxVersion && writes.bytes <= pushed.creditBytes
+    if (fits) {
+      pushed.sentVersion = maxVersion
+      pushed.creditBytes -= writes.bytes
+    } else pushed.announcements.failed(now.awakeMs)
+    byTarget.set(peer, fits ? writes : (since(maxVersion) as Push))
+  }
+  own.pushedVersion = maxVersion
+  own.neededByMs = Infinity
+  return byTarget
+}
+
+/** Packs the writes after a version, as far as they fit into a message. Without writes it is an announcement. */
+const pack = (state: State<'own' | 'budget'>, fromVersion: number): Push | undefined => {
+  const { own, budget, sizes, now } = state
+  const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget.bytes, sizes, now.monotonicMs)
+  if (packed === undefined) return undefined
+  const { delta, bytes } = packed
+  return { message: rumorWith(state, [delta]), toVersion: delta.toVersion, bytes }
+}
+
+/** A peer has pulled these deltas. The rest of its window is its new credit, and its pulls show how fast it takes writes. */
+export const renewCredit = (
+  { own, peers, now }: State<'own' | 'peers'>,
+  sender: Sender,
+  deltas: readonly Delta[],
+  windowBytes: number,
+): void => {
+  const peer = peers.get(sender.name)
+  if (peer?.generation !== sender.generation) return
+  peer.forwardCreditBytes = deltas.some(isCut) ? 0 : windowBytes - entryBytesOf(deltas)
+  const { pushed } = peer
+  const delta = deltas.find(({ name }) => name === own.name)
+  if (delta === undefined || pushed?.generation !== own.generation) return
+  pushed.sentVersion = Math.max(pushed.sentVersion, delta.toVersion)
+  pushed.toldVersion = delta.senderMaxVersion
+  pushed.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
+  pushed.congestion.pulled(delta.entries.length, isCut(delta), now.awakeMs)
+  // After a cut answer the peer pulls again, and needs no announcement.
+  if (isCut(delta)) pushed.announcements.failed(now.awakeMs)
+  else pushed.announcements.succeeded()
+}
+
+/**
+ * Lets the application's writes wait while the ways to all targets are congested, so a slow peer does not delay the others. They go out
+ * when one target catches up or stops pulling.
+ */
+export const throttling = (
+  pullAnswers$: Observable<unknown>,
+  state: PushState,
+  scheduler: SchedulerLike,
+): Observable<never> => {
+  const releaseSlice$ = defer(() => {
+    const areWritesLeft = state.writes.release(entriesPerTurn)
+    return areWritesLeft ? timer(turnPauseMs, scheduler) : EMPTY
+  })
+  return pullAnswers$.pipe(
+    map(() => congestionOfAll(state)),
+    tap((congestion) => {
+      if (congestion !== undefined) state.writes.limitTo(congestion.writesPerSecond)
+    }),
+    switchMap((congestion) => {
+      const end$ = congestion === undefined ? of(0) : timer(congestion.remainingMs, scheduler)
+      return end$.pipe(expand(() => releaseSlice$))
+    }),
+    ignoreElements(),
+  )
+}
+
+/** For how long the ways to all targets stay congested, and how much the fastest one takes; `undefined` if any way is free. */
+const congestionOfAll = (state: PushState): { remainingMs: number; writesPerSecond: number } | undefined => {
+  const ways = directTargets(state).map(({ pushed }) => pushed?.congestion)
+  const remainingMs = Math.min(...ways.map((way) => way?.untilMs ?? -Infinity)) - state.now.awakeMs
+  if (ways.length === 0 || remainingMs <= 0) return undefined
+  return { remainingMs, writesPerSecond: Math.max(...ways.map((way) => way?.writesPerSecond ?? 0)) }
+}
+
+/**
+ * The last messages of a node that leaves: its unsent writes, and its goodbye. A node whose name is contested sends none, because the
+ * peers do not know its generation, and another process may be using the name.
+ */
+export const goodbyes = (
+  leaves$: Observable<unknown>,
+  merged$: Observable<Merged>,
+  state: PushState,
+): Observable<Outgoing> => {
+  // The last initiator knows this node, even if this node has not added it as a peer.
+  const lastInitiator$ = merged$.pipe(
+    filterMap(({ message }) => (message.type === 'digest' ? [message.sender] : undefined)),
+    startWith([]),
+  )
+  return leaves$.pipe(
+    filter(() => state.claim.incumbent === undefined),
+    withLatestFrom(lastInitiator$),
+    handle(([, initiators], emit) => leave(state, initiators).forEach(emit)),
+  )
+}
+
+const leave = (state: PushState, alsoTo: readonly Sender[]): Outgoing[] => {
+  const { own, peers, writes, sizes, now, random, settings } = state
+  writes.release()
+  let freeBytes = rumorBytes(state)
+  const pushes = sizes.deltaHeader(own) + own.entries.bytes > freeBytes ? lastPushes(state) : []
+  own.leave(now.monotonicMs)
+  // Peers that leave at the same moment may have said goodbye only to this node.
+  const justLeft = peers.left.filter(({ changedMs }) => now.monotonicMs - changedMs < settings.roundIntervalMs)
+  const deltas: Delta[] = []
+  for (const peer of [own, ...justLeft]) {
+    const packed = packRumor(state, peer, freeBytes)
+    if (packed === undefined || packed.bytes > freeBytes) continue
+    deltas.push(packed.delta)
+    freeBytes -= packed.bytes
+  }
+  const message = rumorWith(state, deltas)
+  const addresses = [...peers.live.pick(random, settings.goodbyeFanout), ...alsoTo].map(({ address }) => address)
+  return [...pushes, ...distinct(addresses).map((to): Outgoing => ({ kind: 'send', to, message }))]
+}
+
+/** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
+const lastPushes = (state: PushState): Outgoing[] =>
+  directTargets(state).flatMap((peer) => {
+    const messages: Outgoing[] = []
+    let { sentVersion } = pushedTo(state, peer)
+    while (messages.length < maxLastPushes && sentVersion < state.own.maxVersion) {
+      const push = pack(state, sentVersion)
+      if (push === undefined) break
+      messages.push(sendTo(peer, push.message))
+      sentVersion = push.toVersion
+    }
+    return messages
+  })

@@ -1,0 +1,62 @@
+import { filter, interval, map, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { formatAddress } from '../../../lib/pure/address.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { handle, paced } from '../../../lib/pure/operators.js'
+import type { Heartbeat } from '../state/events.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { forgetGone } from '../state/peers/status-changes.js'
+import { maxLagRounds } from '../state/tuning.js'
+import { continueResync } from './merge.js'
+
+/** Raises this node's heartbeat every `heartbeatIntervalMs`, and emits it. Digests carry it to the peers. Never completes. */
+export const heartbeatTicks = (state: State<'own'>, scheduler: SchedulerLike): Observable<Heartbeat> =>
+  interval(state.settings.heartbeatIntervalMs, scheduler).pipe(handle((_, emit) => emit(raiseHeartbeat(state))))
+
+/** Raises this node's heartbeat: by one, or above the heartbeat of a suspicion. */
+export const raiseHeartbeat = ({ own, journal }: State<'own'>, above = own.heartbeat): Heartbeat => {
+  own.heartbeat = above + 1
+  const heartbeat = { generation: own.generation, heartbeat: own.heartbeat }
+  journal.emit({ kind: 'heartbeat', heartbeat })
+  return heartbeat
+}
+
+/** The work that is due about once a second. It runs with the heartbeat, because a timer of its own would wake an idle process. */
+export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
+  state.own.collect(state.now.monotonicMs)
+  state.writes.emitPressure()
+  forgetGone(state)
+  reportLags(state)
+}
+
+const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => {
+  for (const replica of peers.behind()) {
+    const lagMs = replica.lagMs(now.monotonicMs)
+    if (lagMs < maxLagRounds * settings.roundIntervalMs) continue
+    const { name, maxVersion, heardVersion } = replica
+    const cause = replica.backPressure
+      ? 'they exceed maxKeysPerPeer or maxStateBytes of this node; publish less, or raise the limit'
+      : 'they arrive too slowly or not at all; check that the network carries large messages (a wrong MTU stops them), and that this process is not overloaded'
+    const message =
+      `this node shows old values of ${name}: it has waited ${formatDuration(lagMs)} for newer ones ` +
+      `(it has version ${maxVersion} of ${heardVersion}); ${cause}`
+    journal.report({ kind: 'replication-lag', message, peer: name, address: formatAddress(replica.address) })
+  }
+}
+
+/** Merges the complete copies that are too large for one step, one slice in each turn. Emits when a copy is done. */
+export const resyncMerges = (
+  steps$: Observable<unknown>,
+  state: State<'peers'>,
+  scheduler: SchedulerLike,
+): Observable<unknown> => {
+  const { merging } = state.peers
+  const hasWork = (): boolean => merging.size > 0
+  return steps$.pipe(
+    filter(hasWork),
+    paced({ delayMs: 1, pauseMs: () => 1, hasWork }, scheduler),
+    map(() => merging.values().next().value as Replica),
+    tap((replica) => continueResync(state, replica)),
+    filter((replica) => !merging.has(replica)),
+  )
+}

@@ -1,0 +1,119 @@
+import type { SeedAddress } from '../../../lib/pure/address.js'
+import { messageBudget } from './messages/codec.js'
+import type { Environment } from './environment.js'
+import { LossRate } from './evidence/probe-loss.js'
+import { RoundTripTimes } from './evidence/round-trip-times.js'
+import type { Generation } from './generation.js'
+import { Journal } from './journal.js'
+import { ExpiryDeadlines } from './maps/deadlines.js'
+import type { PeerName, Sender } from './messages/message.js'
+import { OwnPeer } from './own/own-peer.js'
+import { PushPace } from './own/push-pace.js'
+import { WriteThrottle } from './own/write-throttle.js'
+import { PeerTable } from './peers/peer-table.js'
+import type { Replica } from './peers/replica.js'
+import { Seeds } from './peers/seeds.js'
+
+/** All that a node knows. It is data only: nothing in it waits, subscribes or sends. */
+export type NodeState = Readonly<ReturnType<typeof initialState>>
+
+/** The environment, and the named parts of the state. A signature shows with it what the function reads and changes. */
+export type State<Parts extends keyof NodeState = never> = Environment & Pick<NodeState, Parts>
+
+export interface NodeIdentity extends Sender {
+  /** `undefined` for seeds from service discovery. The node then bootstraps no cluster before its first `seeds` input. */
+  readonly seeds: readonly SeedAddress[] | undefined
+}
+
+export const initialState = (
+  { settings, sizes, random, now }: Omit<Environment, 'journal'>,
+  identity: NodeIdentity,
+) => {
+  const journal = new Journal(now)
+  const environment = { settings, sizes, random, now, journal }
+  const deadlines = new ExpiryDeadlines()
+  const own = new OwnPeer(identity.name, identity.address, identity.generation, new ExpiryDeadlines(), sizes, settings)
+  own.statusSinceMs = now.monotonicMs
+  const peers = new PeerTable(environment, own, deadlines)
+  // No spread here: V8 would create a hidden class for each node, which slows down simulations.
+  return {
+    settings,
+    sizes,
+    random,
+    now,
+    journal,
+    own,
+    /** The application's writes, published or waiting. */
+    writes: new WriteThrottle(environment, own),
+    peers,
+    /** The entries of the peers that will expire. */
+    deadlines,
+    /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
+    offers: new Map<PeerName, Offer>(),
+    /** The writes of peers that leave with the next push: those after one version of each peer, however much it writes. */
+    forwards: { fromVersions: new Map<Replica, number>(), neededByMs: Infinity },
+    pace: new PushPace(environment),
+    seeds: new Seeds(environment, peers, identity.seeds),
+    joining: new JoinProgress(!settings.isObserver),
+    claim: new NameClaim(),
+    health: new LocalHealth(),
+    lossRate: new LossRate(),
+    roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
+    budget: messageBudget(settings, sizes, own),
+    /** The number of the last exchange or pull. It starts with the generation, so a reply to an earlier one matches nothing. */
+    requests: { last: identity.generation % 2 ** 16 },
+    /** The requests of the exchanges whose replies are neither here nor late. */
+    inFlight: new Set<object>(),
+    /** The figures of `Stats` that only rise. */
+    counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },
+  }
+}
+
+/** A version of a peer that another node has, and this node lacks. */
+export interface Offer {
+  readonly generation: Generation
+  readonly version: number
+  /** The node that has it. */
+  readonly source: PeerName
+  /** Whether a rumor announced the writes. This node then announces them, too. */
+  readonly isRumor: boolean
+  /** Set while pulls from the source time out. Exchanges may then bring the writes. */
+  isStalled?: boolean
+}
+
+/** How far this node has come on its way into the cluster. */
+class JoinProgress {
+  hasJoined = false
+  hasReply = false
+  /** The last node that replied, and had joined itself. */
+  member: PeerName | undefined
+  /** The version that each peer had when this node first heard of it. A steady writer is always a little ahead of its replicas. */
+  readonly awaited = new Map<PeerName, { readonly generation: Generation; readonly version: number }>()
+
+  /** @param awaitsMembers Whether running members may still dial this node and prove that it is not the first. */
+  constructor(public awaitsMembers: boolean) {}
+}
+
+/** Whether this process may use its name. `joining/name-claim.ts` has the rules. */
+class NameClaim {
+  /** Whether other nodes know this process. */
+  isEstablished = false
+  /** An earlier process that may still have the name. Until that is settled, this node sends nobody its values. */
+  incumbent: Sender | undefined
+  /** When this node lately raised its generation, on the monotonic clock. */
+  raisesMs: readonly number[] = []
+  /** Whether another process keeps the name. This node then handles no further input. */
+  hasYielded = false
+}
+
+/** What the last long pause of this process has left behind. */
+class LocalHealth {
+  /** A message that arrives before this awake time may have been queued during the pause. */
+  backlogUntilMs = -Infinity
+  /** The number of the last exchange or pull before a pause above `maxAnswerDelayMs`. */
+  lastRequest = 0
+  /** Whether the peers may have declared this node failed, and it has not refreshed its view since. */
+  isViewStale = false
+  /** A sign of life from before this awake time may come from a peer whose end no node gossips any more. */
+  outdatedBeforeMs = -Infinity
+}

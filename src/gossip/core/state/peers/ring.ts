@@ -1,0 +1,71 @@
+import { fnv, mixed } from '../../../../lib/pure/hash.js'
+import type { PeerName } from '../messages/message.js'
+import { repairSuccessors, treeRadix } from '../tuning.js'
+
+/**
+ * The live members in a circular order, as one node sees them. Nodes that know the same members compute the same ring, and from it
+ * the same broadcast tree for each member, so no message builds or maintains a tree.
+ *
+ * A member's rank in a tree is its distance from the root along the ring. Written in base `treeRadix`, the rank of a child is that of
+ * its parent with one more leading digit. This is a k-nomial tree; here it is for 12 members and base 4:
+ *
+ * ```
+ * 0 ─┬─ 1 ─── 5, 9
+ *    ├─ 2 ─── 6, 10
+ *    ├─ 3 ─── 7, 11
+ *    └─ 4, 8
+ * ```
+ *
+ * - A node's children are at the same few distances in all trees, so the trees share connections and messages.
+ * - All ranks of a branch end in the same digit. So neighbors on the ring are in different branches, and can repair each other's losses.
+ */
+export class Ring<Peer extends { readonly name: PeerName }> {
+  /** The peers by their distance from this node. The order of hashes separates the processes of a machine, which may fail together. */
+  readonly #peers: readonly Peer[]
+  /** This node's rank in the tree of each member. */
+  readonly #ranks = new Map<PeerName, number>()
+
+  constructor(ownName: PeerName, peers: Iterable<Peer>) {
+    const own = positionOf(ownName)
+    const sorted = Array.from(peers, (peer) => ({ peer, position: positionOf(peer.name) })).sort((a, b) =>
+      compare(a.position, b.position),
+    )
+    const ownIndex = sorted.findLastIndex(({ position }) => compare(position, own) < 0) + 1
+    this.#peers = [...sorted.slice(ownIndex), ...sorted.slice(0, ownIndex)].map(({ peer }) => peer)
+    this.#ranks.set(ownName, 0)
+    this.#peers.forEach(({ name }, index) => this.#ranks.set(name, this.#peers.length - index))
+  }
+
+  /** No write takes more hops than the highest rank has digits. */
+  get depth(): number {
+    return this.#peers.length.toString(treeRadix).length
+  }
+
+  /** The next peers on the ring, whose losses this node repairs. */
+  get successors(): Peer[] {
+    return this.#peers.slice(0, repairSuccessors)
+  }
+
+  /** This node's children in the tree of a member. A member that is not on the ring has no tree. */
+  childrenFor(root: PeerName): Peer[] {
+    const rank = this.#ranks.get(root)
+    if (rank === undefined) return []
+    const maxDistance = this.#peers.length - rank
+    const children: Peer[] = []
+    for (let unit = 1; unit <= maxDistance; unit *= treeRadix) {
+      if (unit <= rank) continue
+      for (let digit = 1; digit < treeRadix && digit * unit <= maxDistance; digit++)
+        children.push(this.#peers[digit * unit - 1] as Peer)
+    }
+    return children
+  }
+}
+
+interface Position {
+  readonly hash: number
+  readonly name: PeerName
+}
+
+const positionOf = (name: PeerName): Position => ({ hash: mixed(fnv(name)), name })
+
+const compare = (a: Position, b: Position): number => a.hash - b.hash || (a.name < b.name ? -1 : 1)

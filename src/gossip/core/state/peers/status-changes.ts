@@ -1,0 +1,142 @@
+import { wallTimeOf } from '../../../../lib/pure/clock.js'
+import type { Environment } from '../environment.js'
+import type { MembershipEvent } from '../events.js'
+import { phi } from '../evidence/phi.js'
+import type { EntryChange, EntrySnapshot } from '../maps/entry.js'
+import { digestMaxVersion, isStarting } from '../maps/peer-state.js'
+import type { Delta, PeerName } from '../messages/message.js'
+import type { State } from '../node-state.js'
+import { graceMs } from './forgotten-peers.js'
+import { failedProbesOf, phiOf } from './phi-of-peer.js'
+import type { Replica } from './replica.js'
+
+const emitMembership = (
+  { journal, now }: Environment,
+  kind: Exclude<MembershipEvent['kind'], 'failed'>,
+  { name: peer, address, generation }: Replica,
+  lost?: EntrySnapshot,
+): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs }, lost })
+
+/** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
+export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly EntryChange[]): void => {
+  if (!replica.announced) return
+  const peer = replica.name
+  for (const { key, kind, value: written, previous, version, deadlineMs } of changes) {
+    const value = kind === 'set' ? written : undefined
+    const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+    journal.emit({ kind: 'update', update: { peer, key, kind, value, previous, version, expiresAt } })
+  }
+}
+
+/** Shows the next slice of a complete resync. After the last one, the peer is no longer among `peers.merging`. */
+export const mergeResync = (state: State<'peers'>, replica: Replica): void => {
+  const { peers, journal, now } = state
+  const wasStarting = isStarting(replica)
+  const version = digestMaxVersion(replica)
+  const changes = peers.trackChange(replica, () => replica.mergeResync())
+  emitUpdates(state, replica, changes)
+  replica.heardOf(version, now.monotonicMs)
+  if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
+  if (replica.resync?.isDone === true) peers.merging.add(replica)
+  if (replica.resync !== undefined) return
+  peers.merging.delete(replica)
+  replica.backPressure = undefined
+}
+
+/**
+ * Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. The caller declares a goodbye
+ * after it has merged the writes.
+ */
+export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Delta, sender: PeerName): Replica => {
+  const { own, peers, random, now } = state
+  const former = peers.get(delta.name)
+  if (former === undefined && peers.isTaken) {
+    for (const gone of (peers.left.size > 0 ? peers.left : peers.failed).pick(random, 1)) forget(state, gone)
+  }
+  const isRestart = former?.announced === true
+  const lost = isRestart ? former.entries.snapshot() : undefined
+  const replica = peers.add(delta)
+  // The goodbye of a short-lived peer may overtake the rumor of its join.
+  const hasLeftSinceStart = delta.status === 'left' && now.monotonicMs - delta.ageMs > own.statusSinceMs
+  replica.announced = isRestart || delta.status === 'alive' || hasLeftSinceStart
+  if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica, lost)
+  if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
+  return replica
+}
+
+export const recover = (state: State<'peers'>, replica: Replica): void => {
+  state.peers.setStatus(replica, 'alive')
+  if (replica.announced) return emitMembership(state, 'recovered', replica)
+  replica.announced = true
+  emitMembership(state, 'joined', replica)
+  state.peers.trackChange(replica, () => replica.reveal())
+  mergeResync(state, replica)
+}
+
+/** Marks a peer as left. This is not a failure, and it is final for the generation. */
+export const declareLeft = (state: State<'peers'>, replica: Replica, sinceMs: number): void => {
+  replica.clearDoubts()
+  state.peers.setStatus(replica, 'left', sinceMs)
+  if (replica.announced) emitMembership(state, 'left', replica)
+}
+
+/** Declares a peer failed, and emits the evidence. The peer keeps its suspicion, so that only a refutation ends the failure. */
+export const declareFailed = (
+  { now, journal, peers }: State<'peers'>,
+  replica: Replica,
+  phi: number,
+  silentMs = replica.silentMs,
+): void => {
+  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
+  const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const declarations = reportedFailedBy?.size ?? 0
+  const reporters = replica.suspicion?.reporters.length ?? 0
+  const evidence = { unanswered, refused: unreachable, declarations, reporters, unansweredBy, unreachableFrom }
+  replica.intervals.isSkipped = true
+  replica.failedProbes = undefined
+  peers.setStatus(replica, 'failed')
+  if (!replica.announced) return
+  const { name: peer, address, generation } = replica
+  const silentForMs = Math.round(silentMs)
+  replica.lastFailure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
+  journal.emit({ kind: 'membership', event: replica.lastFailure })
+}
+
+/** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago. */
+export const adoptFailure = (
+  state: State<'own' | 'peers' | 'lossRate'>,
+  replica: Replica,
+  ageMs: number,
+  sender: PeerName,
+): void => {
+  failedProbesOf(state, replica).reportedFailedBy.add(sender)
+  const silence = phi(replica.intervals, ageMs, state.settings.phi)
+  declareFailed(state, replica, phiOf(state, replica, silence), ageMs)
+  replica.statusSinceMs = state.now.monotonicMs - ageMs
+}
+
+export const forgetGone = (state: State<'peers'>): void => {
+  const { now, settings, peers } = state
+  for (const replica of [...peers.failed, ...peers.left]) {
+    if (now.monotonicMs - replica.statusSinceMs >= graceMs(settings, replica.status)) forget(state, replica)
+  }
+}
+
+/** Frees bytes by forgetting gone peers. Forgets none if that is not enough, because contacts to failed peers heal partitions. */
+export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
+  const going: Replica[] = []
+  let missing = bytes
+  for (const replica of [...state.peers.left, ...state.peers.failed]) {
+    if (missing <= 0) break
+    if (replica.bytes > 0) going.push(replica)
+    missing -= replica.bytes
+  }
+  if (missing > 0) return false
+  for (const replica of going) forget(state, replica)
+  return true
+}
+
+export const forget = (state: State<'peers'>, replica: Replica): void => {
+  if (replica.announced) emitMembership(state, 'forgotten', replica, replica.entries.snapshot())
+  state.peers.forget(replica)
+}

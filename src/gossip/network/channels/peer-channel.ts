@@ -1,0 +1,274 @@
+import * as t from 'io-ts'
+import { type Observable, Subscription } from 'rxjs'
+import type { CoreDiagnosticKind, CoreDiagnostic } from '../../core/state/events.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/codec.js'
+import { messageOf, reasonOf } from '../../../lib/show.js'
+import type { Keyring } from '../security/keyring.js'
+import { name as peerName } from '../wire/peer-state.js'
+import {
+  type Answered,
+  type Channel,
+  type ChannelEvents,
+  type ChannelOptions,
+  type DialledChannelEvents,
+  type FrameConnection,
+  ignored,
+  type Link,
+  maxHandshakeBytes,
+} from './channel.js'
+import type { LoadAwareClock } from './load-aware-clock.js'
+import { readRefusal, recordOverheadBytes, RecordLayer, SessionRefusal, refusalRecord } from '../security/records.js'
+
+/** The relay needs more of a channel than other services do. */
+export interface Service extends Omit<ChannelOptions, 'accept'> {
+  readonly accept: (channel: PeerChannel) => ChannelEvents
+}
+
+export interface ChannelContext {
+  readonly cluster: string
+  readonly name: PeerName
+  readonly keyring: Keyring | undefined
+  readonly clock: LoadAwareClock
+  /** The channels that have not closed yet. Each adds and removes itself. */
+  readonly channels: Set<PeerChannel>
+  readonly services: Map<string, Service>
+  /** Why the peer may not take part, by its certificate or by the option `admit`. */
+  readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
+  readonly count: (direction: 'sent' | 'received', bytes: number) => void
+  readonly report: (diagnostic: CoreDiagnostic<CoreDiagnosticKind | 'relayed'>) => void
+}
+
+/** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */
+const ChannelHello = t.type({
+  cluster: t.string,
+  from: peerName,
+  to: t.string,
+  service: t.union([t.string, t.null]),
+  versions: t.tuple([t.number, t.number]),
+})
+type ChannelHello = t.TypeOf<typeof ChannelHello>
+
+/** The hello needs one more round trip on a connection that has just answered. It gets twice the time of that answer, or at least this. */
+const minHelloMs = 2000
+
+/** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. A relay and TLS need 15 round trips. */
+export const handshakeTimeoutMs = 5000
+
+/**
+ * One end of a channel. The handshake takes two round trips:
+ *
+ * 1. The dialler sends its salt, and the acceptor answers with its own. With keys, all that follows is encrypted.
+ * 2. The dialler sends its hello. The acceptor admits the dialler, and answers with its own hello.
+ *
+ * Both then compare the two hellos, and come to the same result.
+ */
+export class PeerChannel implements Channel, Link {
+  /** The acceptor learns it from the hello. */
+  peer: PeerName
+  service: Service | undefined
+  events: ChannelEvents
+  readonly #records: RecordLayer
+  /** The timeout of the handshake, and the attempt to connect. */
+  readonly #opening = new Subscription()
+  #maxRecordBytes = maxHandshakeBytes
+  #stage: 'salt' | 'hello' | 'open' | 'closed' = 'salt'
+  #connection: FrameConnection | undefined
+
+  /** @param dialled Left out at the end that accepts. */
+  constructor(
+    private readonly context: ChannelContext,
+    readonly dialled?: { readonly peer: PeerName; readonly service: Service; readonly events: DialledChannelEvents },
+  ) {
+    this.peer = dialled?.peer ?? ''
+    this.service = dialled?.service
+    this.events = dialled?.events ?? ignored
+    this.#records = new RecordLayer(context.keyring, 'channel', dialled !== undefined)
+  }
+
+  get remote(): string {
+    return this.#connection?.remote ?? this.peer
+  }
+
+  /** Only in a tunnel: the relay, or the peer itself. */
+  get via(): PeerName | undefined {
+    return this.#connection?.via
+  }
+
+  /** `undefined` until the other end has answered. */
+  get way(): 'direct' | 'tunnelled' | undefined {
+    return this.#connection && (this.via === undefined ? 'direct' : 'tunnelled')
+  }
+
+  /** @param connect$ Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
+  open(connect$: (salt: Buffer) => Observable<Answered>): this {
+    const { channels, clock } = this.context
+    channels.add(this)
+    const elapsedMs = clock.stopwatch()
+    const firstTimeout = this.#limitHandshake(handshakeTimeoutMs)
+    const next = ({ link: connection, frame: first }: Answered): void => {
+      if (this.dialled !== undefined) {
+        firstTimeout.unsubscribe()
+        this.#limitHandshake(Math.max(minHelloMs, Math.round(2 * elapsedMs())))
+      }
+      this.#connection = connection
+      connection.events = {
+        received: (record) => this.#guard(() => this.#receive(record, connection)),
+        receiving: () => this.#guard(() => this.events.receiving?.()),
+        drained: () => this.#guard(() => this.events.drained()),
+        closed: this.#fail,
+      }
+      connection.events.received(first)
+    }
+    const answered$ = connect$(this.#records.saltRecord)
+    this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(reasonOf(cause)) }))
+    return this
+  }
+
+  readonly setPaused = (isPaused: boolean): void => this.#connection?.setPaused(isPaused)
+
+  readonly write = (frame: Buffer): boolean => this.#stage === 'open' && this.#send(this.#records.wrap(frame))
+
+  readonly end = (fault?: string): void => {
+    if (fault !== undefined && this.#stage !== 'closed') this.#refuse(fault)
+    this.#close('end')
+  }
+
+  /** Like `end`, and tells the service. */
+  readonly interrupt = (detail: string): void => this.#close('end', detail)
+
+  readonly destroy = (): void => this.#close('destroy')
+
+  readonly #fail = (detail: string): void => this.#close('destroy', detail)
+
+  #limitHandshake(timeoutMs: number): Subscription {
+    const timeout$ = this.context.clock.timer$(timeoutMs)
+    // eslint-disable-next-line rxjs-x/no-ignored-error -- a timer never errors
+    const timeout = timeout$.subscribe(() => this.#fail(`no handshake in ${timeoutMs} ms`))
+    this.#opening.add(timeout)
+    return timeout
+  }
+
+  #receive(record: Buffer, connection: FrameConnection): void {
+    this.#count('received', record.length)
+    // An unauthenticated sender must not choose the text of a diagnostic.
+    const reason = this.peer === '' ? undefined : readRefusal(record)
+    if (reason !== undefined) {
+      this.#report('transport', `the peer refused it: ${reason}`)
+      return this.#fail(`the peer refused the connection: ${reason}`)
+    }
+    const maxBytes = this.#maxRecordBytes
+    if (record.length > maxBytes)
+      throw new SessionRefusal('refused-message', `a record is longer than ${maxBytes} bytes`)
+    if (this.#stage === 'salt') return this.#receiveSalt(record)
+    const frame = this.#records.unwrap(record)
+    if (this.#stage === 'hello') return this.#receiveHello(readJson(ChannelHello, frame, 'the hello'), connection)
+    // A certificate can expire, and `admit` can change its answer.
+    this.#admit(this.peer, connection)
+    this.events.received(frame)
+  }
+
+  #receiveSalt(record: Buffer): void {
+    this.#records.readSalt(record)
+    this.#stage = 'hello'
+    if (this.dialled === undefined) this.#send([this.#records.saltRecord])
+    else this.#sendHello()
+  }
+
+  #receiveHello({ cluster, from, to, service, versions }: ChannelHello, connection: FrameConnection): void {
+    const { context, dialled } = this
+    this.#admit(from, connection)
+    if (cluster !== context.cluster)
+      throw new SessionRefusal('refused-message', 'the nodes belong to different clusters')
+    if (commonVersion(versions) === undefined) {
+      const theirs = formatVersions(versions)
+      const ours = formatVersions(protocolVersions)
+      throw new SessionRefusal('refused-message', `the sender speaks ${theirs}, and the receiver speaks ${ours}`)
+    }
+    if (dialled === undefined) {
+      this.peer = from
+      this.service = context.services.get(service ?? '')
+      this.#sendHello()
+    }
+    // Neither is worth a diagnostic: during a deploy, addresses are reused, and services open and close.
+    if (from !== this.peer || to !== context.name)
+      return dialled === undefined ? this.end() : this.#fail(`${from} has that address now`)
+    if (service !== this.service?.service)
+      return dialled === undefined ? this.end() : this.#fail(`${from} has not opened "${dialled.service.service}"`)
+    this.#stage = 'open'
+    this.#opening.unsubscribe()
+    this.#maxRecordBytes = this.service.maxFrameBytes + recordOverheadBytes
+    connection.prove(this.#maxRecordBytes)
+    if (dialled === undefined) this.events = this.service.accept(this)
+    else dialled.events.opened()
+  }
+
+  #sendHello(): void {
+    const { cluster, name: from } = this.context
+    const service = this.service?.service ?? null
+    const hello: ChannelHello = { cluster, from, to: this.peer, service, versions: [...protocolVersions] }
+    this.#send(this.#records.wrap(Buffer.from(JSON.stringify(hello))))
+  }
+
+  #send(record: readonly Buffer[]): boolean {
+    const bytes = record.reduce((sum, { length }) => sum + length, 0)
+    this.#count('sent', bytes)
+    return this.#connection?.write(...record) ?? false
+  }
+
+  /** The bytes of a tunnel count in the channel that carries it. */
+  #count(direction: 'sent' | 'received', bytes: number): void {
+    if (this.via === undefined) this.context.count(direction, bytes)
+  }
+
+  #admit(peer: PeerName, connection: FrameConnection): void {
+    const fault = this.context.admissionFault(peer, connection)
+    if (fault !== undefined) throw new SessionRefusal('not-admitted', fault)
+  }
+
+  /** Handles an event of the connection. An error ends only this channel. */
+  #guard(handle: () => void): void {
+    try {
+      if (this.#stage !== 'closed') handle()
+    } catch (cause) {
+      const detail = cause instanceof SessionRefusal ? cause.message : messageOf(cause)
+      this.#refuse(cause instanceof SessionRefusal ? cause : detail)
+      this.interrupt(detail)
+    }
+  }
+
+  /** The text of any other fault may quote a frame, so the peer does not get it. */
+  #refuse(fault: SessionRefusal | string): void {
+    this.#stage = 'closed' // a subscriber to the report must not write behind the refusal
+    const isRefusal = fault instanceof SessionRefusal
+    this.#send([refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics")])
+    this.#report(isRefusal ? fault.kind : 'refused-message', isRefusal ? fault.message : fault)
+  }
+
+  /** With a `detail`, the service gets the event `closed`. */
+  #close(how: 'end' | 'destroy', detail?: string): void {
+    this.#stage = 'closed'
+    this.#opening.unsubscribe()
+    const wasOpen = this.context.channels.delete(this)
+    if (!wasOpen) return
+    this.#connection?.[how]()
+    try {
+      if (detail !== undefined) this.events.closed(detail)
+    } catch (cause) {
+      this.#report('transport', messageOf(cause))
+    }
+  }
+
+  #report(kind: CoreDiagnostic['kind'], detail: string): void {
+    const { peer, remote: address } = this
+    const message = `the connection for messages with ${address} was closed: ${detail}`
+    this.context.report({ kind, message, address, ...(peer === '' ? {} : { peer }) })
+  }
+}
+
+/** Throws unless the frame is JSON of this shape. */
+export const readJson = <T>(shape: t.Type<T>, frame: Buffer, subject: string): T => {
+  const value: unknown = JSON.parse(frame.toString())
+  if (shape.is(value)) return value
+  throw new SessionRefusal('refused-message', `${subject} is malformed`)
+}

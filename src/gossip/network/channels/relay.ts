@@ -1,0 +1,231 @@
+import * as t from 'io-ts'
+import {
+  catchError,
+  defer,
+  EMPTY,
+  filter,
+  merge,
+  mergeAll,
+  mergeMap,
+  type Observable,
+  range,
+  repeat,
+  retry,
+  startWith,
+  Subject,
+  Subscription,
+  take,
+  takeUntil,
+  tap,
+} from 'rxjs'
+import { exhaustMapBy, filterMap } from '../../../lib/pure/operators.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { messageOf } from '../../../lib/show.js'
+import { answer$, attempt$, type ChannelEvents, type FrameConnection, ignored } from './channel.js'
+import { PeerChannel, readJson, type Service } from './peer-channel.js'
+import { inTime$, Routes, type RoutingContext, type Tunnels } from './routes.js'
+import { maxChunkBytes, tunnel$ } from './tcp-connections.js'
+
+/** The frames before a tunnel begins. Later versions may add properties. */
+const Signal = t.union([
+  /** Asks a relay for a tunnel to a peer. */
+  t.type({ kind: t.literal('forward'), to: t.string }),
+  /** The dialler calls back. The acceptor keeps the channel, and later uses it as if it had dialled it. */
+  t.type({ kind: t.literal('offer') }),
+  /** The tunnel begins. A relay says at which address it sees the other end. */
+  t.intersection([t.type({ kind: t.literal('open') }), t.partial({ remote: t.string })]),
+])
+type Signal = t.TypeOf<typeof Signal>
+
+const frameOf = (signal: Signal): Buffer => Buffer.from(JSON.stringify(signal))
+
+const readSignal = (frame: Buffer): Signal => readJson(Signal, frame, 'a frame of the relay')
+
+/** Each tunnel through this node takes two sockets, and a few chunks of memory. */
+export const maxForwarded = 512
+/** A port limits its inbound connections, and their incomplete frames. These two limits do the same for the tunnels that end at a node. */
+export const maxCarriers = 2048
+const maxIncompleteBytes = 256 * 1024 * 1024
+/** An unused offer is replaced after this time, because its connection may have died unnoticed. */
+const offerMs = 10_000
+const offerRetryMs = 1000
+/** Several services may each need a connection, and would otherwise wait for one another. */
+const offersPerPeer = 4
+
+/**
+ * The service that every node has. Its channels, the carriers, carry tunnels to peers that cannot be dialled, in two ways:
+ *
+ * - A third member passes the bytes on. That helps if the link between two nodes is cut.
+ * - The peer calls back. That helps if nobody can dial the peer. A relay can be called back, too.
+ */
+export class Relay implements Service, Tunnels {
+  readonly service = 'grapevine-rx:relay'
+  readonly maxFrameBytes = maxChunkBytes
+  readonly routes: Routes
+  readonly #offers = new Set<PeerChannel>()
+  readonly #offered = new Subject<void>()
+  /** The channels over which peers have asked this node to forward. */
+  readonly #forwarded = new Set<PeerChannel>()
+  /** The size of the incomplete frame in each carrier's tunnel. */
+  readonly #incomplete = new WeakMap<PeerChannel, number>()
+  readonly #closed = new Subject<void>()
+
+  constructor(private readonly context: RoutingContext) {
+    this.routes = new Routes(context, this)
+  }
+
+  /** From now on, keeps offers open to each peer that asks for it. */
+  callBack(): void {
+    const callers$ = this.context.callers$()
+    const offers$ = (peer: PeerName): Observable<unknown> =>
+      range(offersPerPeer).pipe(
+        mergeMap(() =>
+          this.#offer$(peer).pipe(retry({ delay: () => this.context.clock.timer$(offerRetryMs) }), repeat()),
+        ),
+        takeUntil(callers$.pipe(filter((callers) => !callers.includes(peer)))),
+      )
+    callers$
+      .pipe(
+        mergeAll(),
+        exhaustMapBy((peer) => peer, offers$),
+        takeUntil(this.#closed),
+      )
+      .subscribe()
+  }
+
+  /** Ends all channels but those that carry a tunnel of this node. Such a tunnel ends with the channel inside it. */
+  close(): void {
+    this.#closed.next()
+    for (const channel of [...this.#forwarded, ...this.#offers]) channel.interrupt('this node has stopped')
+  }
+
+  calledBack$(peer: PeerName): Observable<FrameConnection> {
+    return this.#takeOffer$(peer).pipe(
+      tap((carrier) => carrier.write(frameOf({ kind: 'open' }))),
+      mergeMap((carrier) => this.#tunnel$(carrier, true)),
+    )
+  }
+
+  relayed$(peer: PeerName, relay: PeerName): Observable<FrameConnection> {
+    return this.#carrier$(relay).pipe(
+      mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'forward', to: peer }))),
+      mergeMap(({ link: carrier, frame }) =>
+        defer(() => {
+          const signal = readSignal(frame)
+          if (signal.kind !== 'open') throw new Error(`an unexpected ${signal.kind}`)
+          return this.#tunnel$(carrier, true, signal.remote)
+        }).pipe(tap({ error: carrier.destroy })),
+      ),
+    )
+  }
+
+  /** In a tunnel, a client could claim any address for this node to pass on, and chain any number of relays behind one connection. */
+  readonly accept = (carrier: PeerChannel): ChannelEvents => {
+    if (carrier.via !== undefined) throw new Error('a tunnel may not carry a further tunnel')
+    return { ...ignored, received: (frame) => this.#serve(carrier, frame) }
+  }
+
+  /** Follows the first signal of a peer. */
+  #serve(carrier: PeerChannel, frame: Buffer): void {
+    try {
+      const signal = readSignal(frame)
+      if (signal.kind === 'forward') this.#forward(carrier, signal.to)
+      else if (signal.kind === 'offer') this.#keep(carrier)
+      else this.#acceptTunnel(carrier, signal.remote)
+    } catch (cause) {
+      carrier.end(messageOf(cause))
+    }
+  }
+
+  /** A carrier to a live peer: its offer, or else a new one. */
+  #carrier$(peer: PeerName): Observable<PeerChannel> {
+    return inTime$(this.context, merge(this.#takeOffer$(peer), this.#dial$(peer).pipe(catchError(() => EMPTY))))
+  }
+
+  #offersOf(peer: PeerName): PeerChannel[] {
+    return [...this.#offers].filter((offer) => offer.peer === peer)
+  }
+
+  #takeOffer$(peer: PeerName): Observable<PeerChannel> {
+    return this.#offered.pipe(
+      startWith(undefined),
+      filterMap(() => this.#offersOf(peer)[0]),
+      take(1),
+      tap((offer) => this.#offers.delete(offer)),
+    )
+  }
+
+  /** Connects only to the address that a live peer advertises. */
+  #dial$(peer: PeerName): Observable<PeerChannel> {
+    return attempt$((succeed, fail) => {
+      const at = this.context.addressOf(peer)
+      const events = { ...ignored, opened: () => succeed(carrier), closed: fail }
+      const carrier: PeerChannel = new PeerChannel(this.context, { peer, service: this, events })
+      if (at === undefined) fail(`${peer} is not alive`)
+      else carrier.open((salt) => this.routes.direct$(peer, at, salt))
+      return carrier.destroy
+    })
+  }
+
+  #tunnel$(carrier: PeerChannel, isDialler: boolean, remote = carrier.remote): Observable<FrameConnection> {
+    const hold = (bytes: number): void => {
+      this.#incomplete.set(carrier, bytes)
+      if (bytes === 0) return
+      let total = 0
+      for (const channel of this.context.channels) total += this.#incomplete.get(channel) ?? 0
+      if (total > maxIncompleteBytes)
+        throw new Error(`incomplete frames in tunnels hold more than ${maxIncompleteBytes} bytes`)
+    }
+    return tunnel$(this.context.connections, carrier, { isDialler, remote, via: carrier.peer, hold })
+  }
+
+  #acceptTunnel(carrier: PeerChannel, remote: string | undefined): void {
+    const carriers = [...this.context.channels].filter(({ service }) => service === this)
+    if (carriers.length > maxCarriers) throw new Error(`this node has ${maxCarriers} tunnels already`)
+    const accepted$ = this.#tunnel$(carrier, false, remote)
+    new PeerChannel(this.context).open(() => accepted$.pipe(mergeMap((connection) => answer$(connection))))
+  }
+
+  /** Completes when the peer has taken the offer, or has left it unused for `offerMs`. */
+  #offer$(peer: PeerName): Observable<unknown> {
+    return this.#dial$(peer).pipe(
+      mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'offer' }))),
+      tap(({ link: carrier, frame }) => this.#serve(carrier, frame)),
+      takeUntil(this.context.clock.timer$(offerMs)),
+    )
+  }
+
+  #keep(channel: PeerChannel): void {
+    this.#offers.add(channel)
+    for (const replaced of this.#offersOf(channel.peer).slice(0, -offersPerPeer))
+      replaced.interrupt('the peer has made a newer offer')
+    channel.events = { ...ignored, closed: () => this.#offers.delete(channel) }
+    this.#offered.next()
+  }
+
+  #forward(source: PeerChannel, to: PeerName): void {
+    if (this.#forwarded.size >= maxForwarded) throw new Error(`this node relays ${maxForwarded} tunnels already`)
+    if (this.context.addressOf(to) === undefined) return source.end()
+    this.#forwarded.add(source)
+    const forwarding = new Subscription(() => {
+      this.#forwarded.delete(source)
+      source.end()
+    })
+    const end = (): void => forwarding.unsubscribe()
+    source.events = { ...ignored, closed: end }
+    const join = (from: PeerChannel, onto: PeerChannel): void => {
+      onto.write(frameOf({ kind: 'open', remote: from.remote }))
+      const received = (chunk: Buffer): void => {
+        const hasRoom = onto.write(chunk)
+        if (!hasRoom) from.setPaused(true)
+      }
+      from.events = { received, drained: () => onto.setPaused(false), closed: end }
+    }
+    const next = (target: PeerChannel): void => {
+      forwarding.add(() => target.end())
+      join(source, target)
+      join(target, source)
+    }
+    forwarding.add(this.#carrier$(to).subscribe({ next, error: end }))
+  }
+}

@@ -1,0 +1,214 @@
+import { Duplex } from 'node:stream'
+import { map, type Observable, of } from 'rxjs'
+import type { Address } from '../../../lib/pure/address.js'
+import { BindError } from '../../../lib/errors.js'
+import { reasonOf } from '../../../lib/show.js'
+import type { TcpConnection, ConnectionHandler } from '../transport/tcp/connection.js'
+import { binaryFrame, binaryHeaderBytes, FrameReader, isBinary } from '../transport/tcp/frame.js'
+import { nssocketDefaults } from '../transport/tcp/options.js'
+import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
+import type { Secured, Tls } from '../transport/tcp/tls.js'
+import type { TransportProblem } from '../transport/transport.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { attempt$, type Connections, type FrameConnection, ignored, type Link, maxHandshakeBytes } from './channel.js'
+
+/** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */
+const maxBacklogBytes = 64 * 1024 * 1024
+
+/**
+ * Connections over the node's TCP port. With a custom transport, this opens the TCP port of the same number.
+ *
+ * @param report Takes the problems of such a port. A transport reports those of its own.
+ */
+export const tcpConnections = (bound: Address, report: (problem: TransportProblem) => void): Connections => {
+  const shared = boundPorts.get(bound)
+  const port = shared ?? new TcpPort(nssocketDefaults, report)
+  const { tls } = port
+  return {
+    listen: async (take) => {
+      const accept = (connection: TcpConnection): ConnectionHandler => handOver(connection, take)
+      const stopServing = port.serve({ maxFirstFrameBytes: maxHandshakeBytes, matches: isBinary, accept })
+      if (shared === undefined) await port.listen(bound).catch(explain)
+      return async () => {
+        stopServing()
+        if (shared === undefined) await port.close()
+      }
+    },
+    dial$: (to, securing) =>
+      attempt$((succeed, fail) =>
+        port.dial(to, {
+          securing,
+          connected: (connection) => handOver(connection, succeed),
+          failed: ({ detail }) => fail(detail),
+        }),
+      ),
+    secure$: tls && ((link, isDialler) => secure$(tls, link, isDialler)),
+  }
+}
+
+const explain = (error: unknown): never => {
+  const { message, cause } = error as BindError
+  throw new BindError(`messages need the TCP port with the number of the gossip port, but ${message}`, { cause })
+}
+
+const handOver = (connection: TcpConnection, take: (connection: FrameConnection) => void): ConnectionHandler => {
+  const { remote, certificate, stream } = connection.socket
+  let detail = 'this node closed the connection'
+  const handler: ConnectionHandler = {
+    maxFrameBytes: maxHandshakeBytes,
+    idleTimeoutMs: Infinity,
+    stop: () => undefined, // the channel closes it after its last frames
+    received: (frame) => {
+      if (isBinary(frame)) link.events.received(frame.subarray(binaryHeaderBytes))
+      else connection.drop('socket-error', 'a line of text on a connection for messages')
+    },
+    receiving: () => link.events.receiving?.(),
+    drained: () => link.events.drained(),
+    ended: (lost) => {
+      detail = lost ?? detail
+    },
+    closed: () => link.events.closed(detail),
+  }
+  const link: FrameConnection = {
+    remote,
+    certificate,
+    events: ignored,
+    write: (...parts) => connection.write(binaryFrame(parts)),
+    prove: (maxBytes) => {
+      connection.prove()
+      connection.use({
+        ...handler,
+        maxFrameBytes: binaryHeaderBytes + maxBytes,
+        maxQueuedBytes: maxBacklogBytes + maxBytes,
+      })
+    },
+    setPaused: (isPaused) => (isPaused ? stream.pause() : stream.resume()),
+    end: () => connection.end('muted'),
+    destroy: () => connection.reset(),
+  }
+  connection.use(handler)
+  take(link)
+  return handler
+}
+
+/** Node's TLS works on a stream, so this turns the link into one, and the encrypted stream into a link again. */
+const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
+  attempt$((succeed, fail) => {
+    let detail = 'the tunnel was closed'
+    /** Completes the write that waits for room. */
+    let waiting: (() => void) | undefined
+    let isEnding = false
+    const release = (): void => {
+      const done = waiting
+      waiting = undefined
+      done?.()
+    }
+    const raw = new Duplex({
+      read: () => undefined,
+      write: (chunk: Buffer, _, done) => {
+        const hasRoom = writeChunks(link, chunk)
+        if (hasRoom || isEnding) done()
+        else waiting = done
+      },
+    }).on('close', () => link.end())
+    link.events = {
+      received: (chunk) => raw.push(chunk),
+      drained: release,
+      closed: (why) => {
+        detail = why
+        raw.push(null)
+      },
+    }
+    const destroy = (): void => {
+      link.destroy()
+      raw.destroy()
+    }
+    const secured = ({ stream, certificate }: Secured): void => {
+      if (raw.destroyed) return fail(detail)
+      const end = (): void => {
+        isEnding = true
+        release()
+        stream.destroySoon()
+      }
+      const { remote, setPaused } = link
+      const write = (chunk: Buffer): boolean => stream.write(chunk)
+      const inner: Link = { remote, certificate, events: ignored, write, setPaused, end, destroy }
+      stream
+        .on('data', (chunk: Buffer) => {
+          try {
+            inner.events.received(chunk)
+          } catch (cause) {
+            stream.destroy(cause as Error)
+          }
+        })
+        .on('drain', () => inner.events.drained())
+        .on('end', end)
+        .on('error', ({ message }: Error) => {
+          detail = message
+        })
+        .on('close', () => inner.events.closed(detail))
+      succeed(inner)
+    }
+    const handshake = isDialler ? tls.connect(raw) : tls.acceptTunnel(raw)
+    handshake.then(secured, (cause: unknown) => fail(reasonOf(cause)))
+    return destroy
+  })
+
+/** A relay holds a few chunks for each tunnel, however long the frames inside are. It passes on whole chunks, so they must cross a slow link in a second or two. */
+export const maxChunkBytes = 16 * 1024
+
+/** Writes bytes of any length to a channel that carries a tunnel. Returns whether there is room for more. */
+export const writeChunks = (link: Link, bytes: Buffer): boolean => {
+  let hasRoom = true
+  for (let start = 0; start < bytes.length; start += maxChunkBytes)
+    hasRoom = link.write(bytes.subarray(start, start + maxChunkBytes))
+  return hasRoom
+}
+
+export interface TunnelEnd {
+  readonly isDialler: boolean
+  /** The `host:port` of the other end, as the relay sees it. */
+  readonly remote: string
+  readonly via: PeerName
+  /** Takes the size of the incomplete frame after each chunk. If it throws, the tunnel closes. */
+  readonly hold: (bytes: number) => void
+}
+
+/**
+ * A connection inside a channel. Its bytes are those of a TCP connection between the two ends, TLS included. So the channel inside has
+ * the protection of a direct one, and checks the certificate of the other end and not that of the relay.
+ */
+export const tunnel$ = ({ secure$ }: Connections, carrier: Link, end: TunnelEnd): Observable<FrameConnection> =>
+  (secure$?.(carrier, end.isDialler) ?? of(carrier)).pipe(map((bytes) => framed(bytes, end)))
+
+const framed = (bytes: Link, { remote, via, hold }: TunnelEnd): FrameConnection => {
+  const reader = new FrameReader(maxHandshakeBytes)
+  const tunnel: FrameConnection = {
+    remote,
+    via,
+    certificate: bytes.certificate,
+    events: ignored,
+    write: (...parts) => writeChunks(bytes, binaryFrame(parts)),
+    prove: (maxFrameBytes) => {
+      reader.maxBytes = binaryHeaderBytes + maxFrameBytes
+    },
+    setPaused: bytes.setPaused,
+    end: bytes.end,
+    destroy: bytes.destroy,
+  }
+  const deliver = (frame: Buffer): boolean => {
+    if (!isBinary(frame)) throw new Error('a tunnel carries a line of text')
+    tunnel.events.received(frame.subarray(binaryHeaderBytes))
+    return true
+  }
+  bytes.events = {
+    received: (chunk) => {
+      if (!reader.read(chunk, deliver)) throw new Error(`a tunnel carries a frame above ${reader.maxBytes} bytes`)
+      hold(reader.pendingBytes)
+      if (reader.pendingBytes > 0) tunnel.events.receiving?.()
+    },
+    drained: () => tunnel.events.drained(),
+    closed: (detail) => tunnel.events.closed(detail),
+  }
+  return tunnel
+}

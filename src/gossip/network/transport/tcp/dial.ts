@@ -1,0 +1,92 @@
+import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { noop } from 'rxjs'
+import { type Address, formatAddress } from '../../../../lib/pure/address.js'
+import { pickSome } from '../../../../lib/pure/random.js'
+import { withoutMapping } from '../../../../lib/hosts.js'
+import type { Established } from './connection.js'
+import type { HostNames } from './host-names.js'
+import type { NssocketTransportOptions } from './options.js'
+import { isSettledIn, setIoTimeout } from './timeouts.js'
+import type { Tls } from './tls.js'
+
+export interface DialFailure {
+  /** Whether all addresses of the host were tried and refused the connection. */
+  readonly refused: boolean
+  /** Only `unreachable` is evidence of a crash. `certificate` means that this node does not accept the other's. */
+  readonly kind: 'unreachable' | 'not-sent' | 'stalled' | 'certificate' | 'cancelled'
+  readonly detail: string
+}
+
+// A name may stand for hundreds of nodes. A few of them show whether it can be reached now.
+const maxAttempts = 3
+
+/**
+ * Resolves the host, connects to one of its addresses at random, and makes the TLS handshake. `signal` destroys the socket.
+ *
+ * @param securing See `DialEvents`.
+ */
+export const dial = async (
+  to: Address,
+  names: HostNames,
+  { connectTimeoutMs, random }: Pick<NssocketTransportOptions, 'connectTimeoutMs' | 'random'>,
+  signal: AbortSignal,
+  tls?: Tls,
+  securing?: () => void,
+): Promise<Either<DialFailure, Established>> => {
+  const resolved = await names.resolve(to.host, signal).then(right, left<Error>)
+  if (isLeft(resolved)) return left(failureOf([resolved.left]))
+  const tried = pickSome(random, resolved.right, maxAttempts)
+  const timeoutMs = Math.ceil(connectTimeoutMs / tried.length)
+  const errors: Error[] = []
+  for (const host of tried) {
+    try {
+      const tcp = await connectTo({ host, port: to.port }, timeoutMs, signal)
+      const remote = formatAddress({ host: withoutMapping(host), port: to.port })
+      const socket = { tcp, stream: tcp, remote, dialled: formatAddress(to) }
+      if (tls === undefined) return right(socket)
+      securing?.()
+      return await secure(socket, tls, securing === undefined ? connectTimeoutMs : undefined)
+    } catch (error) {
+      errors.push(error as Error)
+    }
+  }
+  return left(failureOf(errors, resolved.right.length - tried.length))
+}
+
+/** This process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
+const resourceCodes: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL']
+
+const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
+  refused: untried === 0 && failures.every(({ code }) => code === 'ECONNREFUSED'),
+  kind: failures.every(({ code }) => resourceCodes.includes(code)) ? 'not-sent' : 'unreachable',
+  detail: failures.map(({ message }) => message).join('; '),
+})
+
+/** Opens a TCP connection, or rejects after `ms`. */
+export const connectTo = async (to: Address, ms: number, signal?: AbortSignal): Promise<Socket> => {
+  signal?.throwIfAborted()
+  const socket = connect({ ...to, noDelay: true, signal }).on('error', noop) // an unheard error would end the process
+  await once(socket, 'connect').finally(setIoTimeout(ms, () => socket.destroy(new Error(`no answer in ${ms} ms`))))
+  if (socket.localPort !== to.port || socket.localAddress !== socket.remoteAddress) return socket
+  // The socket is connected to itself (simultaneous open, RFC 9293 section 3.5): nobody listens on this local port, and the system
+  // has picked it as the source port. A normal close would block the port for a minute. Any other source port would be refused.
+  socket.resetAndDestroy()
+  throw Object.assign(new Error(`connect ECONNREFUSED ${formatAddress(to)}`), { code: 'ECONNREFUSED' })
+}
+
+const secure = async (socket: Established, tls: Tls, timeoutMs?: number): Promise<Either<DialFailure, Established>> => {
+  const fail = (kind: DialFailure['kind'], detail: string): Either<DialFailure, never> => {
+    socket.tcp.destroy()
+    return left({ kind, refused: false, detail })
+  }
+  const handshake = tls.connect(socket.tcp).then(right, left<Error>)
+  // The machine has accepted the connection, so its process may only be paused.
+  if (timeoutMs !== undefined && !(await isSettledIn(timeoutMs, handshake)))
+    return fail('stalled', `no TLS handshake in ${timeoutMs} ms`)
+  const secured = await handshake
+  if (isLeft(secured)) return fail('unreachable', secured.left.message)
+  const { fault } = secured.right.certificate
+  return fault === undefined ? right({ ...socket, ...secured.right }) : fail('certificate', fault)
+}

@@ -1,0 +1,219 @@
+import { isLeft, left } from 'fp-ts/lib/Either.js'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { noop } from 'rxjs'
+import { type Address, formatAddress } from '../../../../lib/pure/address.js'
+import { inEmptyContext } from '../../../../lib/async-context.js'
+import { BindError } from '../../../../lib/errors.js'
+import { bindError } from '../../../../lib/ports.js'
+import { messageOf } from '../../../../lib/show.js'
+import type { TransportProblem } from '../transport.js'
+import { TcpConnection, type ConnectionContext, type Established, type ConnectionHandler } from './connection.js'
+import { dial, type DialFailure } from './dial.js'
+import { isBinary } from './frame.js'
+import { HostNames } from './host-names.js'
+import { InboundLimits, remoteOf } from './inbound-limits.js'
+import type { NssocketTransportOptions } from './options.js'
+import { checkPortIsFree } from './port-probe.js'
+import { isSettledIn, setIoTimeout, Watchdog } from './timeouts.js'
+import type { Tls } from './tls.js'
+
+/** A protocol that shares the port with others. */
+export interface PortProtocol {
+  readonly maxFirstFrameBytes: number
+  readonly matches: (firstFrame: Buffer) => boolean
+  /** The handler receives the first frame, too. */
+  readonly accept: (connection: TcpConnection) => ConnectionHandler
+}
+
+/** The outcome of `dial`. It never comes in the same turn. */
+export interface DialEvents {
+  /** The machine has accepted the connection, and the TLS handshake begins. A caller that takes this event limits that handshake itself. */
+  readonly securing?: (() => void) | undefined
+  /** Must give the connection its handler. */
+  readonly connected: (connection: TcpConnection) => void
+  readonly failed: (failure: DialFailure) => void
+}
+
+/**
+ * The port at each bound address, by the object that `listen` resolved to. An application's wrapper around the transport passes that
+ * object on, so other protocols still find the port.
+ */
+export const boundPorts = new WeakMap<Address, TcpPort>()
+
+/**
+ * The one TCP port of a node, and all its connections in both directions.
+ *
+ * Gossip, channels and the protocol of npm `grapevine` 1.x share its name lookups, certificates, keep-alive, limits and reports. Each
+ * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
+ */
+export class TcpPort implements ConnectionContext {
+  readonly #connections = new Set<TcpConnection>()
+  readonly watchdog = new Watchdog(this.#connections)
+  readonly limits: InboundLimits
+  readonly names: HostNames
+  readonly #dials = new Set<AbortController>()
+  #protocols: readonly PortProtocol[] = []
+  readonly #server = createServer({ noDelay: true }, (socket) => this.#secure(socket))
+  #binding: Promise<unknown> = Promise.resolve()
+  #stage: 'open' | 'closing' | 'closed' = 'open'
+  /** Continues `close` after the last connection has closed. */
+  #emptied: (() => void) | undefined
+
+  constructor(
+    readonly options: NssocketTransportOptions,
+    readonly report: (problem: TransportProblem) => void,
+    readonly tls?: Tls,
+  ) {
+    this.names = new HostNames(options)
+    this.limits = new InboundLimits(options, this.#reportInbound)
+  }
+
+  /** Resolves to the bound address. After a `BindError` it can be called again. */
+  async listen(bind: Address): Promise<Address> {
+    if (this.tls !== undefined) await this.tls.open((fault) => this.#renew(fault))
+    const binding = this.#bind(bind)
+    this.#binding = binding
+    return binding
+  }
+
+  /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
+  serve(protocol: PortProtocol): () => void {
+    this.#protocols = [protocol, ...this.#protocols]
+    return () => {
+      this.#protocols = this.#protocols.filter((other) => other !== protocol)
+    }
+  }
+
+  /** Opens a connection. Until it is connected, the returned function may cancel the attempt, which then fails as `cancelled`. */
+  dial(to: Address, { securing, connected, failed }: DialEvents): () => void {
+    const attempt = new AbortController()
+    this.#dials.add(attempt)
+    if (this.#stage === 'closed') attempt.abort()
+    const connect = async (): Promise<void> => {
+      const result = await dial(to, this.names, this.options, attempt.signal, this.tls, securing).catch(
+        (cause: unknown) => left<DialFailure>({ kind: 'not-sent', refused: false, detail: messageOf(cause) }),
+      )
+      if (attempt.signal.aborted) failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
+      else if (isLeft(result)) failed(result.left)
+      else this.#add(result.right, connected)
+      this.#dials.delete(attempt)
+      this.#checkEmpty()
+    }
+    void inEmptyContext(connect) // the socket outlives the request that needs it first
+    return () => attempt.abort()
+  }
+
+  /** The machine has lost the address of its connections. Without a reset, each would swallow frames until its timeout. */
+  resetConnections(): void {
+    for (const attempt of this.#dials) attempt.abort()
+    for (const connection of this.#connections) connection.reset()
+  }
+
+  /** Frees the port and closes all connections gracefully. Destroys those that are still open after `flushMs`. */
+  async close(flushMs = 500): Promise<void> {
+    this.#stage = 'closing'
+    this.tls?.close()
+    for (const connection of this.#connections) connection.stop()
+    const cancelTimeout = setIoTimeout(flushMs, () => this.#destroyAll())
+    const emptied = new Promise<void>((resolve) => {
+      this.#emptied = resolve
+    })
+    // A protocol may still dial in this turn, to send its last frames.
+    setImmediate(() => this.#checkEmpty())
+    // A server that is closed while it resolves its host name still starts to listen.
+    await isSettledIn(flushMs, this.#binding)
+    if (this.#server.listening) await once(this.#server.close(), 'close')
+    await emptied
+    cancelTimeout()
+    this.#destroyAll()
+    this.names.close()
+  }
+
+  async #bind({ host, port }: Address): Promise<Address> {
+    const address = formatAddress({ host, port })
+    try {
+      await checkPortIsFree({ host, port })
+      // Without `exclusive`, the workers of node:cluster would share the port.
+      if (this.#stage === 'open') await once(this.#server.listen({ host, port, exclusive: true }), 'listening')
+    } catch (cause) {
+      throw bindError({ host, port }, cause as Error)
+    }
+    if (this.#stage !== 'open') {
+      this.#server.close()
+      throw new BindError(`closed before ${address} was bound; make a new transport to listen again`)
+    }
+    this.#server.on('error', ({ message }) => this.#reportInbound(address, 'socket-error', message))
+    const bound = { host, port: (this.#server.address() as AddressInfo).port }
+    boundPorts.set(bound, this)
+    return bound
+  }
+
+  /** A connection keeps the credentials that it began with, so each protocol has to dial again. */
+  #renew(fault: string | undefined): void {
+    if (fault === undefined) for (const connection of this.#connections) connection.end('listening')
+    else this.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail: fault })
+  }
+
+  /** Accepts a socket, after the TLS handshake if the node has certificates. */
+  #secure(tcp: Socket): void {
+    const { tls } = this
+    const remote = remoteOf(tcp)
+    this.limits.add(tcp.on('error', noop))
+    if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
+    const refuse = (cause: unknown): void => {
+      tcp.destroy()
+      // A client that has sent nothing has only probed the port, as a node does that looks for a free one.
+      if (tcp.bytesRead > 0) this.#reportInbound(remote, 'socket-error', (cause as Error).message)
+    }
+    tls.accept(tcp).then((secured) => this.#accept({ tcp, remote, ...secured }), refuse)
+    // A client that refuses this node's certificate only closes the connection.
+    if (tls.ownFault !== undefined) this.#reportInbound(remote, 'credentials', `on this node ${tls.ownFault}`)
+  }
+
+  readonly #reportInbound = (address: string, kind: TransportProblem['kind'], detail: string): void =>
+    this.report({ kind, address, outbound: false, refused: false, detail })
+
+  #accept(socket: Established): void {
+    const maxFrameBytes = Math.max(0, ...this.#protocols.map(({ maxFirstFrameBytes }) => maxFirstFrameBytes))
+    this.#add(socket, (connection) =>
+      connection.use({ maxFrameBytes, idleTimeoutMs: Infinity, received: (frame) => this.#choose(connection, frame) }),
+    )
+  }
+
+  #choose(connection: TcpConnection, firstFrame: Buffer): void {
+    const handler = this.#protocols.find(({ matches }) => matches(firstFrame))?.accept(connection)
+    if (handler !== undefined) {
+      connection.use(handler)
+      handler.received(firstFrame)
+    }
+    // During a deploy, peers open channels to a process that does not run yet, or no longer.
+    else if (isBinary(firstFrame)) connection.end('muted')
+    else connection.drop('socket-error', 'a line of text, and this node does not gossip over TCP')
+  }
+
+  #add(socket: Established, start: (connection: TcpConnection) => void): void {
+    const connection = new TcpConnection(socket, this)
+    this.#connections.add(connection)
+    socket.stream.on('close', () => {
+      this.#connections.delete(connection)
+      this.#checkEmpty()
+    })
+    try {
+      start(connection)
+    } catch (cause) {
+      connection.drop('socket-error', messageOf(cause))
+    }
+    if (this.#stage !== 'open') connection.stop()
+  }
+
+  #destroyAll(): void {
+    this.#stage = 'closed'
+    for (const attempt of this.#dials) attempt.abort()
+    for (const connection of this.#connections) connection.destroy()
+  }
+
+  #checkEmpty(): void {
+    if (this.#connections.size + this.#dials.size === 0) this.#emptied?.()
+  }
+}

@@ -1,0 +1,90 @@
+import { toSlot } from '../../../../lib/schedulers.js'
+
+/**
+ * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
+ *
+ * After a pause Node runs expired timers before it reads sockets. A plain timeout would then fire although the answer
+ * arrived in time. The time passes in `steps`, so a process that is short of CPU reads its sockets at least that often.
+ */
+export const setIoTimeout = (
+  ms: number,
+  onTimeout: () => void,
+  { keepsAlive = true, steps = 1 } = {},
+): (() => void) => {
+  let soon: NodeJS.Immediate | undefined
+  let stepsLeft = steps
+  const timer = setTimeout(() => {
+    stepsLeft -= 1
+    if (stepsLeft > 0) timer.refresh()
+    else soon = setImmediate(onTimeout)
+  }, ms / steps)
+  if (!keepsAlive) timer.unref()
+  return () => {
+    clearTimeout(timer)
+    clearImmediate(soon)
+  }
+}
+
+/** Whether the work succeeds or fails within this time. `signal` stops waiting. The timer never keeps the process alive. */
+export const isSettledIn = (ms: number, work: Promise<unknown>, signal?: AbortSignal): Promise<boolean> =>
+  new Promise((resolve) => {
+    const settle = (isSettled: boolean) => (): void => {
+      cancelTimeout()
+      resolve(isSettled)
+    }
+    const cancelTimeout = setIoTimeout(ms, settle(false), { keepsAlive: false })
+    signal?.addEventListener('abort', settle(false))
+    work.then(settle(true), settle(true))
+  })
+
+/**
+ * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
+ * before all others resets the timer. The timer never keeps the process alive.
+ */
+export class Watchdog {
+  #cancelTimeout: (() => void) | undefined
+  #wakesAtMs = Infinity
+
+  constructor(private readonly connections: Iterable<{ readonly dueMs: number; overdue(): void }>) {}
+
+  expect(dueMs: number): void {
+    if (dueMs >= this.#wakesAtMs) return
+    this.#cancelTimeout?.()
+    this.#wakesAtMs = dueMs
+    const ms = toSlot(Math.ceil(dueMs - performance.now()))
+    this.#cancelTimeout = setIoTimeout(ms, () => this.#check(), { keepsAlive: false })
+  }
+
+  #check(): void {
+    this.#wakesAtMs = Infinity
+    const nowMs = performance.now()
+    for (const connection of this.connections) if (connection.dueMs <= nowMs) connection.overdue()
+    let nextMs = Infinity
+    for (const { dueMs } of this.connections) nextMs = Math.min(nextMs, dueMs)
+    this.expect(nextMs)
+  }
+}
+
+/**
+ * A push has no answer, so its sender would take a busy connection for a stuck one, and dial again after each `idleTimeoutMs`. The
+ * receiver therefore sends an empty line once it has left messages unanswered for half of that time. That needs no timer.
+ */
+export class KeepAlive {
+  #dueMs = Infinity
+
+  constructor(private readonly idleTimeoutMs: number) {}
+
+  received(nowMs: number): void {
+    this.#dueMs = Math.min(this.#dueMs, nowMs + this.idleTimeoutMs / 2)
+  }
+
+  sent(): void {
+    this.#dueMs = Infinity
+  }
+
+  isDue(nowMs: number): boolean {
+    return nowMs >= this.#dueMs
+  }
+}
+
+export const emptyLine = '\n'

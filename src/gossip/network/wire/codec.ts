@@ -1,0 +1,206 @@
+import { type Either, flatMap, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import * as t from 'io-ts'
+import {
+  type Codec,
+  commonVersion,
+  type Encoded,
+  formatVersions,
+  protocolVersions,
+  type WireError,
+} from '../../core/state/messages/codec.js'
+import type { Message } from '../../core/state/messages/message.js'
+import { asBuffer } from '../../../lib/as-buffer.js'
+import { fitsBytes, wireLimits } from './bytes.js'
+import { converted, describe, firstError, guard, integer, line, list, object, optional, tuple } from './combinators.js'
+import { addressText, decodeRows, delta, encodeRows, name, packedRows, probe, sender, suspicion } from './peer-state.js'
+
+// The six messages of protocol version 1. docs/internals/protocol.md explains each property.
+// `object` ignores unknown properties, so a later release may add some.
+
+type MessageOf<Type extends Message['type']> = Extract<Message, { type: Type }>
+
+const v = 1
+
+const envelope = { v: t.number, c: name, t: t.string, s: sender }
+
+const exchange = integer('the number of an exchange')
+const pullNumber = integer('the number of a pull')
+const rowCount = optional(integer('a number of rows'))
+const flag = optional(t.literal(true))
+const observerText = optional(line(0, wireLimits.maxMessageBytes))
+const held = optional(integer('a number of milliseconds'))
+
+const exchangeProps = { ...envelope, x: exchange, why: observerText, n: optional(list(name)), ...packedRows }
+
+const digest = converted(
+  object({ ...exchangeProps, to: addressText, full: t.boolean, r: rowCount, from: observerText }),
+  {
+    decode: (wire): MessageOf<'digest'> => {
+      const { c: cluster, s: sender, x: exchange, to, full: complete, r: rangeRows, from, why, n: declined } = wire
+      return {
+        type: 'digest',
+        cluster,
+        sender,
+        exchange,
+        to,
+        complete,
+        rangeRows,
+        from,
+        why,
+        declined,
+        rows: decodeRows(wire),
+      }
+    },
+    encode: (message) => {
+      const {
+        type,
+        cluster: c,
+        sender: s,
+        exchange: x,
+        to,
+        complete: full,
+        rangeRows: r,
+        from,
+        why,
+        declined: n,
+        rows,
+      } = message
+      return { v, c, t: type, s, x, to, full, r, from, why, n, ...encodeRows(rows, s) }
+    },
+  },
+)
+
+const reply = converted(object({ ...exchangeProps, j: flag, held, next: observerText, deltas: list(delta) }), {
+  decode: (wire): MessageOf<'reply'> => {
+    const { c: cluster, s: sender, x: exchange, next, why, held: heldMs, j: isJoining, n: declined, deltas } = wire
+    return {
+      type: 'reply',
+      cluster,
+      sender,
+      exchange,
+      next,
+      why,
+      heldMs,
+      isJoining,
+      declined,
+      rows: decodeRows(wire),
+      deltas,
+    }
+  },
+  encode: (message) => {
+    const { type, cluster: c, sender: s, exchange: x, next, why, isJoining: j, declined: n, rows, deltas } = message
+    return { v, c, t: type, s, x, j, next, why, held: message.heldMs, n, ...encodeRows(rows, s), deltas }
+  },
+})
+
+const pull = converted(object({ ...envelope, x: pullNumber, w: integer('a window'), ...packedRows }), {
+  decode: (wire): MessageOf<'pull'> => {
+    const { c: cluster, s: sender, x: pull, w: windowBytes } = wire
+    return { type: 'pull', cluster, sender, pull, windowBytes, rows: decodeRows(wire) }
+  },
+  encode: ({ type, cluster: c, sender: s, pull: x, windowBytes: w, rows }) => {
+    return { v, c, t: type, s, x, w, ...encodeRows(rows, s) }
+  },
+})
+
+const deltas = converted(object({ ...envelope, x: optional(pullNumber), m: flag, deltas: list(delta) }), {
+  decode: ({ c: cluster, s: sender, x: pull, m: hasMore, deltas }): MessageOf<'deltas'> => {
+    return { type: 'deltas', cluster, sender, pull, hasMore, deltas }
+  },
+  encode: ({ type, cluster: c, sender: s, pull: x, hasMore: m, deltas }) => {
+    return { v, c, t: type, s, x, m, deltas }
+  },
+})
+
+const rumor = converted(
+  object({ ...envelope, suspects: optional(list(suspicion)), probes: optional(list(probe)), deltas: list(delta) }),
+  {
+    decode: ({ c: cluster, s: sender, suspects: suspicions, probes, deltas }): MessageOf<'rumor'> => {
+      return { type: 'rumor', cluster, sender, deltas, suspicions, probes }
+    },
+    encode: ({ type, cluster: c, sender: s, suspicions: suspects, probes, deltas }) => {
+      return { v, c, t: type, s, suspects, probes, deltas }
+    },
+  },
+)
+
+const reasons: readonly unknown[] = ['cluster', 'protocol-version', 'certificate', 'admission', 'name']
+const reason = guard<MessageOf<'refusal'>['reason']>('a known reason', (input) => reasons.includes(input))
+
+/** Room for two names and a few words. */
+const words = line(0, 2 * wireLimits.maxNameBytes + 256)
+
+/** It keeps this form in every protocol version, so that any two nodes can tell each other what is wrong. */
+const refusal = converted(object({ ...envelope, x: optional(exchange), reason, expected: words, received: words }), {
+  decode: ({ c: cluster, s: sender, x: exchange, reason, expected, received }): MessageOf<'refusal'> => {
+    return { type: 'refusal', cluster, sender, exchange, reason, expected, received }
+  },
+  encode: ({ type, cluster: c, sender: s, exchange: x, reason, expected, received }) => {
+    return { v, c, t: type, s, x, reason, expected, received }
+  },
+})
+
+const messages = { digest, reply, pull, deltas, rumor, refusal }
+
+/**
+ * Encodes each message as one JSON object. `decode` never throws.
+ *
+ * @example jsonCodec().decode('{"v":2,"t":"digest"}') // left({ kind: 'unknown-version', ... })
+ */
+export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): Codec => {
+  // A push goes to several peers in a row.
+  let last: { readonly message: Message; readonly text: string } | undefined
+  return {
+    maxMessageBytes,
+    encode: (message) => {
+      if (last?.message !== message) last = { message, text: encode(message) }
+      return last.text
+    },
+    decode: (data) => flatMap(parse(data, maxMessageBytes), decode),
+  }
+}
+
+export const messageBytes = (message: Message): number => Buffer.byteLength(encode(message))
+
+const codecOf = (type: Message['type']) => messages[type] as t.Type<Message, unknown>
+
+const encode = (message: Message): string => JSON.stringify(codecOf(message.type).encode(message))
+
+const parse = (data: Encoded, maxBytes: number): Either<WireError, unknown> => {
+  const text = typeof data === 'string' ? data : asBuffer(data).toString()
+  if (!fitsBytes(text, maxBytes))
+    return left({ kind: 'out-of-bounds', detail: `a message of more than ${maxBytes} bytes` })
+  try {
+    return right(JSON.parse(text))
+  } catch {
+    // The error of JSON.parse quotes the input, which must not reach a log.
+    return left({ kind: 'not-json', detail: `${text.length} characters that are not JSON` })
+  }
+}
+
+const protocolVersion = integer('a protocol version')
+const versionRange = tuple('a range of versions', [protocolVersion, protocolVersion])
+
+/**
+ * What a node can read of a message in any version. `v` is the version of this message. `vs` is the range that its sender speaks,
+ * left out if that is `v` alone.
+ */
+const header = object({ v: protocolVersion, vs: optional(versionRange), t: t.string }, 'a message')
+
+const knownType = t.keyof(messages)
+
+const decode = (json: unknown): Either<WireError, Message> => {
+  const head = header.decode(json)
+  if (isLeft(head)) return wrongShape(head.left)
+  const { v, vs: versions = [v, v], t: type } = head.right
+  // A refusal has the same form in every version.
+  if (type !== 'refusal' && commonVersion([v, v]) === undefined) {
+    const detail = `it speaks ${formatVersions(versions)}, this node ${formatVersions(protocolVersions)}`
+    return left({ kind: 'unknown-version', detail, versions })
+  }
+  if (!knownType.is(type)) return left({ kind: 'unknown-type', detail: `a message of the type ${describe(type)}` })
+  const message = codecOf(type).decode(json)
+  return isLeft(message) ? wrongShape(message.left) : message
+}
+
+const wrongShape = (errors: t.Errors) => left<WireError>({ kind: 'wrong-shape', detail: firstError(errors) })

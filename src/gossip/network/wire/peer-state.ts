@@ -1,0 +1,262 @@
+import * as t from 'io-ts'
+import { type Address, formatAddress, parseAddress } from '../../../lib/pure/address.js'
+import type { Json } from '../../../lib/pure/json.js'
+import type {
+  Delta,
+  DeltaEntry,
+  DigestRow,
+  IndirectProbe,
+  Sender,
+  Status,
+  SuspicionReport,
+} from '../../core/state/messages/message.js'
+import type { Sizes } from '../../core/state/messages/codec.js'
+import { comma, countBytes, fitsBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
+import { converted, guard, integer, Invalid, line, list, optional, tuple } from './combinators.js'
+
+// What messages say about a peer, and how many bytes that takes. A row says how much of its state a node has, and a delta carries a part.
+
+const { maxNameBytes, maxKeyBytes, maxEntryBytes, maxDepth } = wireLimits
+
+const generation = integer('a generation', 1)
+const heartbeat = integer('a heartbeat')
+const version = integer('a version')
+
+/** The name of a peer or a cluster. */
+export const name = line(1, maxNameBytes)
+
+/** `host:port`. Other nodes dial it, so port 0 is invalid. */
+export const addressText = guard<string>(
+  'an address to dial',
+  (input) => typeof input === 'string' && (parseAddress(input)?.port ?? 0) > 0,
+)
+
+const address = converted(addressText, {
+  decode: (text) => parseAddress(text) as Address,
+  encode: formatAddress,
+})
+
+export const sender = converted(tuple('a sender', [name, address, generation]), {
+  decode: ([name, address, generation]) => ({ name, address, generation }),
+  encode: ({ name, address, generation }: Sender) => [name, address, generation] as const,
+})
+
+const durationMs = integer('a duration')
+const wholeMs = (ms: number): number => (ms > 0 ? Math.min(Math.round(ms), Number.MAX_SAFE_INTEGER) : 0)
+
+/** A status travels as its index here. */
+const statuses = ['alive', 'failed', 'left'] as const satisfies readonly Status[]
+const statusCodeOf = (status: Status) => statuses.indexOf(status) as 0 | 1 | 2
+
+/** How long ago a peer failed or left; 0 while it is alive. */
+const ageOf = ({ status, ageMs }: DigestRow | Delta): number => (status === 'alive' ? 0 : wholeMs(ageMs))
+
+/**
+ * `[shared, suffix, offset, heartbeat, maxVersion, gcVersion, status, ageMs]`. Zeros at the end are left out.
+ *
+ * Two rules halve the size of a digest. A name is a prefix of the previous name, and a suffix; the first row refers to the sender's
+ * name. A generation is an offset from the base, the lowest generation in the message: 1 is the base, and 0 requests the peer.
+ */
+const row = tuple('a row', [
+  integer('the length of a prefix'),
+  line(0, maxNameBytes),
+  optional(integer('the offset of a generation')),
+  optional(heartbeat),
+  optional(version),
+  optional(version),
+  optional(integer<0 | 1 | 2>('a status of 0 to 2', 0, 2)),
+  optional(durationMs),
+])
+
+type EncodedDigestRow = t.TypeOf<typeof row>
+
+/** The properties of a message with rows. The base `g` is left out if all rows are requests. */
+export const packedRows = { g: optional(generation), rows: list(row) }
+type PackedRows = t.TypeOfProps<typeof packedRows>
+
+const emptyRowBytes = fixedBytes('[0,_],')
+
+/** The size of a row in the worst case: its name shares no prefix, and the base is 1. */
+const rowBytes = (row: DigestRow): number => {
+  const parts = encodeRow(row, '', 1)
+  let bytes = emptyRowBytes + jsonBytes(row.name)
+  for (let i = 2; i < parts.length; i++) bytes += comma + countBytes(parts[i] as number)
+  return bytes
+}
+
+export const decodeRows = ({ s: sender, g: base = 0, rows }: PackedRows & { s: Sender }): DigestRow[] => {
+  const invalid = (i: number, reason: string): Invalid => new Invalid(`rows[${i}]: ${reason}`)
+  let { name } = sender
+  return rows.map((parts, i) => {
+    const [shared, suffix, offset = 0, heartbeat = 0, maxVersion = 0, gcVersion = 0, code = 0, ageMs = 0] = parts
+    if (shared > name.length) throw invalid(i, 'the prefix is longer than the previous name')
+    name = name.slice(0, shared) + suffix
+    const generation = offset === 0 ? 0 : base - 1 + offset
+    const status = statuses[code]
+    if (name === '' || !fitsBytes(name, maxNameBytes)) throw invalid(i, 'the name is empty or too long')
+    if (offset > 0 && base === 0) throw invalid(i, 'the offset has no base')
+    if (!Number.isSafeInteger(generation)) throw invalid(i, 'the generation is above 2^53 - 1')
+    if (offset === 0 && heartbeat + maxVersion + gcVersion + code > 0)
+      throw invalid(i, 'a request has more than a name')
+    if (status === 'alive' && ageMs > 0) throw invalid(i, 'a live peer has an age')
+    return { name, generation, heartbeat, maxVersion, gcVersion, status, ageMs }
+  })
+}
+
+export const encodeRows = (rows: readonly DigestRow[], sender: Sender): PackedRows => {
+  let base: number | undefined
+  for (const { generation } of rows) if (generation > 0) base = Math.min(generation, base ?? generation)
+  const packed = rows.map((row, i) => encodeRow(row, (i === 0 ? sender : (rows[i - 1] as DigestRow)).name, base))
+  return { g: base, rows: packed }
+}
+
+const encodeRow = (row: DigestRow, previous: string, base = 0): EncodedDigestRow => {
+  const { name, generation, heartbeat, maxVersion, gcVersion, status } = row
+  const shared = sharedLength(name, previous)
+  const offset = generation === 0 ? 0 : generation - base + 1
+  const code = statusCodeOf(status)
+  const parts: [...EncodedDigestRow] = [
+    shared,
+    name.slice(shared),
+    offset,
+    heartbeat,
+    maxVersion,
+    gcVersion,
+    code,
+    ageOf(row),
+  ]
+  while (parts[parts.length - 1] === 0) parts.pop()
+  return parts
+}
+
+/** The UTF-16 units that two names share at their start. It splits no surrogate pair, because half a pair needs an escape. */
+const sharedLength = (name: string, previous: string): number => {
+  const max = Math.min(name.length, previous.length)
+  let shared = 0
+  while (shared < max && name.charCodeAt(shared) === previous.charCodeAt(shared)) shared++
+  return shared > 0 && (name.codePointAt(shared - 1) as number) > 0xffff ? shared - 1 : shared
+}
+
+const key = guard<string>(
+  `a key of at most ${maxKeyBytes} bytes`,
+  (input) => typeof input === 'string' && fitsBytes(input, maxKeyBytes),
+)
+
+/** Whatever `JSON.parse` returned. `entryBytes` checks it while it measures it. */
+const value = t.unknown as t.Mixed as t.Type<Json | undefined>
+
+/** `[version, key, value, remainingMs]`. A deleted key has no value, a lasting value has no time, and an expired one has 0 ms. */
+const entry = converted(tuple('an entry', [version, key, value, optional(durationMs)]), {
+  decode: ([version, key, value, remainingMs = Infinity]): DeltaEntry => {
+    const bytes = entryBytes(key, value ?? null)
+    if (bytes === Infinity) throw new Invalid(`the value has an infinite number, or more than ${maxDepth} levels`)
+    if (bytes > maxEntryBytes) throw new Invalid(`the entry has more than ${maxEntryBytes} bytes`)
+    if (value === undefined) return { key, version, kind: 'deleted', value: null, remainingMs: 0, bytes }
+    if (remainingMs === 0 && value !== null) throw new Invalid('an expired entry has a value')
+    return { key, version, kind: remainingMs === 0 ? 'expired' : 'set', value, remainingMs, bytes }
+  },
+  encode: ({ version, key, kind, value, remainingMs }: DeltaEntry) => {
+    if (kind === 'deleted') return [version, key] as const
+    if (kind === 'expired') return [version, key, null, 0] as const
+    if (remainingMs === Infinity) return [version, key, value] as const
+    return [version, key, value, Math.max(1, wholeMs(remainingMs))] as const
+  },
+})
+
+const emptyEntryBytes = fixedBytes('[_,_,_,_],') + 2 * maxDigits
+
+/** The size of an entry with any version and any remaining time. */
+export const entryBytes = (key: string, value: Json): number => emptyEntryBytes + jsonBytes(key) + jsonBytes(value)
+
+/** The status of a live peer whose application is starting. Only deltas have it. */
+const startingCode = 3
+const deltaStatusCode = integer<0 | 1 | 2 | typeof startingCode>('a status of 0 to 3', 0, startingCode)
+
+const peerParts = [name, address, generation, heartbeat, deltaStatusCode, durationMs] as const
+const versionParts = [version, version, version, version] as const
+
+/** `[name, address, generation, heartbeat, status, ageMs, from, gcVersion, toVersion, senderMax, entries]` */
+export const delta = converted(tuple('a delta', [...peerParts, ...versionParts, list(entry)]), {
+  decode: ([name, address, generation, heartbeat, code, ageMs, from, gcVersion, toVersion, senderMax, entries]) =>
+    consistent({
+      name,
+      address,
+      generation,
+      heartbeat,
+      status: code === startingCode ? 'alive' : statuses[code],
+      isStarting: code === startingCode || undefined,
+      ageMs,
+      fromVersion: from,
+      gcVersion,
+      toVersion,
+      senderMaxVersion: senderMax,
+      entries,
+    }),
+  encode: (delta: Delta) => {
+    const { name, address, generation, heartbeat, fromVersion, gcVersion, toVersion, senderMaxVersion, entries } = delta
+    const code = delta.isStarting === true ? startingCode : statusCodeOf(delta.status)
+    const peer = [name, address, generation, heartbeat, code, ageOf(delta)] as const
+    return [...peer, fromVersion, gcVersion, toVersion, senderMaxVersion, entries] as const
+  },
+})
+
+const emptyDeltaBytes = fixedBytes('[_,_,_,_,0,_,_,_,_,_,[_]],') + 7 * maxDigits
+
+/** The size of a delta without its entries, with any numbers. */
+const deltaHeaderBytes = ({ name, address }: Pick<Delta, 'name' | 'address'>): number =>
+  emptyDeltaBytes + jsonBytes(name) + jsonBytes(formatAddress(address))
+
+/** Refuses a delta that contradicts itself, so that the core need not check it. */
+const consistent = (delta: Delta): Delta => {
+  const { status, ageMs, fromVersion, gcVersion, toVersion, senderMaxVersion, entries } = delta
+  if (status === 'alive' && ageMs > 0) throw new Invalid('a live peer has an age')
+  if (Math.max(toVersion, gcVersion) > senderMaxVersion) throw new Invalid("a version is above the sender's highest")
+  const keys = new Set<string>()
+  let previous = fromVersion
+  for (const { key, version } of entries) {
+    if (version <= previous) throw new Invalid(`version ${version} follows version ${previous}`)
+    previous = version
+    keys.add(key)
+  }
+  if (previous > toVersion) throw new Invalid(`version ${previous} is beyond the end of the delta`)
+  if (keys.size < entries.length) throw new Invalid('a key appears twice')
+  return delta
+}
+
+export const suspicion = converted(tuple('a suspicion', [name, generation, heartbeat, list(name), list(name)]), {
+  decode: ([name, generation, heartbeat, unansweredBy, unreachableFrom]) => {
+    return { name, generation, heartbeat, unansweredBy, unreachableFrom }
+  },
+  encode: ({ name, generation, heartbeat, unansweredBy, unreachableFrom }: SuspicionReport) =>
+    [name, generation, heartbeat, unansweredBy, unreachableFrom] as const,
+})
+
+/** The result of an indirect probe travels as its index here. 0 asks for the probe. */
+const results: readonly IndirectProbe['result'][] = [undefined, 'ack', 'unreachable', 'call-back']
+
+export const probe = converted(
+  tuple('an indirect probe', [name, generation, integer('a result of 0 to 3', 0, 3), version]),
+  {
+    decode: ([name, generation, code, version]) => ({ name, generation, result: results[code], version }),
+    encode: ({ name, generation, result, version }: IndirectProbe) =>
+      [name, generation, results.indexOf(result), version] as const,
+  },
+)
+
+// No other message with empty lists is longer, except for a refusal. `g` counts as one digit, because `rowBytes` already counts the
+// whole generation of the row whose offset is 1.
+const emptyDigestBytes = fixedBytes('{"v":1,"c":_,"t":"digest","s":_,"x":_,"to":_,"full":false,"g":1,"rows":[_]}')
+
+/** The upper bounds with which the core packs messages. */
+export const jsonSizes: Sizes = {
+  envelope: (cluster, from, to) =>
+    emptyDigestBytes + jsonBytes(cluster) + jsonBytes(sender.encode(from)) + maxDigits + jsonBytes(to),
+  row: rowBytes,
+  names: fixedBytes('"n":[_],'),
+  name: (name) => jsonBytes(name) + comma,
+  suspicions: fixedBytes('"suspects":[_],'),
+  suspicion: (report) => jsonBytes(suspicion.encode(report)) + comma,
+  indirectProbe: (one) => fixedBytes('"probes":[_],') + jsonBytes(probe.encode(one)),
+  deltaHeader: deltaHeaderBytes,
+  entry: entryBytes,
+}

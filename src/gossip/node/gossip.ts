@@ -1,0 +1,206 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { filter, interval, map, merge, type Observable, share, takeUntil } from 'rxjs'
+import { type Address, formatAddress } from '../../lib/pure/address.js'
+import type { Json } from '../../lib/pure/json.js'
+import { type Emit, handle } from '../../lib/pure/operators.js'
+import type { GossipNode } from '../core/node.js'
+import type { Failure, JsonUpdate } from '../core/state/events.js'
+import type { PeerName } from '../core/state/messages/message.js'
+import { noPressure } from '../core/state/own/write-throttle.js'
+import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
+import { type Stats, statsBeforeStart } from '../core/stats.js'
+import { tickMs } from '../../lib/pure/clock.js'
+import type { Overrides } from '../../lib/arguments.js'
+import { ConfigError, LifecycleError } from '../../lib/errors.js'
+import { NodeChannels } from './peering/channels.js'
+import { completeEnvironment, type GossipEnvironment, misplacedPart } from './runtime/environment.js'
+import type { Host } from './contract/host.js'
+import { Lifecycle } from './lifecycle.js'
+import { memberLists, ownership } from './values/members.js'
+import { keySpace, namespaces, prefixOf } from './values/namespace.js'
+import type { GossipOptions } from './options/options.js'
+import { parseOptions } from './options/parse.js'
+import type { InputsOf, GossipSchema, ValuesOf } from './contract/schema.js'
+import { changes } from './runtime/streams.js'
+import type { Traffic } from './contract/traffic.js'
+import { isReserved } from './runtime/typed-values.js'
+import type { AnyValues, Gossip, Peer, PhiSample } from './contract/types.js'
+
+/**
+ * Makes a node of a gossip cluster. It opens nothing before `start`.
+ *
+ * @param options Where the node listens, how it finds the cluster, and a schema for its values.
+ * @param environment Replaces the transport, the scheduler, the clock or the random numbers.
+ * @throws `ConfigError`, which names the option, or the part of the environment, and its valid values.
+ * @example
+ * const schema = { load: t.number }
+ * const gossip = createGossip({ cluster: 'orders', host: '10.0.0.2', port: 7820, seeds: ['10.0.0.1:7820'], schema })
+ * await gossip.start()
+ * gossip.set('load', 0.3)
+ */
+export function createGossip<S extends GossipSchema>(
+  options: GossipOptions<S> & { readonly schema: S },
+  environment?: Overrides<GossipEnvironment>,
+): Gossip<ValuesOf<S>, InputsOf<S>>
+/**
+ * Makes a node without a schema. The type argument only informs the compiler: nothing checks the values that peers publish.
+ *
+ * @example const gossip = createGossip<{ load: number }>({ cluster: 'orders' })
+ */
+export function createGossip<V extends object = AnyValues>(
+  options: GossipOptions,
+  environment?: Overrides<GossipEnvironment>,
+): Gossip<V>
+export function createGossip<V extends object>(
+  options: GossipOptions,
+  environment: Overrides<GossipEnvironment> = {},
+): Gossip<V> {
+  const config = parseOptions(options)
+  if (isLeft(config)) throw new ConfigError(misplacedPart(options) ?? config.left)
+  return new GossipInstance<V>(config.right, completeEnvironment(environment))
+}
+
+/** The object that `createGossip` returns. `Gossip` documents its members. */
+export class GossipInstance<V extends object> extends Lifecycle implements Gossip<V> {
+  readonly #keys = keySpace<V>('', this.parts)
+  readonly set = this.#keys.set
+  readonly delete = this.#keys.delete
+  readonly sink = this.#keys.sink
+  readonly get = this.#keys.get
+  readonly value = this.#keys.value
+  readonly entries = this.#keys.entries
+  readonly values$ = this.#keys.values$
+  readonly updates$ = this.#keys.updates$
+  readonly liveUpdates$ = this.#keys.liveUpdates$
+  readonly namespace = namespaces(this.parts, this.config)
+
+  readonly #ownership = ownership(this.parts)
+  readonly owner = this.#ownership.owner
+  readonly owners = this.#ownership.owners
+  readonly owner$ = this.#ownership.owner$
+
+  readonly #memberLists = memberLists(this.parts)
+  readonly peers$ = this.streams.state$([changes.peers], () => this.peers)
+  readonly members$ = this.streams.state$([changes.peers, changes.self], () => this.members)
+  readonly membersKnown$ = this.parts.tracker.membersKnown$
+  readonly pressure$ = this.streams.state$([changes.pressure], () => this.node?.writes.pressure ?? noPressure)
+  readonly otherKeys$ = this.encryption.otherKeys$
+
+  readonly membership$ = this.streams.effects$('membership').pipe(map(({ event }) => event))
+  readonly failures$ = this.membership$.pipe(filter((event): event is Failure => event.kind === 'failed'))
+  readonly diagnostics$ = this.streams.diagnostics$
+  readonly rounds$ = this.streams.effects$('round').pipe(map(({ round }) => round))
+  readonly heartbeats$ = this.streams.effects$('heartbeat').pipe(map(({ heartbeat }) => heartbeat))
+  readonly phi$ = this.#phiSamples()
+  /** The effects of each step, for `record`. */
+  readonly steps$ = this.streams.steps$
+  readonly featureHost = this.#createHost()
+
+  get name(): PeerName {
+    return this.config.name ?? this.node?.own.name ?? formatAddress(this.address)
+  }
+
+  get address(): Address {
+    if (this.node === undefined) throw new LifecycleError('the address is known after start(): await it first')
+    return this.node.own.address
+  }
+
+  get traffic(): Traffic {
+    const { sent, received, requests } = this.trafficCounter
+    return {
+      sent: { ...sent },
+      received: { ...received },
+      requests: { ...requests },
+      relayedPeers: this.channels?.relayedPeers ?? [],
+    }
+  }
+
+  get stats(): Stats {
+    return this.node?.stats ?? statsBeforeStart
+  }
+
+  get peers(): ReadonlyMap<PeerName, Peer> {
+    return this.#memberLists().peers
+  }
+
+  get members(): ReadonlyMap<PeerName, Peer> {
+    return this.#memberLists().members
+  }
+
+  suspect(peer: PeerName): void {
+    this.driver.feed({ kind: 'suspected', peer })
+  }
+
+  /** `undefined` for a value that the schema hides. */
+  decode(key: string, json: Json): unknown {
+    return this.parts.values.read('a member', key, json).value
+  }
+
+  /** Emits when a member, also this node, has changed one of these keys; by default any key of the application. */
+  changedKeys$(keys?: readonly string[]): Observable<Pick<JsonUpdate, 'peer' | 'key' | 'kind' | 'version'>> {
+    const { streams } = this
+    const changes$ =
+      keys === undefined
+        ? merge(streams.updates$, streams.effects$('own-update')).pipe(filter(({ key }) => !isReserved(key)))
+        : merge(...keys.map((key) => streams.changesOf$(key)))
+    return changes$.pipe(map((change) => (change.kind === 'own-update' ? this.#ownChange(change) : change)))
+  }
+
+  protected get gossip(): Gossip {
+    return this
+  }
+
+  protected createChannels(node: GossipNode, bound: Address): NodeChannels {
+    const { driver, trafficCounter, encryption } = this
+    return new NodeChannels({ gossip: this, node, driver, bound, keyring: encryption.keyring, trafficCounter })
+  }
+
+  #createHost(): Host {
+    const { name, settings } = this.config
+    const channels = (): NodeChannels => {
+      if (this.channels === undefined) throw new LifecycleError('this node has been stopped')
+      return this.channels
+    }
+    return {
+      settings: { ...settings, name, goneGossipMs: goneGossipMs(settings) },
+      ticks$: interval(tickMs, this.environment.scheduler).pipe(share()),
+      steps$: this.streams.steps$,
+      monitoredDiagnostics$: this.streams.monitoredDiagnostics$,
+      expiries$: this.changedKeys$().pipe(filter(({ kind }) => kind === 'expired')),
+      self: () => this.node && { name: this.node.own.name, hasJoined: this.node.hasJoined },
+      knownPeers: () => this.node?.peers.all() ?? [],
+      knownPeer: (peer) => this.node?.peers.get(peer),
+      knownValue: (namespace, key) => {
+        const fullKey = prefixOf(namespace) + key
+        return (peer) => this.node?.peers.get(peer)?.entries.live(fullKey, 0)?.value
+      },
+      openChannels: (service) => channels().open(service),
+      openMultiplexedChannels: (service) => channels().multiplexer.open(service),
+      stopwatch: () => this.channels?.clock.stopwatch(),
+      countRequest: (result) => {
+        this.trafficCounter.requests[result] += 1
+      },
+    }
+  }
+
+  /** An expired value may leave no tombstone, so the version is the node's latest. */
+  #ownChange({ key, isSet }: { readonly key: string; readonly isSet: boolean }) {
+    const own = this.node?.own
+    const end = own?.entries.get(key)?.kind === 'deleted' ? 'deleted' : 'expired'
+    return { peer: this.name, key, kind: isSet ? 'set' : end, version: own?.maxVersion ?? 0 } as const
+  }
+
+  #phiSamples(): Observable<PhiSample> {
+    const { clock, scheduler } = this.environment
+    return interval(this.config.settings.evaluationIntervalMs, scheduler).pipe(
+      // In the queue, so that the calls of a subscriber take effect after all subscribers have the sample.
+      handle((_, emit: Emit<PhiSample>) =>
+        this.driver.queue.run(() => {
+          if (this.node !== undefined) emit(this.node.phisAt(clock()))
+        }),
+      ),
+      takeUntil(this.parts.tracker.stopped$),
+      share(),
+    )
+  }
+}

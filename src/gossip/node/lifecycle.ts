@@ -1,0 +1,315 @@
+import {
+  count,
+  defer,
+  filter,
+  firstValueFrom,
+  interval,
+  merge,
+  type ObservableInput,
+  takeUntil,
+  throwIfEmpty,
+} from 'rxjs'
+import type { Address } from '../../lib/pure/address.js'
+import { GossipNode } from '../core/node.js'
+import type { Effect } from '../core/state/journal.js'
+import { rolesKey, zoneKey } from '../core/state/maps/peer-state.js'
+import { inEmptyContext } from '../../lib/async-context.js'
+import { LifecycleError, NameConflictError } from '../../lib/errors.js'
+import { SharedTaskQueue } from '../../lib/in-order.js'
+import { listenOnFirstFree } from '../../lib/ports.js'
+import { messageOf, stackOf } from '../../lib/show.js'
+import { boundPorts } from '../network/transport/tcp/tcp-port.js'
+import type { Sessions, Transport } from '../network/transport/transport.js'
+import { jsonSizes } from '../network/wire/peer-state.js'
+import { type AddressChoice, chooseAddress$, needsAddressChoice } from './peering/address-choice.js'
+import type { NodeChannels } from './peering/channels.js'
+import { DiagnosticPrinter, stderrLog } from './runtime/diagnostic-printer.js'
+import {
+  addressMoves$,
+  advertisedAddress,
+  diagnosticsAtStart,
+  identityOf,
+  isDiscovered,
+  type Place,
+  refuseLoopbackOnNetwork,
+  refuseTooSmallMessages,
+} from './peering/local-address.js'
+import { Draining, invalidTimeout, isTimeout } from './runtime/draining.js'
+import { Driver } from './runtime/driver.js'
+import { Encryption } from './peering/encryption.js'
+import type { GossipEnvironment } from './runtime/environment.js'
+import type {
+  DrainOptions,
+  GossipLifecycle,
+  LeaveOptions,
+  NodeStatus,
+  StatusDetails,
+} from './contract/lifecycle-types.js'
+import type { NodeParts } from './values/node-parts.js'
+import type { Config } from './options/config.js'
+import { OwnValues } from './values/own-values.js'
+import { followSeeds } from './peering/seed-lookup.js'
+import { isAtLeast, StatusTracker } from './runtime/status.js'
+import { Streams } from './runtime/streams.js'
+import { TrafficCounter } from './contract/traffic.js'
+import { TypedValues } from './runtime/typed-values.js'
+import type { Gossip } from './contract/types.js'
+
+/** How long `stop` waits for a goodbye and other messages that are still being sent. */
+const flushMs = 500
+
+/**
+ * How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. While the node probes
+ * a process that may hold the name, `start` waits for the result.
+ */
+const nameCheckMs = 1000
+
+/** Below the 30 s after which Kubernetes kills a pod. On slow links, a handover to a peer that has just started takes over 8 s. */
+const leaveTimeoutMs = 25_000
+
+const asError = (cause: unknown): Error => (cause instanceof Error ? cause : new Error(messageOf(cause), { cause }))
+
+const stoppedWhileStarting = (): Error => new LifecycleError('stopped while starting')
+
+/** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
+const transportOwners = new WeakMap<Transport, object>()
+
+/** Makes the core of a node. `replay` passes a function whose core gets its peers from a recording. */
+export type CreateNode = (...parts: ConstructorParameters<typeof GossipNode>) => GossipNode
+
+const createGossipNode: CreateNode = (...parts) => new GossipNode(...parts)
+
+/** The part of `GossipInstance` that puts a node together, starts it and stops it. */
+export abstract class Lifecycle implements GossipLifecycle {
+  readonly #queue = new SharedTaskQueue((cause) => this.#abort(cause))
+  readonly trafficCounter = new TrafficCounter()
+  protected readonly parts: NodeParts
+  protected readonly driver: Driver
+  protected readonly streams: Streams
+  protected readonly encryption: Encryption
+  readonly #tracker: StatusTracker
+  readonly #draining: Draining
+  readonly status$: GossipLifecycle['status$']
+  readonly statusDetails$: GossipLifecycle['statusDetails$']
+  readonly joined: GossipLifecycle['joined'] = () => this.#tracker.joined()
+  readonly ready: GossipLifecycle['ready'] = () => this.#tracker.ready()
+  readonly delayReady: GossipLifecycle['delayReady'] = (name, work) => this.#tracker.delayReady(name, work)
+  readonly delayLeave: GossipLifecycle['delayLeave'] = (name, work, options) => this.#draining.add(name, work, options)
+  #channels: NodeChannels | undefined
+  #started: Promise<void> | undefined
+  /** Why the node stops, unless the application asked for it. */
+  #reason: Error | undefined
+  #close: (() => void) | undefined
+  readonly #closed = new Promise<void>((resolve, reject) => {
+    this.#close = () => void this.#closeTransport().then(resolve, reject)
+  })
+
+  constructor(
+    readonly config: Config,
+    readonly environment: GossipEnvironment,
+    { isSimulated = false } = {},
+  ) {
+    const values = new TypedValues(config)
+    const printer = new DiagnosticPrinter(environment.clock, stderrLog(isSimulated))
+    const streams = new Streams(this.#queue, values, printer, () => this.node?.own)
+    const driver = new Driver(config, environment, this.#queue, (effects) => this.#stepped(effects))
+    const tracker = new StatusTracker(driver, streams)
+    this.streams = streams
+    this.driver = driver
+    this.#tracker = tracker
+    this.#draining = new Draining(driver, tracker.stopped$)
+    this.parts = { driver, streams, tracker, values, own: new OwnValues(values, driver), draining: this.#draining }
+    this.encryption = new Encryption(driver, streams)
+    this.status$ = this.#tracker.status$
+    this.statusDetails$ = this.#tracker.details$
+  }
+
+  get status(): NodeStatus {
+    return this.#tracker.status
+  }
+
+  get statusDetails(): StatusDetails {
+    return this.#tracker.details
+  }
+
+  /** The core of the node, for simulations and dashboards; `undefined` before `start`. */
+  get node(): GossipNode | undefined {
+    return this.driver.node
+  }
+
+  /** For `openChannels`; `undefined` unless the node runs. */
+  get channels(): NodeChannels | undefined {
+    return this.driver.isStopping ? undefined : this.#channels
+  }
+
+  /** This node with all of its members, for a registry of seeds. */
+  protected abstract get gossip(): Gossip
+
+  protected abstract createChannels(node: GossipNode, bound: Address): NodeChannels
+
+  start(): Promise<void> {
+    if (this.driver.isStopping) {
+      const message = 'this node has been stopped, or failed to start: make a new one with createGossip()'
+      return Promise.reject(new LifecycleError(message))
+    }
+    // A request may start the node, but the port and the lookups outlive it.
+    this.#started ??= inEmptyContext(() => this.#startOnce()).catch(async (cause: unknown) => {
+      await this.#stopBecause(cause)
+      throw cause
+    })
+    return this.#started
+  }
+
+  async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
+    if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
+    this.#tracker.drain()
+    await this.#draining.untilNoticed()
+    if (timeoutMs !== undefined) await this.#draining.untilAtRest$(timeoutMs, false).forEach(() => undefined)
+  }
+
+  leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
+    if (!isTimeout(timeoutMs)) return Promise.reject(invalidTimeout(timeoutMs))
+    if (this.node === undefined || this.driver.isStopping) return this.stop()
+    this.#tracker.drain()
+    // The subscribers of the status may begin a handover, so the wait begins after them.
+    this.#queue.run(() =>
+      this.driver.follow(this.#draining.untilAtRest$(timeoutMs, true).pipe(count()), () => this.#sayGoodbye()),
+    )
+    return this.#closed
+  }
+
+  stop(): Promise<void> {
+    if (this.driver.isStopping) return this.#closed
+    this.driver.isStopping = true
+    // Each part is a task of its own, so that an error in one does not keep the port open.
+    this.#queue.runNow(() => {
+      this.#queue.run(() => this.driver.close())
+      this.#queue.run(() => this.#tracker.reach({ status: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
+      this.#queue.run(() => this.streams.complete())
+      this.#queue.run(() => this.#close?.())
+    })
+    return this.#closed
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.leave()
+  }
+
+  /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
+  run(bound: Address, choice?: AddressChoice, createNode = createGossipNode): void {
+    const { config, environment, driver } = this
+    const { random } = environment
+    const place = { advertised: advertisedAddress(config, bound, choice?.host), bound }
+    refuseLoopbackOnNetwork(config, place.advertised)
+    refuseTooSmallMessages(config, place.advertised)
+    const now = environment.clock()
+    const identity = identityOf(config, place, random, now)
+    const node = createNode({ settings: config.settings, random, sizes: jsonSizes }, identity, now)
+    this.#channels = this.createChannels(node, bound)
+    this.#started ??= Promise.resolve() // `start` has nothing left to do
+    // As one task, so that the calls of subscribers follow all of this.
+    this.#queue.runNow(() => {
+      driver.start(node)
+      // These are the first writes, so that peers learn them together with the node.
+      this.#tracker.start()
+      const { roles, zone } = config
+      if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+      if (zone !== undefined) driver.command({ kind: 'set', key: zoneKey, value: zone, expiresInMs: Infinity })
+      if (this.#tracker.isDraining) driver.command({ kind: 'drain' })
+      const status = node.hasJoined ? 'starting' : 'joining'
+      this.#queue.run(() => this.#tracker.reach({ status }))
+      this.encryption.publish()
+      this.parts.own.start(now)
+    })
+    if (this.driver.isStopping) return
+    this.#followAddresses(node, place, choice?.firstList)
+    for (const found of diagnosticsAtStart(config, place, environment.transport)) driver.report(found)
+  }
+
+  /** The wire format, encrypted if there are keys. Throws a `ConfigError` if the first list of keys has not arrived. */
+  sessions(): Sessions {
+    return this.encryption.sessions(this.trafficCounter)
+  }
+
+  async #startOnce(): Promise<void> {
+    const { config, environment } = this
+    this.#queue.run(() => this.#tracker.reach({ status: 'joining' }))
+    if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
+    await this.#unlessStopped(() => this.encryption.open())
+    const sessions = this.sessions()
+    const bound = await listenOnFirstFree(config.ports, (port) =>
+      this.#unlessStopped(() => environment.transport.listen(sessions, { host: config.host, port })),
+    )
+    const choice = needsAddressChoice(config, bound)
+      ? await this.#unlessStopped(() => chooseAddress$(this.gossip, this.driver, bound))
+      : undefined
+    if (this.driver.isStopping) throw stoppedWhileStarting()
+    this.run(bound, choice)
+    const timeout$ = interval(nameCheckMs, environment.scheduler).pipe(filter(() => !this.node?.isNameContested))
+    const settled$ = this.status$.pipe(filter((status) => isAtLeast(status, 'starting')))
+    await firstValueFrom(merge(settled$, timeout$), { defaultValue: undefined })
+    if (this.#reason !== undefined) throw this.#reason
+  }
+
+  /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates without a limit. */
+  #unlessStopped<T>(step$: () => ObservableInput<T>): Promise<T> {
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
+    return firstValueFrom(defer(step$).pipe(takeUntil(this.#tracker.stopped$), throwIfEmpty(stoppedWhileStarting)))
+  }
+
+  #followAddresses(node: GossipNode, place: Place, firstList: unknown): void {
+    const { config, driver, gossip } = this
+    const stop = (cause: unknown): void => void this.#stopBecause(cause)
+    followSeeds({ gossip, driver, place, firstList, stop, joined$: this.#tracker.joined$ })
+    if (!isDiscovered(config, place.bound)) return
+    const moves$ = addressMoves$(() => node.address, place.bound, this.streams.effects$('unanswered'), driver)
+    driver.follow(moves$, (address) => {
+      boundPorts.get(place.bound)?.resetConnections()
+      driver.feed({ kind: 'moved', address })
+    })
+  }
+
+  /** The status that ends `joining` comes last, so that it follows the events that brought the state of the cluster. */
+  #stepped(effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === 'own-update' && !effect.isSet) this.parts.own.changed(effect.key)
+      else if (effect.kind === 'draining') this.#tracker.note({ status: 'draining' })
+    }
+    this.streams.emit(effects)
+    for (const effect of effects) {
+      if (effect.kind === 'joined' || effect.kind === 'members-known') this.#tracker.reach({ status: 'starting' })
+      else if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
+    }
+  }
+
+  /** As one task, so that no write of a subscriber follows the goodbye. */
+  #sayGoodbye(): void {
+    this.#queue.runNow(() => {
+      this.driver.command({ kind: 'leave' })
+      void this.stop()
+    })
+  }
+
+  /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
+  #stopBecause(cause: unknown): Promise<void> {
+    if (!this.driver.isStopping) this.#reason = asError(cause)
+    return this.stop().catch(() => undefined)
+  }
+
+  /** The core or a part of the environment threw. The state is no longer reliable, so the node stops. The process continues. */
+  #abort(cause: unknown): void {
+    this.#reason ??= asError(cause)
+    this.driver.close()
+    const message =
+      'this node stops because of an unexpected error; create a new node, and report a bug unless the error comes from a ' +
+      `custom transport or environment: ${stackOf(cause)}`
+    this.driver.report({ kind: 'internal-error', message })
+    void this.#stopBecause(cause)
+  }
+
+  async #closeTransport(): Promise<void> {
+    const { transport } = this.environment
+    const isOwner = (transportOwners.get(transport) ?? this) === this
+    await Promise.all([this.#channels?.close(), isOwner ? transport.close(flushMs) : undefined])
+  }
+}

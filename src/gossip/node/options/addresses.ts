@@ -1,0 +1,142 @@
+import { isIP, isIPv6 } from 'node:net'
+import * as E from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
+import { isObservable, type Observable } from 'rxjs'
+import { formatAddress, isAddress, isDialable, parseAddress, type SeedAddress } from '../../../lib/pure/address.js'
+import { hasMethod } from '../../../lib/arguments.js'
+import { isWildcard } from '../../../lib/hosts.js'
+import { portsOf } from '../../../lib/ports.js'
+import { show } from '../../../lib/show.js'
+import type { AllOptions, SeedRegistry } from './options.js'
+
+export interface Addresses {
+  /** The address to listen on, without a port. */
+  readonly host: string
+  /** Where others reach the node. Without a port, it is the one that was bound. */
+  readonly advertise: { readonly host: string; readonly port: number | undefined } | undefined
+  /** The fixed seeds. Empty if there is a source. */
+  readonly seeds: readonly SeedAddress[]
+  readonly seedSource: SeedSource | undefined
+}
+
+/** Gives lists of seeds while the node runs. The lists are not checked yet. */
+export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName | SeedRegistry
+
+export const isSeedRegistry = (seeds: unknown): seeds is SeedRegistry => hasMethod(seeds, 'register$')
+
+/** A DNS name with SRV records (RFC 2782). */
+export interface SrvName {
+  readonly name: string
+  /** The name server to ask, as `ip:port`. By default those of the system. */
+  readonly server: string | undefined
+}
+
+/** A `Left` holds the error message. */
+export type Parsed<T> = E.Either<string, T>
+
+/** Loopback, so that a node listens on a network only if the application asks for it. */
+const defaultHost = '127.0.0.1'
+
+export const parseAddresses = ({ host = defaultHost, advertise, seeds }: Partial<AllOptions>): Parsed<Addresses> =>
+  pipe(
+    E.Do,
+    E.apS('host', parseHost(host)),
+    E.apS('advertise', parseAdvertise(advertise)),
+    E.apS('seedSource', parseSeedSource(seeds)),
+    E.bind('seeds', ({ seedSource }) => parseSeeds(seedSource === undefined && seeds !== undefined ? seeds : [])),
+  )
+
+const parseHost = (host: string): Parsed<string> => {
+  if (isBindable(host)) return unlessUnset('host', host, host, host)
+  return E.left(
+    `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`,
+  )
+}
+
+const parseAdvertise = (text: string | undefined): Parsed<Addresses['advertise']> => {
+  if (text === undefined) return E.right(undefined)
+  // Kubernetes writes an IPv6 address into POD_IP without brackets.
+  const { host, port } = isIPv6(text)
+    ? { host: text, port: 0 }
+    : (parseAddress(text) ?? parseAddress(`${text}:0`) ?? {})
+  if (host === undefined || !isBindable(host)) {
+    return E.left(`option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(text)}`)
+  }
+  if (!isWildcard(host)) return unlessUnset('advertise', text, host, { host, port: port || undefined })
+  return E.left(
+    `option "advertise" must be an address or a name of this machine that others can dial, not ${show(text)}: ` +
+      'a wildcard means every interface, so peers would dial themselves',
+  )
+}
+
+/** A host may contain a colon only if it is an IPv6 address. */
+const isBindable = (host: string): boolean => isAddress({ host, port: 0 }) && (!host.includes(':') || isIPv6(host))
+
+/** `undefined:7820` is a valid address, but always a mistake: an unset variable in a template string. */
+const unlessUnset = <T>(option: string, given: unknown, host: string, parsed: T): Parsed<T> => {
+  if (host !== 'undefined' && host !== 'null') return E.right(parsed)
+  return E.left(
+    `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`,
+  )
+}
+
+/** `undefined` for fixed seeds. */
+const parseSeedSource = (seeds: AllOptions['seeds']): Parsed<SeedSource | undefined> => {
+  if (isObservable(seeds) || typeof seeds === 'function' || isSeedRegistry(seeds)) return E.right(seeds)
+  if (hasMethod(seeds, 'save'))
+    return E.left('option "seeds" takes a store as storeSeeds(store), from grapevine-rx/storage')
+  const [only, ...others] = textsOf(seeds) ?? []
+  if (!isSrv(only) || others.length > 0) return E.right(undefined)
+  const srv = parseSrv(only)
+  if (srv !== undefined) return unlessUnset('seeds', only, srv.name, srv)
+  return E.left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
+}
+
+/** `srv:7820` is a host with a port. */
+const isSrv = (text: unknown): text is string => typeof text === 'string' && /^srv:(?![\d-]+$)/.test(text)
+
+const parseSrv = (text: string): SrvName | undefined => {
+  const [, server, name] = /^srv:(?:\/\/([^/]+)\/)?([\w.-]{1,253})$/.exec(text) ?? []
+  if (name === undefined) return undefined
+  if (server === undefined) return { name, server }
+  const address = parseAddress(server) ?? parseAddress(`${server}:53`)
+  if (address === undefined || !isDialable(address) || isIP(address.host) === 0) return undefined
+  return { name, server: formatAddress(address) }
+}
+
+const textsOf = (list: unknown): readonly unknown[] | undefined => {
+  if (typeof list !== 'string') return Array.isArray(list) ? list : undefined
+  return list
+    .split(',')
+    .map((text) => text.trim())
+    .filter((text) => text !== '')
+}
+
+/** The addresses in a `SeedList`, or the error message for an invalid one. */
+export const parseSeeds = (list: unknown): Parsed<readonly SeedAddress[]> =>
+  pipe(
+    textsOf(list),
+    E.fromNullable(
+      'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that gives ' +
+        `either, not ${show(list)}`,
+    ),
+    E.flatMap(E.traverseArray(parseSeed)),
+    E.map((seeds) => seeds.flat()),
+  )
+
+const parseSeed = (text: unknown): Parsed<readonly SeedAddress[]> => {
+  if (isSrv(text)) return E.left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
+  const addresses = typeof text === 'string' ? addressesIn(text) : []
+  if (addresses[0] !== undefined) return unlessUnset('seeds', text, addresses[0].host, addresses)
+  return E.left(
+    `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 7820-7835)`,
+  )
+}
+
+const addressesIn = (text: string): readonly SeedAddress[] => {
+  const [, first = text, lastPort] = /^(.*:\d+)-(\d+)$/.exec(text) ?? []
+  const address = parseAddress(first)
+  if (address === undefined || !isDialable(address)) return []
+  if (lastPort === undefined) return [address]
+  return (portsOf(`${address.port}-${lastPort}`) ?? []).map((port) => ({ ...address, port, isInRange: true }))
+}

@@ -1,0 +1,99 @@
+import { isObservable, type Observable, of } from 'rxjs'
+import { fixedSettings, type Settings } from '../../core/state/settings.js'
+import { defaultPauseToleranceMs } from '../../core/state/tuning.js'
+import { portsOf } from '../../../lib/ports.js'
+import type { Addresses } from './addresses.js'
+import type { AllOptions, Limits, Tuning } from './options.js'
+
+/**
+ * The default values of `pauseToleranceMs`, `limits` and `tuning`.
+ *
+ * @example createGossip({ cluster: 'orders', limits: { maxStateBytes: 2 * defaults.limits.maxStateBytes } })
+ */
+export const defaults = {
+  pauseToleranceMs: 4000,
+  limits: {
+    maxMessageBytes: 65_536,
+    /** An eighth of a message: several fit beside a digest. */
+    maxEntryBytes: 8192,
+    maxKeyBytes: 512,
+    maxDepth: 32,
+    /** 100,000 keys, and room for the share of a node that fails. */
+    maxKeysPerPeer: 200_000,
+    maxPeers: 16_384,
+    /** 300,000 entries of 400 bytes. */
+    maxStateBytes: 134_217_728,
+    /** Half of a message. Digests are this large only while peers come and go. */
+    maxDigestBytes: 32_768,
+  },
+  tuning: {
+    roundIntervalMs: 1000,
+    heartbeatIntervalMs: 1000,
+    fanout: 1,
+    rumorFanout: 3,
+    rumorDelayMs: 20,
+    suspectPhi: 3,
+    phiDistribution: 'normal',
+    failedGraceMs: 3_600_000,
+    tombstoneGraceMs: 600_000,
+  },
+} as const satisfies { pauseToleranceMs: number; limits: Required<Limits>; tuning: Required<Tuning> }
+
+export const derivedSettings = ({
+  roundIntervalMs = defaults.tuning.roundIntervalMs,
+  heartbeatIntervalMs = defaults.tuning.heartbeatIntervalMs,
+  suspectPhi = defaults.tuning.suspectPhi,
+}: Tuning) => {
+  const slowestMs = Math.max(roundIntervalMs, heartbeatIntervalMs)
+  return {
+    pauseToleranceMs: defaultPauseToleranceMs(roundIntervalMs),
+    /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
+    roundJitterMs: Math.min(100, Math.floor(roundIntervalMs / 10)),
+    /** A silent peer is probed at this phi, well before it can be suspected. */
+    probePhi: Math.min(1.5, suspectPhi / 2),
+    /** Longer heartbeat intervals count as outages and are not averaged. */
+    maxIntervalMs: 20 * Math.max(1000, slowestMs),
+    /** With dozens of nodes and a fanout of 1, every second exchange brings a newer heartbeat of a peer. */
+    assumedIntervals: { meanMs: 2 * slowestMs, deviationMs: slowestMs, weight: 8 },
+  }
+}
+
+export interface Config extends Addresses, Pick<AllOptions, 'name' | 'zone' | 'schema' | 'admit'> {
+  /** The node listens on the first of these that is free. */
+  readonly ports: readonly number[]
+  readonly roles: readonly string[]
+  readonly settings: Settings
+  readonly maxKeyBytes: number
+  readonly maxDepth: number
+  /** Makes the stream of key lists. A function, so that printing a configuration does not reveal keys. */
+  readonly keys: (() => Observable<unknown>) | undefined
+}
+
+/** The options without their groups, and the settings that have no option. Tests of the protocol may set any of them. */
+export type FlatOptions = Partial<Omit<AllOptions, 'limits' | 'tuning'> & Limits & Tuning & InternalSettings>
+
+type InternalSettings = typeof fixedSettings & Omit<ReturnType<typeof derivedSettings>, keyof AllOptions>
+
+export const configOf = (
+  { limits, tuning, ...options }: AllOptions,
+  addresses: Addresses,
+  overrides: FlatOptions,
+): Config => {
+  const given = { cluster: options.cluster, ...withoutUndefined({ ...options, ...limits, ...tuning, ...overrides }) }
+  const defaulted = { ...defaults.limits, ...defaults.tuning, ...fixedSettings, ...derivedSettings(given) }
+  const { encryptionKeys: keys, ...all } = { ...defaulted, ...given }
+  const phi = { distribution: all.phiDistribution, minDeviationMs: all.phiMinDeviationMs }
+  return {
+    ...all,
+    ...addresses,
+    ports: portsOf(all.port ?? 0) ?? [],
+    roles: [...new Set(all.roles)],
+    keys: keys === undefined ? undefined : () => (isObservable(keys) ? keys : of(keys)),
+    settings: { ...all, phi, aloneAfterMs: all.bootstrap?.aloneAfterMs, isObserver: all.observer ?? false },
+  }
+}
+
+const withoutUndefined = <T extends object>(object: T) =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
+    readonly [K in keyof T]?: NonNullable<T[K]>
+  }

@@ -1,0 +1,170 @@
+import * as E from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
+import * as t from 'io-ts'
+import { isObservable } from 'rxjs'
+import { fixedSettings } from '../../core/state/settings.js'
+import { aFunction, anObject, nearest, numberIn, where, wholeNumberIn } from '../../../lib/arguments.js'
+import { portsDescription, portsOf } from '../../../lib/ports.js'
+import { show } from '../../../lib/show.js'
+import { readKeys } from '../../network/security/keyring.js'
+import { wireLimits } from '../../network/wire/bytes.js'
+import { isOneLine } from '../../network/wire/combinators.js'
+import { type GossipSchema, isCodec, schemaByKey } from '../contract/schema.js'
+import { parseAddresses, type Parsed } from './addresses.js'
+import { type Config, configOf, derivedSettings, type FlatOptions } from './config.js'
+import type { AllOptions, Limits, Tuning } from './options.js'
+
+/**
+ * Checks the options and adds the defaults. A `Left` names the wrong option, its valid values, and the given value.
+ *
+ * @param overrides For tests of the protocol. They win over the options, and their ranges are not checked.
+ */
+export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): Parsed<Config> =>
+  pipe(
+    checkObject(options),
+    E.tap(() => checkGroup(options, optionCodecs, '')),
+    E.tap(({ limits = {} }) => checkGroup(limits, groupCodecs.limits, 'limits.')),
+    E.tap(({ tuning = {} }) => checkGroup(tuning, groupCodecs.tuning, 'tuning.')),
+    E.tap(({ cluster }) => E.fromNullable('option "cluster" is missing: the name that all nodes share')(cluster)),
+    E.tap(() => checkKeys(options.encryptionKeys)),
+    E.tap(({ schema }) => checkSchema(schema)),
+    E.flatMap(parseAddresses),
+    E.map((addresses) => configOf(options, addresses, overrides)),
+    E.tap(checkEntrySize),
+  )
+
+/** Lets `given` override `base`, option by option, also within `limits` and `tuning`. */
+export const mergeOptions = <T extends Partial<AllOptions>>(base: T, given: Partial<AllOptions> = {}): T => ({
+  ...base,
+  ...given,
+  limits: { ...base.limits, ...given.limits },
+  tuning: { ...base.tuning, ...given.tuning },
+})
+
+const passed: Parsed<unknown> = E.right(undefined)
+
+const checkObject = (options: unknown): Parsed<Partial<AllOptions>> =>
+  anObject.is(options) ? E.right(options) : E.left(`options must be an object, not ${show(options)}`)
+
+const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, prefix: string): Parsed<unknown> => {
+  for (const [name, value] of Object.entries(group)) {
+    if (value === undefined) continue
+    const codec = Object.hasOwn(codecs, name) ? codecs[name] : undefined
+    if (codec === undefined) return E.left(`there is no option "${prefix}${name}"${adviceFor(name)}`)
+    if (!codec.is(value)) return E.left(`option "${prefix}${name}" must be ${codec.name}, not ${show(value)}`)
+  }
+  return passed
+}
+
+const synonyms: ReadonlyMap<string, string> = new Map([
+  ['keys', 'encryptionKeys'],
+  ['address', 'host'],
+  ['machine', 'zone'],
+  ['phiThreshold', 'suspectPhi'],
+  ['phiAcceptablePauseMs', 'pauseToleranceMs'],
+])
+
+const adviceFor = (name: string): string => {
+  if (name === 'tls')
+    return '; it belongs to the transport: createGossip(options, { transport: nssocketTransport({ tls }) })'
+  const path = optionPaths.get(synonyms.get(name) ?? name)
+  if (path !== undefined) return `; use "${path}": createGossip(${usageOf(path)})`
+  if (Object.hasOwn({ ...fixedSettings, ...derivedSettings({}) }, name)) return '; the node chooses this setting itself'
+  const similar = optionPaths.get(nearest(name, [...optionPaths.keys()]) ?? '')
+  return similar === undefined ? '' : `; did you mean "${similar}"?`
+}
+
+const checkEntrySize = ({ settings: { maxMessageBytes, maxEntryBytes } }: Config): Parsed<unknown> => {
+  const maxBytes = Math.floor(maxMessageBytes / 4)
+  if (maxEntryBytes <= maxBytes) return passed
+  return E.left(
+    `option "limits.maxEntryBytes" (${maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,
+  )
+}
+
+const checkSchema = (given: GossipSchema = {}): Parsed<unknown> => {
+  const schema = schemaByKey(given)
+  if (isCodec(schema))
+    return E.left(
+      'option "schema" needs a codec for each key: give { load: t.number }, a t.type, or the shape of a z.object',
+    )
+  const [key, codec] = Object.entries(schema).find(([, codec]) => !isCodec(codec)) ?? []
+  if (key === undefined) return passed
+  return E.left(
+    `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`,
+  )
+}
+
+const checkKeys = (keys: unknown): Parsed<unknown> => {
+  if (keys === undefined || isObservable(keys)) return passed
+  return E.mapLeft((fault: string) => `option "encryptionKeys" ${fault}`)(readKeys(keys))
+}
+
+const text = (maxLength: number): t.Mixed =>
+  where(
+    `a string of 1 to ${maxLength} characters without control characters`,
+    (input) => typeof input === 'string' && input.length >= 1 && input.length <= maxLength && isOneLine(input),
+  )
+
+const hourMs = 3_600_000
+const dayMs = 24 * hourMs
+
+const optionCodecs = {
+  cluster: text(255),
+  name: text(255),
+  host: text(253),
+  port: where(portsDescription, (input) => portsOf(input) !== undefined),
+  advertise: text(261),
+  seeds: t.unknown, // checked by `parseSeeds`
+  bootstrap: where(
+    'an object like { aloneAfterMs: 10_000 }, with 0 or more milliseconds',
+    (input) => t.UnknownRecord.is(input) && Object.keys(input).length === 1 && numberIn(0).is(input['aloneAfterMs']),
+  ),
+  roles: where(
+    "a list of up to 16 names of 1 to 64 characters, like ['worker']",
+    (input) => t.array(text(64)).is(input) && input.length <= 16,
+  ),
+  zone: text(255),
+  schema: where('an object with a codec or validator for each key, like { load: t.number }', t.UnknownRecord.is),
+  encryptionKeys: t.unknown, // checked by `checkKeys`, whose errors never quote the value
+  admit: aFunction,
+  observer: t.boolean,
+  pauseToleranceMs: wholeNumberIn(1000, 300_000),
+  limits: where('an object like { maxPeers: 100 }', t.UnknownRecord.is),
+  tuning: where('an object like { roundIntervalMs: 500 }', t.UnknownRecord.is),
+} satisfies Record<keyof AllOptions, t.Mixed>
+
+const groupCodecs = {
+  limits: {
+    maxMessageBytes: wholeNumberIn(1024, wireLimits.maxMessageBytes),
+    maxEntryBytes: wholeNumberIn(64, wireLimits.maxEntryBytes),
+    maxKeyBytes: wholeNumberIn(1, wireLimits.maxKeyBytes),
+    maxDepth: wholeNumberIn(1, wireLimits.maxDepth),
+    maxKeysPerPeer: wholeNumberIn(1, 10_000_000),
+    maxPeers: wholeNumberIn(1, 1_000_000),
+    maxStateBytes: wholeNumberIn(1024, Number.MAX_SAFE_INTEGER),
+    maxDigestBytes: wholeNumberIn(128, 16 * 1024 * 1024),
+  } satisfies Record<keyof Limits, t.Mixed>,
+  tuning: {
+    roundIntervalMs: wholeNumberIn(10, hourMs),
+    heartbeatIntervalMs: wholeNumberIn(10, hourMs),
+    fanout: wholeNumberIn(1, 64),
+    rumorFanout: wholeNumberIn(0, 64),
+    rumorDelayMs: wholeNumberIn(1, hourMs),
+    suspectPhi: numberIn(0.1, 100),
+    phiDistribution: t.keyof({ normal: null, exponential: null }, '"normal" or "exponential"'),
+    failedGraceMs: wholeNumberIn(100, 365 * dayMs),
+    tombstoneGraceMs: wholeNumberIn(100, 365 * dayMs),
+  } satisfies Record<keyof Tuning, t.Mixed>,
+}
+
+/** The path of each option by its name, such as `limits.maxPeers` for `maxPeers`. */
+export const optionPaths: ReadonlyMap<string, string> = new Map([
+  ...Object.keys(optionCodecs).map((name) => [name, name] as const),
+  ...Object.entries(groupCodecs).flatMap(([group, codecs]) =>
+    Object.keys(codecs).map((name) => [name, `${group}.${name}`] as const),
+  ),
+])
+
+/** The options that set this path, as source code: `{ limits: { maxPeers } }`. */
+export const usageOf = (path: string): string => `{ ${path.replace(/\.(\w+)/, ': { $1 }')} }`

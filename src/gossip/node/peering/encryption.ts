@@ -1,0 +1,119 @@
+import { isDeepStrictEqual } from 'node:util'
+import { isLeft, left } from 'fp-ts/lib/Either.js'
+import * as t from 'io-ts'
+import { catchError, defaultIfEmpty, distinctUntilChanged, map, type Observable, of } from 'rxjs'
+import { formatAddress, isSameAddress } from '../../../lib/pure/address.js'
+import { jsonEqual } from '../../../lib/pure/json.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { ConfigError } from '../../../lib/errors.js'
+import { idOf, type KeyId, Keyring, plain, readKeys } from '../../network/security/keyring.js'
+import { type Sessions, sessionsOf } from '../../network/security/session.js'
+import { jsonCodec } from '../../network/wire/codec.js'
+import { type Driver } from '../runtime/driver.js'
+import { withSafeTeardown$ } from '../../../lib/safe-teardown.js'
+import { changes, type Streams } from '../runtime/streams.js'
+import type { TrafficCounter } from '../contract/traffic.js'
+
+/** The reserved key under which a node publishes its key ids, in order. One byte, because every node accepts that length. */
+const keyIdsEntry = '\0'
+const keyIds = t.array(t.string)
+
+/**
+ * The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers.
+ *
+ * A list that is not valid, and a stream that fails, change nothing: the keys in use stay in use. Messages and errors never quote
+ * what the stream emitted or threw, as it may contain a key.
+ */
+export class Encryption {
+  readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly KeyId[]>>
+  #keyring: Keyring | undefined
+  #opening: Promise<void> | undefined
+
+  constructor(
+    private readonly driver: Driver,
+    private readonly streams: Streams,
+  ) {
+    this.otherKeys$ = streams
+      .state$([changes.peers, keyIdsEntry], () => this.#otherKeys())
+      .pipe(distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)))
+  }
+
+  /** Resolves with the first list of keys, at once if the node needs none. Rejects with a `ConfigError` if that list is not valid. */
+  open(): Promise<void> {
+    this.#opening ??= this.#followKeys()
+    return this.#opening
+  }
+
+  #followKeys(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.driver.config.keys === undefined) return resolve()
+      const reportTeardown = (): void => this.#report('is a stream whose teardown threw: catch errors in it')
+      const lists$ = withSafeTeardown$(this.driver.config.keys(), reportTeardown).pipe(
+        map(readKeys),
+        defaultIfEmpty(left('is a stream that completed without a list')),
+        catchError((cause: unknown) => of(left(streamFault(cause)))),
+      )
+      this.driver.follow(lists$, (keys) => {
+        if (!isLeft(keys)) {
+          this.#keyring ??= new Keyring(keys.right)
+          this.#keyring.keys = keys.right
+          this.publish()
+          resolve()
+        } else if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${keys.left}`))
+        else this.#report(`${keys.left}; the keys from before stay in use`)
+      })
+    })
+  }
+
+  /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */
+  get keyring(): Keyring | undefined {
+    void this.open().catch(() => undefined) // a simulation starts synchronously, without `open`
+    if (this.driver.config.keys === undefined || this.#keyring !== undefined) return this.#keyring
+    throw new ConfigError('option "encryptionKeys" is a stream that has not emitted a list yet')
+  }
+
+  sessions(traffic: TrafficCounter): Sessions {
+    const { driver } = this
+    return sessionsOf({
+      codec: jsonCodec(),
+      keyring: this.keyring,
+      isPeerAt: (address) =>
+        [...(driver.node?.peers.all() ?? [])].some(
+          (peer) => isSameAddress(peer.address, address) && (peer.status === 'alive' || !driver.node?.isSeed(address)),
+        ),
+      isOwnAddress: (address) => driver.node !== undefined && formatAddress(driver.node.address) === address,
+      count: traffic.count,
+    })
+  }
+
+  /** Publishes the key ids, at the start and after each change. A node without the option `encryptionKeys` publishes nothing. */
+  publish(): void {
+    const { driver } = this
+    if (this.#keyring === undefined || driver.node === undefined) return
+    driver.queue.run(() => this.streams.change(keyIdsEntry)) // flow control may delay the write, but not `otherKeys$`
+    driver.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
+  }
+
+  #report(problem: string): void {
+    this.driver.report({ kind: 'keys', message: `option "encryptionKeys" ${problem}` })
+  }
+
+  get #ids(): readonly KeyId[] {
+    return this.#keyring?.keys.map(idOf) ?? [plain]
+  }
+
+  #otherKeys(): ReadonlyMap<PeerName, readonly KeyId[]> {
+    const others = new Map<PeerName, readonly KeyId[]>()
+    for (const { name, entries } of this.driver.node?.peers.live ?? []) {
+      const published = entries.live(keyIdsEntry, this.driver.environment.clock().monotonicMs)?.value
+      const ids = keyIds.is(published) ? [...published] : [plain]
+      if (!jsonEqual(ids, this.#ids)) others.set(name, ids)
+    }
+    return others
+  }
+}
+
+const streamFault = (cause: unknown): string => {
+  const name = cause instanceof Error ? cause.name : typeof cause
+  return `is a stream that failed with ${name}: catch errors in it and continue, as later lists do not arrive`
+}

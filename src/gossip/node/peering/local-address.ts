@@ -1,0 +1,204 @@
+// The addresses of a node: which one it advertises, which seeds are its own, and whether its options suit them.
+import { isIP, isIPv4 } from 'node:net'
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
+import { auditTime, interval, merge, mergeMap, type Observable } from 'rxjs'
+import { type Address, formatAddress, isSameAddress, type SeedAddress } from '../../../lib/pure/address.js'
+import type { Instant } from '../../../lib/pure/clock.js'
+import type { Random } from '../../../lib/pure/random.js'
+import { makeGeneration } from '../../core/state/generation.js'
+import { longestAddress } from '../../core/state/messages/codec.js'
+import type { NodeIdentity } from '../../core/state/node-state.js'
+import { BindError, ConfigError } from '../../../lib/errors.js'
+import { canonicalIp, isLoopback, isWildcard } from '../../../lib/hosts.js'
+import { messageOf } from '../../../lib/show.js'
+import type { Transport } from '../../network/transport/transport.js'
+import { jsonSizes } from '../../network/wire/peer-state.js'
+import type { Report } from '../contract/diagnostic.js'
+import type { Driver } from '../runtime/driver.js'
+import type { Config } from '../options/config.js'
+
+export interface Place {
+  readonly advertised: Address
+  readonly bound: Address
+}
+
+/** Where other nodes reach a node that is bound to `bound`. Frozen, because applications get it. */
+export const advertisedAddress = ({ advertise }: Config, bound: Address, chosenHost?: string): Address =>
+  Object.freeze({ host: advertise?.host ?? chosenHost ?? reachedHost(bound), port: advertise?.port ?? bound.port })
+
+export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
+  name: config.name ?? formatAddress(place.advertised),
+  address: place.advertised,
+  generation: makeGeneration(now.wallMs, random),
+  seeds: config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined,
+})
+
+/** Whether a node found its address by itself: it listens on every interface, and no option names an address. */
+export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
+  advertise === undefined && isWildcard(bound.host)
+
+/** The machine's new address, if it has lost the one in `current` and has exactly one other of that IP version. */
+export const movedHost = (current: Address, bound: Address): string | undefined => {
+  const external = externalHosts(bound).filter((host) => isIP(host) === isIP(current.host))
+  return external.length === 1 && external[0] !== current.host ? external[0] : undefined
+}
+
+/** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
+const addressCheckMs = 5000
+const promptCheckMs = 100
+
+/**
+ * Each new address of a node that has discovered its own.
+ *
+ * Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
+ */
+export const addressMoves$ = (
+  current: () => Address,
+  bound: Address,
+  unanswered$: Observable<unknown>,
+  { report, environment: { scheduler } }: Driver,
+): Observable<Address> =>
+  merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
+    mergeMap(() => {
+      try {
+        const host = movedHost(current(), bound)
+        return host === undefined ? [] : [Object.freeze({ host, port: bound.port })]
+      } catch (cause) {
+        report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
+        return []
+      }
+    }),
+  )
+
+/** The IP addresses of host names, or `undefined` if each lookup has failed. A name without addresses stands for itself. */
+type Resolved = ReadonlyMap<string, readonly string[] | undefined>
+
+/** Replaces names by their IP addresses, and marks the addresses of this node and of this machine. */
+export const describeSeeds = (
+  seeds: readonly SeedAddress[],
+  { advertised, bound }: Place,
+  resolved: Resolved = new Map(),
+): readonly SeedAddress[] => {
+  const hostsOf = (name: string): readonly string[] => ofFamily(resolved.get(name) ?? [name], bound).map(canonicalIp)
+  const advertisedHosts = [advertised.host, ...hostsOf(advertised.host)]
+  const isOwn = (host: string, port: number): boolean =>
+    (port === advertised.port && advertisedHosts.includes(host)) ||
+    (port === bound.port && (isWildcard(bound.host) ? isOfThisMachine(host) : host === canonicalIp(bound.host)))
+  return seeds.flatMap((seed) => {
+    const isUnresolved = resolved.has(seed.host) && resolved.get(seed.host) === undefined
+    const name = resolved.has(seed.host) && !isUnresolved && !isLoopback(seed.host) ? seed.host : undefined
+    const hosts = hostsOf(seed.host)
+    // One machine may have an address of each IP version.
+    const isOneOfSeveral = name !== undefined && new Set(hosts).size > new Set(hosts.map(isIP)).size
+    return hosts.map((host) => {
+      const isLocal = isLoopback(host) || advertisedHosts.includes(host)
+      return { ...seed, host, name, isOneOfSeveral, isUnresolved, isOwn: isOwn(host, seed.port), isLocal }
+    })
+  })
+}
+
+/** A name may list each node with both IP versions. One is enough, and this node may be unable to use the other. */
+const ofFamily = (hosts: readonly string[], bound: Address): readonly string[] => {
+  const same = hosts.filter((host) => isIP(host) === isIP(bound.host))
+  return same.length > 0 && bound.host !== '::' ? same : hosts
+}
+
+/** Whether a host is an address of this machine. A node that is bound to every interface listens there. */
+const isOfThisMachine = (host: string): boolean => {
+  if (isLoopback(host)) return true
+  if (isIP(host) === 0) return false
+  try {
+    return interfaces().some(({ address }) => address === host)
+  } catch {
+    return false // no file descriptor is left; a joining node asks again with its next lookup
+  }
+}
+
+const reachedHost = (bound: Address): string => {
+  if (!isWildcard(bound.host)) return bound.host
+  const external = externalHosts(bound)
+  const [only] = external
+  if (external.length === 1 && only !== undefined) return only
+  throw noAddressError(bound, external)
+}
+
+export const noAddressError = (bound: Address, candidates: readonly string[], otherAdvice = ''): ConfigError =>
+  new ConfigError(
+    `bound to every interface (${bound.host}), and this machine's external addresses are: ${candidates.join(', ') || 'none'}; ` +
+      `choose one with the option "advertise"${otherAdvice}`,
+  )
+
+/** The addresses at which other machines may reach a node that is bound to a wildcard. The IPv6 wildcard includes IPv4. */
+export const externalHosts = (bound: Address): readonly string[] => {
+  const external = interfaces().flatMap(({ internal, address }) => (internal || isLinkLocal(address) ? [] : [address]))
+  return [...new Set(bound.host.includes(':') ? external : external.filter(isIPv4))]
+}
+
+/** Throws a `BindError` if the system call fails, as it does while the process has no file descriptor left. */
+const interfaces = (): readonly NetworkInterfaceInfo[] => {
+  try {
+    return Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  } catch (cause) {
+    const advice = 'check the limit of open files, or set "advertise"'
+    throw new BindError(`cannot list the addresses of this machine (${messageOf(cause)}); ${advice}`, { cause })
+  }
+}
+
+/** No router forwards 169.254.0.0/16 or fe80::/10. Platforms use such addresses for their own services. */
+const isLinkLocal = (address: string): boolean => /^(169\.254\.|fe[89ab])/i.test(address)
+
+/** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
+export const refuseTooSmallMessages = ({ name: given, settings }: Config, address: Address): void => {
+  const { cluster, maxMessageBytes, maxEntryBytes, maxDigestBytes } = settings
+  const name = given ?? formatAddress(address)
+  const max = Number.MAX_SAFE_INTEGER
+  const row = { name, generation: max, heartbeat: max, maxVersion: max, gcVersion: max } as const
+  const rowBytes = jsonSizes.row({ ...row, status: 'alive', ageMs: 0 })
+  if (rowBytes > maxDigestBytes) {
+    throw new ConfigError(
+      `option "limits.maxDigestBytes" (${maxDigestBytes}) is too small for names this long: at least ${rowBytes} are needed`,
+    )
+  }
+  const forRow = jsonSizes.envelope(cluster, { name, address, generation: max }, longestAddress) + rowBytes
+  const forEntry = jsonSizes.deltaHeader({ name, address }) + maxEntryBytes
+  const needed = 2 * Math.max(forRow, forEntry)
+  if (needed <= maxMessageBytes) return
+  throw new ConfigError(
+    `option "limits.maxMessageBytes" (${maxMessageBytes}) is too small for names this long and entries of maxEntryBytes = ` +
+      `${maxEntryBytes}: at least ${needed} are needed, or shorter names, or a smaller maxEntryBytes`,
+  )
+}
+
+export function* diagnosticsAtStart(
+  { seeds, keys }: Config,
+  { advertised, bound }: Place,
+  { isProtected }: Transport,
+): Iterable<Report> {
+  if (seeds.length > 0 && seeds.every((seed) => isSameAddress(seed, advertised))) {
+    const address = formatAddress(advertised)
+    const message = `the only seed, ${address}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
+    yield { kind: 'self-as-seed', message, address }
+  }
+  // A network reaches a node that listens there, or whose advertised address a proxy forwards.
+  const exposed = [advertised, bound].find(({ host }) => !isLoopback(host))
+  if (keys !== undefined || isProtected === true || exposed === undefined) return
+  const message =
+    'messages are not encrypted: anybody who reaches this port can read and forge them; set "encryptionKeys" (npx grapevine-rx key), or ' +
+    'encryptionKeys: ["plain"] if the network is trusted'
+  yield { kind: 'unencrypted', message, address: formatAddress(exposed) }
+}
+
+/**
+ * Throws if a node with a remote seed advertises a loopback address. Its peers would dial themselves.
+ *
+ * Only seeds with an IP address are checked, because DNS names are not resolved yet.
+ */
+export const refuseLoopbackOnNetwork = ({ seeds, settings }: Config, address: Address): void => {
+  if (settings.isObserver) return // no peer dials an observer
+  const seed = seeds.find(({ host }) => isIP(host) !== 0 && !isLoopback(host) && !isWildcard(host))
+  if (seed === undefined || !isLoopback(address.host)) return
+  throw new ConfigError(
+    `the seed ${formatAddress(seed)} is on a network, where nobody can reach this node at ${formatAddress(address)}: set ` +
+      '"host" to an address of this machine on that network, or to "0.0.0.0" (and "advertise" where others use another address)',
+  )
+}

@@ -1,0 +1,73 @@
+import { isIP } from 'node:net'
+import { types } from 'node:util'
+import { isLeft, left } from 'fp-ts/lib/Either.js'
+import { map, type Observable } from 'rxjs'
+import { parseAddress } from '../../../lib/pure/address.js'
+import type { WireError } from '../../core/state/messages/codec.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { canonicalIp } from '../../../lib/hosts.js'
+import { messageOf } from '../../../lib/show.js'
+import type { Received } from '../../network/transport/transport.js'
+import type { Admit, Applicant } from '../options/options.js'
+
+/** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
+export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
+  return received$.pipe(
+    map((received) => {
+      const { from, remote = from, content, names } = received
+      if (isLeft(content)) return received
+      const fault = admissionFault(content.right.sender.name, remote, names, admit)
+      if (fault === undefined) return received
+      const { kind, detail } = fault
+      // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
+      return { ...received, content: left(content.right.type === 'refusal' ? { kind, detail } : fault) }
+    }),
+  )
+}
+
+/** Why a sender may not take part, if there is a reason. `remote` is its `host:port`, and `names` are those in its certificate. */
+export const admissionFault = (
+  name: string,
+  remote: string,
+  names: readonly string[] | undefined,
+  admit: Admit | undefined,
+): WireError | undefined => {
+  if (names !== undefined && !isNamed(name, names)) {
+    const issuedFor = names.length === 0 ? 'no name' : names.join(', ')
+    const received = `the certificate is for ${issuedFor}`.slice(0, maxReceivedLength)
+    const refusal = { reason: 'certificate', expected: `a certificate for ${name}`, received } as const
+    return { kind: 'not-admitted', detail: `its name is ${name}, and its certificate is for ${issuedFor}`, refusal }
+  }
+  const detail = admit && refusalBy(admit, { name, address: parseAddress(remote)?.host ?? remote, names: names ?? [] })
+  if (detail === undefined) return undefined
+  const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: name } as const
+  return { kind: 'not-admitted', detail, refusal }
+}
+
+/** Keeps the refusal of a certificate with many names within the limits of the wire format. */
+const maxReceivedLength = 200
+
+/** Why `admit` refuses a sender, if it does. Only `true` admits, because a promise would be truthy for every sender. */
+const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
+  const refused = `${sender.name} is refused by the option "admit"`
+  try {
+    const answer: unknown = admit(sender)
+    if (!types.isPromise(answer)) return answer === true ? undefined : refused
+    answer.catch(() => undefined) // an unhandled rejection would end the process
+    return `${refused}, which must return a boolean and not a promise`
+  } catch (cause) {
+    return `${refused}, which threw ${messageOf(cause)}`
+  }
+}
+
+/**
+ * Whether a certificate contains the name of a peer. If that is a `host:port`, the host counts. As in any certificate,
+ * `*.example.org` stands for one more label.
+ */
+export const isNamed = (peer: PeerName, names: readonly string[]): boolean => {
+  if (names.includes(peer)) return true
+  const host = (parseAddress(peer)?.host ?? peer).toLowerCase()
+  if (isIP(host) !== 0) return names.map(canonicalIp).includes(canonicalIp(host))
+  const wildcard = host.replace(/^[\w-]+\./, '*.')
+  return names.some((issued) => [host, wildcard].includes(issued.toLowerCase()))
+}

@@ -1,0 +1,154 @@
+import {
+  catchError,
+  concatMap,
+  connect,
+  defer,
+  EMPTY,
+  endWith,
+  filter,
+  from,
+  ignoreElements,
+  merge,
+  mergeMap,
+  Observable,
+  share,
+  Subject,
+  Subscription,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import { hasMethod, isThenable, maxTimerMs } from '../../../lib/arguments.js'
+import { ValueError } from '../../../lib/errors.js'
+import { show, stackOf } from '../../../lib/show.js'
+import type { Driver } from './driver.js'
+import type { DelayLeaveOptions, Work } from '../contract/lifecycle-types.js'
+
+/** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
+const workShare = 0.75
+
+export const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === 'number' && timeoutMs >= 0
+
+export const invalidTimeout = (timeoutMs: unknown): ValueError =>
+  new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
+
+/** One call of `delayLeave`. */
+interface LeaveDelay {
+  readonly name: string
+  readonly isHandover: boolean
+  /** Never errors. Waits that overlap share one subscription. */
+  readonly end$: Observable<never>
+}
+
+/** Waits for the peers and the running work of a node that drains. */
+export class Draining {
+  readonly #delays = new Set<LeaveDelay>()
+  readonly #awaited = new Set<LeaveDelay>()
+  readonly #added = new Subject<LeaveDelay>()
+  readonly #waitBegan = new Subject<number>()
+  #noticed: Promise<void> | undefined
+
+  /** Emits the timeout of each wait for work, just before that wait begins. */
+  readonly timeout$ = this.#waitBegan.asObservable()
+
+  constructor(
+    private readonly driver: Driver,
+    private readonly stopped$: Observable<unknown>,
+  ) {}
+
+  add(name: string, work: Work, { isHandover = false }: DelayLeaveOptions = {}): Subscription {
+    const withdrawn = new Subject<void>()
+    const end$ = endOf$('delayLeave', name, work).pipe(
+      catchError((cause: unknown) => {
+        const message = `the work ${show(name)} of delayLeave failed: ${stackOf(cause)}`
+        this.driver.report({ kind: 'handler-failed', message })
+        this.#delays.delete(delay)
+        return EMPTY
+      }),
+      tap({ subscribe: () => this.#awaited.add(delay), finalize: () => this.#awaited.delete(delay) }),
+      takeUntil(withdrawn),
+      share(),
+    )
+    const delay: LeaveDelay = { name, isHandover, end$: defer(() => (this.#delays.has(delay) ? end$ : EMPTY)) }
+    const registration = new Subscription(() => {
+      this.#delays.delete(delay)
+      withdrawn.next()
+    })
+    this.#delays.add(delay)
+    if (isThenable(work)) void end$.forEach(() => undefined).then(() => registration.unsubscribe())
+    this.#added.next(delay)
+    return registration
+  }
+
+  /** Resolves when the peers know that the node drains. No peer confirms a rumor, but it usually reaches all within one reply timeout. */
+  untilNoticed(): Promise<void> {
+    const { node, environment } = this.driver
+    const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
+    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, environment.scheduler) : EMPTY
+    this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined)
+    return this.#noticed
+  }
+
+  /** Completes when the work has ended, at once if there is none. After `timeoutMs` it reports the rest, and completes, too. */
+  untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<never> {
+    const { scheduler } = this.driver.environment
+    const limitMs = Math.min(timeoutMs, maxTimerMs)
+    this.#waitBegan.next(limitMs)
+    const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
+    const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
+    const withHandovers$ = (shared$: Observable<never>): Observable<never> => {
+      const ended$ = shared$.pipe(endWith(0))
+      const overdue$ = timer(workShare * limitMs, scheduler).pipe(takeUntil(ended$))
+      // Overdue work may still change the state, so the handovers run again after its end.
+      return merge(overdue$, ended$).pipe(concatMap(() => handovers$))
+    }
+    const timeout$ = timer(limitMs, scheduler).pipe(tap(() => this.#reportTimeout(timeoutMs)))
+    return (isLeaving ? work$.pipe(connect(withHandovers$)) : work$).pipe(takeUntil(merge(this.stopped$, timeout$)))
+  }
+
+  /** Completes when the chosen work has ended, including the pieces that are added meanwhile. */
+  #untilEnded$(isChosen: (delay: LeaveDelay, isNew: boolean) => boolean): Observable<never> {
+    return defer(() => {
+      const present = [...this.#delays].filter((delay) => isChosen(delay, false))
+      let running = present.length
+      if (running === 0) return EMPTY
+      const added$ = this.#added.pipe(
+        filter((delay) => isChosen(delay, true)),
+        tap(() => {
+          running += 1
+        }),
+      )
+      return merge(added$, present).pipe(
+        mergeMap(({ end$ }) => end$.pipe(endWith(0))),
+        tap(() => {
+          running -= 1
+        }),
+        // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- each value only says that a piece has ended
+        takeWhile(() => running > 0),
+        ignoreElements(),
+      )
+    })
+  }
+
+  #reportTimeout(timeoutMs: number): void {
+    const awaited = [...this.#awaited]
+    const names = new Set(awaited.map(({ name }) => name))
+    const advice = awaited.every(({ isHandover }) => isHandover)
+      ? 'a handover waits for peers, so raise "timeoutMs" if they are slow, but not if they have crashed'
+      : 'end it when the node drains, or raise "timeoutMs"'
+    const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${[...names].join(', ')}; ${advice}`
+    this.driver.report({ kind: 'leave-timeout', message })
+  }
+}
+
+/** Completes or errors as the work does. Throws for arguments that only JavaScript lets through, such as an async function. */
+export const endOf$ = (method: 'delayReady' | 'delayLeave', name: string, work: Work): Observable<never> => {
+  if (typeof name !== 'string' || !(isThenable(work) || hasMethod(work, 'subscribe'))) {
+    throw new ValueError(
+      `${method} takes a name and a promise or an Observable, like ${method}('cache', cache.load()), not ${show([name, work])}`,
+    )
+  }
+  const work$ = isThenable(work) ? from(work) : new Observable((subscriber) => work.subscribe(subscriber))
+  return work$.pipe(ignoreElements())
+}

@@ -1,0 +1,161 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { type Observable, Subscription, tap } from 'rxjs'
+import type { NodeCommand, Input } from '../../core/inputs.js'
+import { hostOf } from '../../../lib/pure/address.js'
+import type { Instant } from '../../../lib/pure/clock.js'
+import type { Report } from '../contract/diagnostic.js'
+import type { GossipNode } from '../../core/node.js'
+import type { Effect } from '../../core/state/journal.js'
+import { maxTimerMs } from '../../../lib/arguments.js'
+import type { TaskQueue } from '../../../lib/in-order.js'
+import type { Received, TransportProblem } from '../../network/transport/transport.js'
+import { admitted } from './admission.js'
+import type { GossipEnvironment } from './environment.js'
+import type { Config } from '../options/config.js'
+
+/** Runs the node: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
+export class Driver {
+  /** True from the first call of `stop` on. The node still handles the inputs that wait, until `close`. */
+  isStopping = false
+  /** A private field, so that logging a gossip object does not print the state of the cluster. */
+  #node: GossipNode | undefined
+  readonly #sources = new Subscription()
+  #timer: { readonly wakeMs: number; readonly action: Subscription } | undefined
+  /** Set while a deadline before that of the timer has passed, and the node waits for the end of the turn. */
+  #immediate: Subscription | undefined
+  #isClosed = false
+
+  constructor(
+    readonly config: Config,
+    readonly environment: GossipEnvironment,
+    readonly queue: TaskQueue,
+    /** Gets the effects of each step, after its messages have been sent. */
+    private readonly stepped: (effects: readonly Effect[]) => void,
+  ) {}
+
+  /** `undefined` before `start`. */
+  get node(): GossipNode | undefined {
+    return this.#node
+  }
+
+  start(node: GossipNode): void {
+    const { received$, problems$ } = this.environment.transport
+    this.#node = node
+    this.follow(admitted(received$, this.config.admit), (received) => this.feed(receivedInput(received)))
+    this.follow(problems$, (problem) => this.feed(problemInput(problem)))
+    this.#wakeAt(node.nextWakeMs, this.environment.clock())
+  }
+
+  /** Subscribes to a source until the node stops. An error of the source, or of `next`, stops the node. */
+  follow<T>(source$: Observable<T>, next: (value: T) => void): void {
+    const error = (cause: unknown): void => this.queue.run(() => this.queue.failed(cause))
+    this.#sources.add(source$.pipe(tap(next)).subscribe({ error }))
+  }
+
+  /** Lets the node handle an input after the earlier ones. Does nothing unless the node runs by then. */
+  feed(input: Input): void {
+    this.queue.run(() => this.#step(input))
+  }
+
+  command(command: NodeCommand): void {
+    this.feed({ kind: 'command', command })
+  }
+
+  /** Reports in order: after all subscribers have received the event that caused the report. */
+  readonly report = (diagnostic: Report): void =>
+    this.queue.run(() => {
+      if (this.node === undefined || this.#isClosed) this.stepped([{ kind: 'diagnostic', diagnostic }])
+      else this.#step({ kind: 'reported', diagnostic })
+    })
+
+  /** The node takes no further step, not even for inputs that wait. */
+  close(): void {
+    this.#isClosed = true
+    // A task of its own, because the teardown of a custom transport may throw.
+    this.queue.run(() => {
+      this.#timer?.action.unsubscribe()
+      this.#immediate?.unsubscribe()
+      this.#sources.unsubscribe()
+    })
+  }
+
+  #step(input: Input, now = this.environment.clock()): void {
+    const node = this.#node
+    if (node === undefined || this.#isClosed) return
+    const effects = node.step(input, now)
+    this.environment.watch(node, input, effects)
+    for (const effect of effects) this.#performOnNetwork(effect)
+    this.#wakeAt(node.nextWakeMs, now)
+    this.stepped(effects)
+  }
+
+  #performOnNetwork(effect: Effect): void {
+    const { transport } = this.environment
+    if (effect.kind === 'send') transport.send(effect.to, effect.message, effect.route)
+    else if (effect.kind === 'reply') effect.origin.reply(effect.message)
+    else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
+      transport.prefetch?.(effect.event.address.host)
+    }
+  }
+
+  /**
+   * This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for
+   * each. A deadline that has passed leaves the timer running, because the node usually returns to that timer's deadline afterwards.
+   * A timer that is overdue gets no second one beside it, which would add to the work of an overloaded process.
+   */
+  #wakeAt(wakeMs: number, { monotonicMs }: Instant): void {
+    const { clock, scheduler } = this.environment
+    const isTimerAhead = this.#timer !== undefined && this.#timer.wakeMs > monotonicMs
+    if (wakeMs <= monotonicMs && isTimerAhead) {
+      this.#immediate ??= scheduler.schedule(() => this.#immediateFired())
+    } else if (wakeMs !== this.#timer?.wakeMs) {
+      this.#timer?.action.unsubscribe()
+      const delayMs = Math.max(0, Math.min(maxTimerMs, Math.ceil(wakeMs - clock().monotonicMs)))
+      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#timerFired(), delayMs) }
+    }
+  }
+
+  #immediateFired(): void {
+    this.#immediate = undefined
+    this.#wake()
+  }
+
+  #timerFired(): void {
+    this.#timer = undefined
+    this.#wake()
+  }
+
+  #wake(): void {
+    this.queue.run(() => {
+      if (this.node === undefined || this.#isClosed) return
+      const { nextWakeMs } = this.node
+      const now = this.environment.clock()
+      if (now.monotonicMs < nextWakeMs) this.#wakeAt(nextWakeMs, now)
+      else this.#step({ kind: 'wake' }, now)
+    })
+  }
+}
+
+const receivedInput = (origin: Received): Input =>
+  isLeft(origin.content)
+    ? { kind: 'undecodable', error: origin.content.left, origin }
+    : { kind: 'message', message: origin.content.right, origin }
+
+/** Reports about inbound connections are throttled by host, because each connection has a different source port. */
+export const problemInput = ({ kind, address, outbound, refused, detail }: TransportProblem): Input => {
+  if (kind === 'unreachable') return { kind, address, detail, isClosed: refused }
+  if (kind === 'disconnected') return { kind, address }
+  if (kind === 'not-sent') return { kind: 'unsent', address, detail }
+  const about = outbound ? {} : { about: hostOf(address) }
+  const message = `${address}: ${kind}: ${detail}; ${advice[kind]}`
+  return { kind: 'reported', diagnostic: { kind: 'transport', message, address }, ...about }
+}
+
+const advice = {
+  'slow-reader': 'that process or its network link is too slow',
+  oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
+  stalled: 'unless that process hangs or lacks CPU, check the network, and which programs connect to this port',
+  'too-many-connections': 'find out which program connects to this port, or raise the limits of the transport',
+  credentials: 'correct what the option "tls" emits',
+  'socket-error': 'check the network',
+}

@@ -1,0 +1,71 @@
+import type { SchedulerLike } from 'rxjs'
+import type { Input } from '../../core/inputs.js'
+import type { Clock } from '../../../lib/pure/clock.js'
+import type { Random } from '../../../lib/pure/random.js'
+import type { WatchedNode } from '../../core/node.js'
+import type { Effect } from '../../core/state/journal.js'
+import { aFunction, anObject, checkValue, hasMethod, type Overrides, type Rule, where } from '../../../lib/arguments.js'
+import { ConfigError } from '../../../lib/errors.js'
+import { systemRandom } from '../../../lib/random.js'
+import { processScheduler } from '../../../lib/schedulers.js'
+import { nssocketTransport } from '../../network/transport/tcp/transport.js'
+import type { Transport } from '../../network/transport/transport.js'
+import { optionPaths, usageOf } from '../options/parse.js'
+
+/** The external dependencies of a node. Tests can replace each of them. */
+export interface GossipEnvironment {
+  /** Sends and receives messages. Each node needs its own. Default `nssocketTransport()`. */
+  readonly transport: Transport
+  /** Runs all timers of the node. Default: real time, with timer coalescing. */
+  readonly scheduler: SchedulerLike
+  /** Reads the monotonic and the wall clock. Default `performance.now()` and `Date.now()`. */
+  readonly clock: Clock
+  /** Returns a random number in [0, 1). Default `Math.random`. */
+  readonly random: Random
+  /** Is called after each step of the node, before its effects are carried out. For simulations and debugging. */
+  readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
+}
+
+/** Adds the default for each missing part. Throws a `ConfigError` if a part is unknown or invalid. */
+export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
+  checkValue('an environment', given, anObject)
+  for (const [part, replacement] of Object.entries(given)) if (replacement !== undefined) checkPart(part, replacement)
+  return {
+    transport: given.transport ?? nssocketTransport(),
+    scheduler: given.scheduler ?? processScheduler,
+    clock: given.clock ?? (() => ({ monotonicMs: performance.now(), wallMs: Date.now() })),
+    random: given.random ?? systemRandom,
+    watch: given.watch ?? (() => undefined),
+  }
+}
+
+const withMethods = (...methods: string[]): Rule =>
+  where(`an object with the methods ${methods.join(', ')}`, (part) => methods.every((name) => hasMethod(part, name)))
+
+const rules: Record<keyof GossipEnvironment, Rule> = {
+  transport: withMethods('listen', 'send', 'close'),
+  scheduler: withMethods('schedule', 'now'),
+  clock: aFunction,
+  random: aFunction,
+  watch: aFunction,
+}
+
+const isPart = (name: string): name is keyof GossipEnvironment => Object.hasOwn(rules, name)
+
+export const misplacedPart = (options: unknown): string | undefined => {
+  const given = Object.entries(Object(options) as object).filter(([, value]) => value !== undefined)
+  const part = given.map(([option]) => option).find(isPart)
+  if (part === undefined) return undefined
+  return `"${part}" belongs in the environment, not in the options: createGossip(options, { ${part} })`
+}
+
+/** Also catches `createGossip(options, transport)`, which would silently use the default transport. */
+const checkPart = (part: string, replacement: unknown): void => {
+  if (isPart(part)) return checkValue(`the part "${part}" of the environment`, replacement, rules[part])
+  const path = optionPaths.get(part)
+  throw new ConfigError(
+    path === undefined
+      ? `there is no part "${part}" of the environment (it has ${Object.keys(rules).join(', ')})`
+      : `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`,
+  )
+}

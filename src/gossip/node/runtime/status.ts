@@ -1,0 +1,165 @@
+import {
+  distinctUntilChanged,
+  filter,
+  firstValueFrom,
+  map,
+  type Observable,
+  switchMap,
+  take,
+  takeUntil,
+  takeWhile,
+  timer,
+} from 'rxjs'
+import { reportIntervalMs } from '../../core/joining/joining.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { LifecycleError } from '../../../lib/errors.js'
+import { messageOf, show } from '../../../lib/show.js'
+import { endOf$ } from './draining.js'
+import type { Driver } from './driver.js'
+import type { NodeStatus, StatusDetails, Work } from '../contract/lifecycle-types.js'
+import { changes, type Streams } from './streams.js'
+
+/** Counted from the join, because the work may wait for that, and a healthy first start behind a DNS cache takes longer. */
+const firstReportMs = 15_000
+
+/** A node may skip a status, but never returns to one. */
+const statusOrder: readonly NodeStatus[] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']
+
+export const isAtLeast = (status: NodeStatus, other: NodeStatus): boolean =>
+  statusOrder.indexOf(status) >= statusOrder.indexOf(other)
+
+/** The status of a node, and the work that keeps the node from becoming ready. `GossipLifecycle` documents the rules. */
+export class StatusTracker {
+  details: StatusDetails = { status: 'idle' }
+  /** Unlike the status, this also shows that a node has joined while it drains. */
+  hasJoined = false
+  /** Becomes true after the events that have brought the state of the cluster. */
+  knowsMembers = false
+  /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
+  isDraining = false
+  readonly details$: Observable<StatusDetails>
+  readonly status$: Observable<NodeStatus>
+  readonly stopped$: Observable<unknown>
+  /** Emits once, also to later subscribers. */
+  readonly joined$: Observable<unknown>
+  readonly membersKnown$: Observable<unknown>
+  /** Work that has failed stays here. Several pieces may have the same name. */
+  readonly #pending = new Set<{ readonly name: string }>()
+  #failure: LifecycleError | undefined
+
+  constructor(
+    private readonly driver: Driver,
+    private readonly streams: Streams,
+  ) {
+    this.details$ = streams.state$([changes.status], () => this.details).pipe(distinctUntilChanged())
+    this.status$ = this.details$.pipe(
+      map(({ status }) => status),
+      distinctUntilChanged(),
+    )
+    this.stopped$ = this.status$.pipe(filter((status) => status === 'stopped'))
+    this.joined$ = streams.state$([changes.status], () => this.hasJoined).pipe(filter(Boolean), take(1))
+    this.membersKnown$ = streams.state$([changes.status], () => this.knowsMembers).pipe(filter(Boolean), take(1))
+  }
+
+  get status(): NodeStatus {
+    return this.details.status
+  }
+
+  /** Changes the status for the next emission of the streams. `starting` becomes `ready` unless the node waits for work. */
+  note(next: StatusDetails): void {
+    const { status, waitsFor } = this.details
+    if (!isAtLeast(status, next.status)) {
+      this.details = isAtLeast(next.status, 'ready') ? next : { ...this.details, ...next }
+    }
+    if (this.status === 'starting' && waitsFor === undefined) this.details = { status: 'ready' }
+    this.hasJoined ||= next.status === 'starting'
+    this.knowsMembers ||= next.status === 'starting' && this.driver.node?.knowsMembers === true
+    this.streams.change(changes.status)
+  }
+
+  /** Changes the status and emits it. Call it from a task of the node's queue. */
+  reach(next: StatusDetails): void {
+    this.note(next)
+    this.streams.emit()
+  }
+
+  async joined(): Promise<void> {
+    await firstValueFrom(this.joined$, { defaultValue: undefined })
+    const { status, reason } = this.details
+    if (status === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+  }
+
+  async ready(): Promise<void> {
+    const decided$ = this.details$.pipe(
+      filter(({ status, reason }) => reason !== undefined || isAtLeast(status, 'ready')),
+    )
+    const { status, reason } = await firstValueFrom(decided$, { defaultValue: this.details })
+    if (status === 'ready') return
+    throw reason ?? new LifecycleError(`this node ${status === 'draining' ? 'drains' : 'has been stopped'}`)
+  }
+
+  delayReady(name: string, work: Work): void {
+    const { driver } = this
+    const end$ = endOf$('delayReady', name, work)
+    if (driver.node !== undefined && this.#pending.size === 0) {
+      throw new LifecycleError(
+        `delayReady(${show(name)}) comes too late, because the node runs: call it before start(), ` +
+          'or in a SimulatedCluster between cluster.prepare(name) and cluster.run(name)',
+      )
+    }
+    const piece = { name }
+    this.#pending.add(piece)
+    this.#showPending()
+    end$.pipe(takeUntil(this.stopped$)).subscribe({
+      error: (cause: unknown) => {
+        const failure = new LifecycleError(`the start of ${show(name)} failed: ${messageOf(cause)}`, { cause })
+        this.#failure ??= failure
+        const message = `${failure.message}; this node stays unready, so correct the cause and restart the process`
+        driver.report({ kind: 'start-failed', message })
+        this.#showPending()
+      },
+      complete: () => {
+        this.#pending.delete(piece)
+        if (this.#pending.size === 0 && driver.node !== undefined) driver.command({ kind: 'starting', isOver: true })
+        this.#showPending()
+      },
+    })
+  }
+
+  drain(): void {
+    if (this.isDraining || this.driver.isStopping) return
+    this.isDraining = true
+    if (this.driver.node === undefined) this.driver.queue.run(() => this.reach({ status: 'draining' }))
+    else this.driver.command({ kind: 'drain' })
+  }
+
+  /** The node begins to run. If it waits for work, it tells its peers, and reports a long wait. */
+  start(): void {
+    if (this.#pending.size === 0) return
+    this.driver.command({ kind: 'starting', isOver: false })
+    const { scheduler } = this.driver.environment
+    const reports$ = this.joined$.pipe(
+      switchMap(() => timer(firstReportMs, reportIntervalMs, scheduler)),
+      // eslint-disable-next-line rxjs-x/no-ignored-takewhile-value -- the timer only counts the reports
+      takeWhile(() => this.#pending.size > 0),
+    )
+    this.driver.follow(reports$, (count) => {
+      const reason = this.#failure?.message ?? `it waits for ${this.#names.map(show).join(', ')} (delayReady)`
+      const waited = formatDuration(firstReportMs + count * reportIntervalMs)
+      this.driver.report({ kind: 'not-ready', message: `this node is not ready after ${waited}: ${reason}` })
+    })
+  }
+
+  get #names(): readonly string[] {
+    return [...this.#pending].map(({ name }) => name)
+  }
+
+  #showPending(): void {
+    const pending = this.#pending.size > 0 && { waitsFor: this.#names, ...(this.#failure && { reason: this.#failure }) }
+    this.driver.queue.run(() => {
+      if (isAtLeast(this.status, 'ready')) return
+      this.details = { status: this.status, ...pending }
+      this.reach(this.details)
+    })
+  }
+}

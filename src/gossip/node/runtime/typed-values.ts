@@ -1,0 +1,102 @@
+import { copyJson, deepFreeze, type Json } from '../../../lib/pure/json.js'
+import type { JsonUpdate as CoreUpdate } from '../../core/state/events.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { UnknownKeyError, ValueError } from '../../../lib/errors.js'
+import { isFamily } from '../../../lib/key-family.js'
+import { reasonOf, show } from '../../../lib/show.js'
+import { fitsBytes } from '../../network/wire/bytes.js'
+import { entryBytes } from '../../network/wire/peer-state.js'
+import type { Report } from '../contract/diagnostic.js'
+import type { Config } from '../options/config.js'
+import { KeyCodecs, schemaByKey } from '../contract/schema.js'
+import type { UnknownValues, Update } from '../contract/types.js'
+
+/** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. No schema applies to it. */
+export const isReserved = (key: string): boolean => key.startsWith('\0')
+
+/** A value that passes validation, or the diagnostic to report instead. A schema may decode a value to `undefined`. */
+type ValidatedValue = { readonly value?: unknown; readonly refused?: Report }
+
+/** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
+export class TypedValues {
+  /** `undefined` without a schema. */
+  readonly #codecs: KeyCodecs | undefined
+
+  constructor(private readonly config: Config) {
+    this.#codecs = config.schema && new KeyCodecs(schemaByKey(config.schema))
+  }
+
+  /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */
+  encode(key: string, value: unknown): { readonly json: Json; readonly bytes: number } {
+    const json = this.#toJson(this.checked(key), value)
+    const bytes = entryBytes(key, json)
+    const max = this.config.settings.maxEntryBytes
+    if (bytes <= max) return { json, bytes }
+    throw new ValueError(
+      `cannot publish ${show(key)}: it takes ${bytes} bytes, more than maxEntryBytes = ${max}; ` +
+        'publish a reference to it, or raise the limit on all nodes',
+      { limit: { name: 'maxEntryBytes', max } },
+    )
+  }
+
+  /** Returns a key that may be used, and throws for any other. */
+  checked(key: unknown): string {
+    if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${typeof key}`)
+    if (isFamily(key) && this.#codecs?.names.includes(key) === true)
+      throw new UnknownKeyError(`${show(key)} is a family of keys; name one of them, or read all with values$`)
+    if (this.#codecs !== undefined && !isReserved(key) && this.#codecs.get(key) === undefined) {
+      const known = this.#codecs.names.map(show).join(', ')
+      throw new UnknownKeyError(
+        `the key ${show(key)} is not in the schema (it has ${known}); add it there or fix the name`,
+      )
+    }
+    const max = this.config.maxKeyBytes
+    if (fitsBytes(key, max)) return key
+    const message = `a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${max} are allowed`
+    throw new ValueError(message, { limit: { name: 'maxKeyBytes', max } })
+  }
+
+  /** Decodes a published value. The result is frozen, because it is the value that this node passes on to others. */
+  read(peer: PeerName, key: string, held: Json | undefined): ValidatedValue {
+    if (held === undefined) return {}
+    const json = deepFreeze(held)
+    if (this.#codecs === undefined || isReserved(key)) return { value: json }
+    const codec = this.#codecs.get(key)
+    if (codec === undefined) {
+      const message = `${peer} publishes ${show(key)}, which is not in this node's schema: the value is hidden; add the key, or ignore this during a rolling update`
+      return { refused: { kind: 'unknown-key', message, peer, key } }
+    }
+    try {
+      return { value: codec.decode(json) }
+    } catch (cause) {
+      const message = `${peer} publishes under ${show(key)} a value that fails validation (${reasonOf(cause)}): the value is hidden; use compatible schemas on all nodes`
+      return { refused: { kind: 'value-refused', message, peer, key } }
+    }
+  }
+
+  update(core: CoreUpdate): { update?: Update<UnknownValues>; refused?: Report | undefined } {
+    const { peer, key, kind } = core
+    const before = this.read(peer, key, core.previous)
+    const previous = before.value
+    const { value, refused } = this.read(peer, key, core.value)
+    if (kind === 'set' && refused === undefined) {
+      const isUnchanged = value === core.value && previous === core.previous
+      return { update: (isUnchanged ? core : { ...core, value, previous }) as Update<UnknownValues> }
+    }
+    // the application never saw an invalid value, so it does not see its removal
+    if (!('value' in before)) return { refused }
+    // an invalid value that replaces a valid one appears as a deletion
+    const gone = { kind: kind === 'set' ? 'deleted' : kind, value: undefined, expiresAt: undefined } as const
+    return { refused, update: { ...core, ...gone, previous, ...(kind === 'set' && { reason: 'invalid' }) } }
+  }
+
+  /** Every step can run code of the application: its codec, or a getter of the value. */
+  #toJson(key: string, value: unknown): Json {
+    try {
+      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
+      return copyJson(encoded, this.config.maxDepth)
+    } catch (cause) {
+      throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })
+    }
+  }
+}

@@ -1,0 +1,140 @@
+import { distinctUntilChanged, skipWhile } from 'rxjs'
+import { BoundedMap } from '../../../lib/pure/bounded-map.js'
+import type { Instant } from '../../../lib/pure/clock.js'
+import type { GossipNode } from '../../core/node.js'
+import { isDraining, isReady, isStarting, type PeerState, rolesOf, zoneOf } from '../../core/state/maps/peer-state.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { ValueError } from '../../../lib/errors.js'
+import { highestScoring, rankedByScore } from '../../../lib/pure/hash.js'
+import { show } from '../../../lib/show.js'
+import type { NodeParts } from './node-parts.js'
+import { changes } from '../runtime/streams.js'
+import type { Gossip, Peer, ValuesOptions } from '../contract/types.js'
+
+interface MemberLists extends Pick<Gossip, 'peers' | 'members'> {
+  /** The wall clock minus the monotonic clock, when the lists were built. */
+  readonly clockOffsetMs: number
+  readonly memberChanges: number
+}
+
+/** The two clocks are not read at the same instant, so a smaller change of their offset does not mean that the wall clock was set. */
+const minClockStepMs = 10
+
+/**
+ * Returns a function that gives the current `peers` and `members`. Features read them for each peer, so the lists are
+ * cached until a member changes, or a step of the wall clock changes `since`.
+ */
+export const memberLists = ({ driver, streams }: NodeParts): (() => Pick<Gossip, 'peers' | 'members'>) => {
+  let cached: MemberLists | undefined
+  return () => {
+    const { node, environment } = driver
+    if (node === undefined) return { peers: new Map(), members: new Map() }
+    const { memberChanges } = streams
+    const now = environment.clock()
+    const clockOffsetMs = now.wallMs - now.monotonicMs
+    if (cached?.memberChanges !== memberChanges || Math.abs(clockOffsetMs - cached.clockOffsetMs) >= minClockStepMs)
+      cached = { ...listsOf(node, now), clockOffsetMs, memberChanges }
+    return cached
+  }
+}
+
+const listsOf = (node: GossipNode, now: Instant): Pick<Gossip, 'peers' | 'members'> => {
+  const announced = [...node.peers.all()].filter((peer) => peer.announced)
+  const peers = announced.map((peer) => viewOf(peer, now, peer.lastFailure))
+  const members = [...peers, ...(node.isObserver ? [] : [viewOf(node.own, now)])].sort(byName)
+  const toMap = (list: readonly Peer[]) => new Map(list.map((peer) => [peer.name, peer]))
+  return { peers: toMap(peers), members: toMap(members) }
+}
+
+const viewOf = (state: PeerState, { monotonicMs, wallMs }: Instant, lastFailure?: Peer['lastFailure']): Peer => {
+  const { name, address, generation, status, statusSinceMs } = state
+  const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
+  const view = {
+    name,
+    address,
+    zone: zoneOf(state),
+    generation,
+    status,
+    since,
+    roles: rolesOf(state),
+    isReady: isReady(state),
+    isDraining: status === 'alive' && isDraining(state),
+  }
+  return lastFailure === undefined ? view : { ...view, lastFailure }
+}
+
+export const byName = (one: { name: PeerName }, other: { name: PeerName }): number => (one.name < other.name ? -1 : 1)
+
+export const stateOf = (node: GossipNode | undefined, member: PeerName): PeerState | undefined => {
+  if (member === node?.name) return node.own
+  const replica = node?.peers.get(member)
+  return replica?.announced === true ? replica : undefined
+}
+
+/** The test for the members that count in `values$`. Throws for options that only JavaScript lets through. */
+export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) => boolean) => {
+  const { role, zone, includeDraining = true, includeStarting = true, ...others } = { ...options }
+  const hasFlags = typeof includeDraining === 'boolean' && typeof includeStarting === 'boolean'
+  const hasTexts = typeof (role ?? '') === 'string' && typeof (zone ?? '') === 'string'
+  if (typeof options !== 'object' || !hasTexts || !hasFlags || Object.keys(others).length > 0) {
+    throw new ValueError(
+      `values$ takes the options { role, zone, includeDraining, includeStarting }, not ${show(options)}`,
+    )
+  }
+  return (member) =>
+    (role === undefined || rolesOf(member).includes(role)) &&
+    (zone === undefined || zoneOf(member) === zone) &&
+    (includeDraining || !isDraining(member)) &&
+    (includeStarting || !isStarting(member))
+}
+
+/** The role of a member that runs no application code. It owns a key only if the caller asks for this role. */
+export const toolRole = 'tool'
+
+/** Chooses the owners of keys among the members. `Gossip.owner` documents the rules. */
+export const ownership = ({ driver, streams, tracker }: NodeParts): Pick<Gossip, 'owner' | 'owners' | 'owner$'> => {
+  // An application may ask with each request, so the lists are kept. This subscription precedes those of the application.
+  const byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
+  const clear = (): void => byRole.clear()
+  streams.state$([changes.peers, changes.self], () => undefined).subscribe({ next: clear, error: clear })
+
+  const candidates = (role: string | undefined): readonly PeerName[] => {
+    const { node } = driver
+    if (node === undefined || !tracker.hasJoined || driver.isStopping) return []
+    let lists = byRole.get(role)
+    if (lists === undefined) {
+      const serving = node.peers.live.filter((peer) => peer.announced && isReady(peer) && serves(peer, role))
+      const peers = serving.map(({ name }) => name)
+      lists = { peers, all: serves(node.own, role) ? [...peers, node.name] : peers }
+      byRole.set(role, lists)
+    }
+    const takesWork = tracker.status === 'ready' && !tracker.isDraining && !node.isObserver
+    return takesWork && !node.isViewStale(driver.environment.clock()) ? lists.all : lists.peers
+  }
+
+  return {
+    owner: (key, options) => highestScoring(key, candidates(checkedRole(key, options))),
+    owners: (key, options) => rankedByScore(key, candidates(checkedRole(key, options))),
+    owner$: (key, options) => {
+      const role = checkedRole(key, options)
+      const owner$ = streams.state$([changes.peers, changes.status], () => highestScoring(key, candidates(role)))
+      return owner$.pipe(
+        skipWhile((owner) => owner === undefined),
+        distinctUntilChanged(),
+      )
+    },
+  }
+}
+
+const serves = (member: PeerState, role: string | undefined): boolean =>
+  role === undefined ? !rolesOf(member).includes(toolRole) : rolesOf(member).includes(role)
+
+/** Returns the role. Throws for arguments that only JavaScript lets through, because they would silently give another owner. */
+const checkedRole = (key: unknown, options: unknown = {}): string | undefined => {
+  if (typeof key !== 'string') throw new ValueError(`the key of an owner must be a string, not ${show(key)}`)
+  if (typeof options === 'object' && options !== null) {
+    const { role, ...others } = options as { readonly role?: unknown }
+    if ((role === undefined || typeof role === 'string') && Object.keys(others).length === 0) return role
+  }
+  throw new ValueError(`the options of an owner must be like { role: 'worker' }, not ${show(options)}`)
+}

@@ -1,0 +1,175 @@
+import { distinctUntilChanged, filter, ignoreElements, map, Observable, takeWhile } from 'rxjs'
+import { deepFreeze, type Json, jsonEqual } from '../../../lib/pure/json.js'
+import type { PeerState } from '../../core/state/maps/peer-state.js'
+import type { PeerName } from '../../core/state/messages/message.js'
+import { aString, checkValue } from '../../../lib/arguments.js'
+import { UnknownKeyError, ValueError } from '../../../lib/errors.js'
+import { isFamily } from '../../../lib/key-family.js'
+import { show } from '../../../lib/show.js'
+import { familyValues$ } from './family-values.js'
+import type { NodeParts } from './node-parts.js'
+import { byName, memberFilter, stateOf } from './members.js'
+import type { Config } from '../options/config.js'
+import { commandSink, valueSink } from './sinks.js'
+import { changes } from '../runtime/streams.js'
+import { isReserved } from '../runtime/typed-values.js'
+import type { AnyValues, Expiry, Gossip, Namespace, UnknownValues, Update, ValuesOptions } from '../contract/types.js'
+import { completeUpdates$ } from './updates.js'
+
+/** Returns a key or a topic of the application. It may come from a client, so it must not name one of the library. */
+export const unreserved = <K>(key: K, noun = 'key'): K => {
+  if (typeof key !== 'string' || !isReserved(key)) return key
+  throw new UnknownKeyError(`the ${noun} ${show(key)} is reserved: a ${noun} must not begin with a NUL character`)
+}
+
+/** What precedes the keys of a namespace: a NUL character, the name and a slash. */
+export const prefixOf = (name: string): string => {
+  if (typeof name === 'string' && name !== '' && !name.includes('/')) return `\0${name}/`
+  throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
+}
+
+export const namespaces = (parts: NodeParts, { settings }: Config): Gossip['namespace'] => {
+  const { driver, streams, tracker } = parts
+  const { scheduler, clock, random } = driver.environment
+  let lastExchangeId = 0
+  /** Asking costs a connection to the peer, so a node asks only while the stream has a subscriber. An observer cannot ask. */
+  const isCurrent = (peer: PeerName): boolean => {
+    const replica = tracker.hasJoined ? driver.node?.peers.get(peer) : undefined
+    if (replica?.status !== 'alive') return false
+    if (driver.node?.isObserver === true) return true
+    if (replica.catchUp === undefined) driver.feed({ kind: 'catch-up', peer })
+    return replica.maxVersion >= (replica.catchUp?.version ?? Infinity)
+  }
+  return (name) => ({
+    ...keySpace<AnyValues>(prefixOf(name), parts),
+    membership$: streams.effects$('membership').pipe(map(({ event }) => event)),
+    membersKnown$: tracker.membersKnown$,
+    isCurrent$: (peer) =>
+      streams
+        .state$([changes.status, changes.peers, changes.copies], () => isCurrent(peer))
+        .pipe(distinctUntilChanged()),
+    exchange$: (peer) =>
+      new Observable<never>((subscriber) => {
+        if (driver.node?.isObserver !== false) return subscriber.complete()
+        lastExchangeId += 1
+        const id = lastExchangeId
+        // The exchange may end at once, so the subscription comes first.
+        streams
+          .effects$('exchanged')
+          .pipe(
+            takeWhile((ended) => ended.id !== id),
+            ignoreElements(),
+          )
+          .subscribe(subscriber)
+        if (!subscriber.closed) driver.feed({ kind: 'exchange', peer, id })
+      }),
+    drainTimeout$: parts.draining.timeout$,
+    cluster: settings.cluster,
+    report: (diagnostic) => {
+      checkValue('the message of a diagnostic', diagnostic.message, aString)
+      driver.report(diagnostic)
+    },
+    scheduler,
+    clock,
+    random,
+  })
+}
+
+/** The members that a node and a namespace have in common. */
+interface KeySpace<V extends object> extends Pick<Gossip<V>, CommonMember>, Pick<Namespace, 'scan'> {
+  /** See `liveUpdatesOf$`. */
+  readonly liveUpdates$: Gossip<V>['updates$']
+}
+type CommonMember = 'set' | 'delete' | 'sink' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
+
+interface MemberValue {
+  readonly name: PeerName
+  readonly json: Json
+  readonly value: unknown
+}
+
+/** A decoded value may have any type, so only its JSON can be compared. */
+const areSameValues = (a: readonly MemberValue[], b: readonly MemberValue[]): boolean =>
+  a.length === b.length && a.every(({ name, json }, i) => name === b[i]?.name && jsonEqual(json, b[i].json))
+
+/** Reads and writes the keys that begin with a prefix. Those of the application have none. */
+export const keySpace = <V extends object>(prefix: string, parts: NodeParts): KeySpace<V> => {
+  const { driver, streams, values, own } = parts
+  const { clock } = driver.environment
+  const includes = (fullKey: string): boolean => (prefix === '' ? !isReserved(fullKey) : fullKey.startsWith(prefix))
+  const fullKeyOf = (key: string): string => (prefix === '' ? unreserved(key) : prefix + key)
+  // A caller often reads one key of each member. V8 would hash the full key again after each concatenation.
+  let last: { readonly key: string; readonly fullKey: string } | undefined
+  const checked = (key: string): string => {
+    if (last === undefined || last.key !== key) last = { key, fullKey: values.checked(fullKeyOf(key)) }
+    return last.fullKey
+  }
+  /** The value of a peer lasts until the node emits its end, because a node that wakes from a pause first asks for renewals. */
+  const expiredByMs = (state: PeerState | undefined): number =>
+    state === driver.node?.own || driver.isStopping ? clock().monotonicMs : -Infinity
+  const jsonIn = (state: PeerState | undefined, fullKey: string): Json | undefined =>
+    state?.entries.live(fullKey, expiredByMs(state))?.value
+  const ownValue = (fullKey: string): unknown => values.read('this node', fullKey, own.get(fullKey)).value
+  const valueOf = (member: PeerName, fullKey: string): unknown =>
+    values.read(member, fullKey, jsonIn(stateOf(driver.node, member), fullKey)).value
+
+  /** With an empty prefix, this includes the reserved keys. */
+  function* scan(member: PeerName): IterableIterator<[string, Json]> {
+    const state = stateOf(driver.node, member)
+    for (const { key, kind, value, deadlineMs } of state?.entries ?? []) {
+      const isLive = kind === 'set' && (deadlineMs === Infinity || deadlineMs > expiredByMs(state))
+      if (isLive && key.startsWith(prefix)) yield [key.slice(prefix.length), deepFreeze(value)]
+    }
+  }
+
+  const liveMembers = (): PeerState[] => (driver.node === undefined ? [] : [driver.node.own, ...driver.node.peers.live])
+  const liveValues = (fullKey: string, counts: (member: PeerState) => boolean): MemberValue[] => {
+    const list: MemberValue[] = []
+    for (const member of liveMembers()) {
+      const json = counts(member) ? jsonIn(member, fullKey) : undefined
+      const { value } = values.read(member.name, fullKey, json)
+      if (json !== undefined && value !== undefined) list.push({ name: member.name, json, value })
+    }
+    return list.sort(byName)
+  }
+
+  const valuesOf$ = (key: string, options?: ValuesOptions): Observable<ReadonlyMap<string, unknown>> => {
+    const namesFamily = prefix === '' && typeof key === 'string' && isFamily(key)
+    const fullKey = checked(namesFamily ? key.slice(0, -1) : key)
+    const counts = memberFilter(options)
+    const members = (): PeerState[] => liveMembers().filter(counts)
+    if (namesFamily) return familyValues$({ family: key, members, jsonOf: jsonIn }, parts)
+    return streams
+      .state$([fullKey, changes.peers, changes.self], () => liveValues(fullKey, counts))
+      .pipe(
+        distinctUntilChanged(areSameValues),
+        map((list) => new Map(list.map(({ name, value }) => [name, value]))),
+      )
+  }
+
+  const withoutPrefix$ = (updates$: Observable<Update<UnknownValues>>): typeof updates$ =>
+    prefix === '' ? updates$ : updates$.pipe(map((update) => ({ ...update, key: update.key.slice(prefix.length) })))
+  const space: KeySpace<Record<string, unknown>> = {
+    set: (key, value, expiry) => own.set(fullKeyOf(key), value, expiry),
+    delete: (key) => own.delete(fullKeyOf(key)),
+    sink: (key?: string, expiry?: Expiry) => {
+      const writer = { set: space.set, delete: space.delete, report: driver.report }
+      return key === undefined ? commandSink(writer) : valueSink(writer, checked(key), expiry)
+    },
+    get: (key) => ownValue(checked(key)),
+    value: (member, key) => valueOf(member, checked(key)),
+    scan,
+    entries: (member) => {
+      const entries = new Map<string, unknown>()
+      for (const [key, json] of scan(member)) {
+        const reading = includes(prefix + key) ? values.read(member, prefix + key, json) : {}
+        if ('value' in reading) entries.set(key, reading.value)
+      }
+      return entries
+    },
+    values$: valuesOf$ as Gossip['values$'],
+    updates$: withoutPrefix$(completeUpdates$(includes, parts)),
+    liveUpdates$: withoutPrefix$(streams.updates$.pipe(filter(({ key }) => includes(key)))),
+  }
+  return space as KeySpace<V> // the schema has checked the values, or the application vouches for them
+}

@@ -1,0 +1,168 @@
+import {
+  defer,
+  filter,
+  map,
+  merge,
+  Observable,
+  type OperatorFunction,
+  startWith,
+  type Subscriber,
+  type Subscription,
+  switchMap,
+  take,
+} from 'rxjs'
+import { type Instant, wallTimeOf } from '../../../lib/pure/clock.js'
+import type { JsonUpdate } from '../../core/state/events.js'
+import { entriesPerTurn } from '../../core/state/tuning.js'
+import type { Driver } from '../runtime/driver.js'
+import type { NodeParts } from './node-parts.js'
+import type { Loss, PeerSnapshot } from '../runtime/streams.js'
+import type { UnknownValues, Update } from '../contract/types.js'
+
+type AnyUpdate = Update<UnknownValues>
+
+type KeyFilter = (key: string) => boolean
+
+/** Any number of updates, decoded on demand. `undefined` stands for a value that the schema hides, which also takes time to decode. */
+type Batch = Iterable<AnyUpdate | undefined>
+
+/**
+ * The updates of some keys: a `set` for each current value, then each change, and an `expired` for each value that is lost with its
+ * process. So a fold of this stream equals the state, whenever it begins.
+ */
+export const completeUpdates$ = (
+  includes: KeyFilter,
+  { driver, streams, tracker, values }: NodeParts,
+): Observable<AnyUpdate> => {
+  function* decoded(updates: Iterable<JsonUpdate>): Batch {
+    for (const update of updates) yield values.update(update).update
+  }
+  const markIfInitial = (update: AnyUpdate): AnyUpdate =>
+    !tracker.knowsMembers && update.kind === 'set' && update.previous === undefined
+      ? { ...update, isInitial: true }
+      : update
+  const changes$ = streams.updates$.pipe(
+    filter(({ key }) => includes(key)),
+    map(markIfInitial),
+  )
+  const ends$ = streams.losses$.pipe(map((loss) => decoded(lastUpdates(loss, includes))))
+  // A subscription may begin inside a step. It skips the rest of that step, whose result is among the current values.
+  const fromNextStep$ = streams.steps$.pipe(
+    take(1),
+    switchMap(() => merge(changes$, ends$)),
+  )
+  return defer(() => {
+    const initial = initialUpdates(snapshotsOf(driver.node), includes, driver.environment.clock())
+    return fromNextStep$.pipe(startWith(decoded(initial)), inSlices(driver))
+  })
+}
+
+/** The entries of the peers that the application sees. */
+export const snapshotsOf = (node: Driver['node']): PeerSnapshot[] =>
+  [...(node?.peers.all() ?? [])]
+    .filter(({ announced }) => announced)
+    .map(({ name, entries }) => ({ peer: name, entries: entries.snapshot() }))
+
+/** A `set` for each value, also for one that is overdue, because its `expired` is still to come. */
+export function* initialUpdates(
+  snapshots: readonly PeerSnapshot[],
+  includes: KeyFilter,
+  now: Instant,
+): Iterable<JsonUpdate & { isInitial: true }> {
+  for (const { peer, entries } of snapshots) {
+    for (const { key, kind, value, version, deadlineMs } of entries.values(includes)) {
+      const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+      yield { peer, key, kind, value, previous: undefined, version, expiresAt, isInitial: true }
+    }
+  }
+}
+
+function* lastUpdates(
+  { peer, entries, reason }: Loss,
+  includes: KeyFilter,
+): Iterable<JsonUpdate & Pick<Loss, 'reason'>> {
+  for (const { key, value, version } of entries.values(includes)) {
+    yield { peer, key, kind: 'expired', value: undefined, previous: value, version, expiresAt: undefined, reason }
+  }
+}
+
+/** Flattens the batches without blocking the event loop, and keeps the order of all updates. */
+const inSlices =
+  (driver: Driver): OperatorFunction<AnyUpdate | Batch, AnyUpdate> =>
+  (source$) =>
+    new Observable((subscriber) => {
+      const backlog = new Backlog(subscriber, driver)
+      // In the queue, so that the calls of a new subscriber take effect after it has subscribed to the changes.
+      driver.queue.runNow(() => {
+        const subscription = source$.subscribe({
+          next: (item) => ('key' in item ? backlog.add(item) : backlog.addBatch(item)),
+          error: (cause: unknown) => subscriber.error(cause),
+          complete: () => backlog.complete(),
+        })
+        subscriber.add(subscription)
+      })
+    })
+
+/** The updates that one subscriber has yet to get. It gets one slice of the batches in each turn of the event loop. */
+class Backlog {
+  readonly #batches: Batch[] = []
+  /** Reads the batches. `undefined` while nothing waits. */
+  #reader: Iterator<AnyUpdate | undefined, void> | undefined
+  /** How many more of the waiting updates the subscriber may get in this turn. */
+  #budget = entriesPerTurn
+  #nextTurn: Subscription | undefined
+
+  constructor(
+    private readonly subscriber: Subscriber<AnyUpdate>,
+    private readonly driver: Driver,
+  ) {}
+
+  add(update: AnyUpdate): void {
+    if (this.#reader === undefined) return this.subscriber.next(update)
+    // One update leaves for each that arrives, so that a fast writer cannot make the backlog grow.
+    this.#budget += 1
+    this.addBatch([update])
+  }
+
+  addBatch(batch: Batch): void {
+    this.#batches.push(batch)
+    this.#reader ??= this.#read()
+    this.#emit()
+  }
+
+  /** A node that has stopped must leave no timer, so the subscriber gets the rest at once. */
+  complete(): void {
+    this.#budget = Infinity
+    this.#emit()
+    this.subscriber.complete()
+  }
+
+  *#read(): Iterator<AnyUpdate | undefined, void> {
+    // Not `shift`, which moves all other items of a long array.
+    while (this.#batches.length > 0) for (const batch of this.#batches.splice(0)) yield* batch
+    this.#reader = undefined
+  }
+
+  #emit(): void {
+    while (this.#reader !== undefined && this.#budget > 0 && !this.subscriber.closed) {
+      const { done, value } = this.#reader.next()
+      if (done === true) break
+      this.#budget -= 1
+      if (value !== undefined) this.subscriber.next(value)
+    }
+    if (this.#budget < entriesPerTurn && this.#nextTurn === undefined) this.#scheduleTurn()
+  }
+
+  #scheduleTurn(): void {
+    const { environment, queue } = this.driver
+    this.#nextTurn = environment.scheduler.schedule(() => queue.run(() => this.#beginTurn()), 1)
+    this.subscriber.add(this.#nextTurn)
+  }
+
+  #beginTurn(): void {
+    this.#nextTurn?.unsubscribe()
+    this.#nextTurn = undefined
+    this.#budget = entriesPerTurn
+    this.#emit()
+  }
+}

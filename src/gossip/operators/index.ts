@@ -1,0 +1,12 @@
+/**
+ * For a file of pipes that a server and a browser share: `grapevine-rx/operators`. It needs neither Node nor Angular.
+ *
+ * @see docs/guides/streams.md
+ * @module
+ */
+
+export type { ClusterStreams } from '../node/contract/cluster-streams.js'
+export type { FamilyValues } from '../../lib/key-family.js'
+export { ofKey, type WithKey } from '../../lib/of-key.js'
+export type { ValuesOf } from '../../lib/schema.js'
+export type { GoneUpdate, SetUpdate, Update } from '../node/contract/update.js'

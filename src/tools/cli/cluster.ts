@@ -1,0 +1,118 @@
+import type { Command } from 'commander'
+import {
+  debounceTime,
+  filter,
+  firstValueFrom,
+  merge,
+  type Observable,
+  of,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
+import type { Diagnostic } from '../../gossip/index.js'
+import { collect, type CliEnvironment, readSecret, UsageError, whenAborted } from './command.js'
+import { Observer } from './observer.js'
+
+export interface ClusterFlags {
+  readonly cluster: string
+  readonly seed?: readonly string[]
+  readonly key?: string
+}
+
+/** Adds a command with the flags that find a cluster. */
+export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
+  program
+    .command(nameAndArguments)
+    .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
+    .option(
+      '-s, --seed <host:port>',
+      'a node of the cluster; repeat it for several, give a range of ports such as host:7820-7835, or use srv:NAME',
+      collect,
+    )
+    .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
+
+/** Turns these flags into options of `createGossip`. It reads the file with the keys. */
+export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
+  const secret = readSecret('--key', key, 'GOSSIP_KEY')
+  return {
+    cluster,
+    seeds: seed.flatMap((seeds) => seeds.split(',')),
+    encryptionKeys: secret === undefined ? undefined : secret.trim().split(/\s+/),
+  }
+}
+
+/** How long a command waits for a reply. An exchange takes a few milliseconds; a lost message costs a second. */
+export const replyTimeoutMs = 3500
+
+/**
+ * Calls `project` with an observer that already knows the members. Prints the lines that it returns, until they end
+ * or the signal aborts, and then stops the observer.
+ *
+ * Throws an error with the most helpful reason if the cluster is not found.
+ */
+export const observe = async (
+  flags: ClusterFlags & { readonly why?: string },
+  { stdout, signal }: CliEnvironment,
+  project: (observer: Observer) => string | Observable<string>,
+): Promise<void> => {
+  const { seeds, ...options } = nodeOptions(flags)
+  if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
+  const observer = new Observer({ ...options, seeds }, flags.why)
+  const { gossip } = observer
+  gossip.diagnostics$.subscribe() // a printed warning would garble the output, and give advice about options that a command lacks
+  const problems: Diagnostic[] = []
+  // A list, a range of ports or a DNS name may stand for further nodes, which the observer goes on to try.
+  const isOneAddress = /^(\[[^,]*\]|[\d.]+):\d+$/.test(seeds.join())
+  const allSeedsFailed$ = gossip.diagnostics$.pipe(
+    filter(({ kind }) => kind in advice),
+    tap((problem) => problems.push(problem)),
+    filter(({ kind }) => kind === 'seeds' || isOneAddress),
+  )
+  // The search of a long range goes on for as long as it finds further closed ports.
+  const silence$ = merge(observer.replies$, observer.closedPorts$).pipe(
+    startWith(undefined),
+    switchMap(() => timer(replyTimeoutMs)),
+  )
+  try {
+    const joined = gossip.start().then(() => gossip.joined())
+    await firstValueFrom(merge(joined, allSeedsFailed$, silence$, whenAborted(signal)), { defaultValue: undefined })
+    if (signal.aborted) return
+    if (gossip.status !== 'ready') {
+      throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
+    }
+    const output$ = project(observer)
+    const lines$ = typeof output$ === 'string' ? of(output$) : output$.pipe(takeUntil(whenAborted(signal)))
+    await lines$.forEach((line) => void stdout.write(`${line}\n`))
+  } finally {
+    await gossip.stop()
+  }
+}
+
+/** For a command that follows the cluster. Without this warning, a lost connection would look like a cluster in which nothing changes. */
+export const warnOfSilence = ({ gossip, replies$ }: Observer, { stderr }: CliEnvironment): void => {
+  const stopped$ = gossip.status$.pipe(filter((status) => status === 'stopped'))
+  replies$
+    .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(stopped$))
+    .subscribe(() => void stderr.write('no node answers; still trying\n'))
+}
+
+/** The advice for each kind of problem. The most specific kind comes first. */
+const advice = {
+  seeds: 'check that this is a full DNS name, and that the name server knows it',
+  'refused-by-peer': 'check --cluster and --key',
+  'other-key': 'check --key',
+  'refused-message': 'another program listens there',
+  unreachable: 'check the address',
+} satisfies Partial<Record<Diagnostic['kind'], string>>
+
+const reasonOf = (problems: readonly Diagnostic[]): string => {
+  for (const [kind, check] of Object.entries(advice)) {
+    const problem = problems.find((candidate) => candidate.kind === kind)
+    // A diagnostic ends with advice about options, which a command does not have.
+    if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
+  }
+  return 'nobody answers; check that this is the gossip port, and check --key'
+}

@@ -1,0 +1,87 @@
+import { readFileSync } from 'node:fs'
+import { type Command, InvalidArgumentError } from 'commander'
+import { defer, fromEvent, type Observable, of, take } from 'rxjs'
+import type { Json } from '../../gossip/index.js'
+
+/** A terminal, a pipe or a file. Only a terminal has a size. */
+export interface Output {
+  readonly isTTY?: boolean
+  readonly columns?: number
+  readonly rows?: number
+  write(text: string): unknown
+}
+
+/** The parts of the process that commands use. */
+export interface CliEnvironment {
+  readonly version: string
+  readonly stdin?: NodeJS.ReadStream
+  readonly stdout: Output
+  readonly stderr: Output
+  /** Aborts on Ctrl-C and SIGTERM. */
+  readonly signal: AbortSignal
+  /** Lets these signals end the process at once. A command that blocks the event loop would never see `signal` abort. */
+  readonly releaseSignals?: () => void
+}
+
+/** Adds one command, with its flags and its action, to the program. */
+export type AddCommand = (program: Command, environment: CliEnvironment) => Command
+
+/** An invalid command line. The message says how to correct it. */
+export class UsageError extends Error {
+  override name = 'UsageError'
+}
+
+/** Emits once when the signal aborts; at once if it already has. */
+export function whenAborted(signal: AbortSignal): Observable<unknown> {
+  return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))))
+}
+
+/** Returns a parser for the argument of a flag. */
+export const numberIn =
+  (min: number, max: number, { whole = false } = {}) =>
+  (text: string): number => {
+    const value = text.trim() === '' ? NaN : Number(text)
+    if (value >= min && value <= max && (!whole || Number.isInteger(value))) return value
+    throw new InvalidArgumentError(`It must be a ${whole ? 'whole ' : ''}number from ${min} to ${max}.`)
+  }
+
+export const integerIn = (min: number, max: number) => numberIn(min, max, { whole: true })
+
+/** Parses a flag that may be repeated. */
+export const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text]
+
+const rejectOverflow = (_key: string, value: unknown): unknown => {
+  if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError('the number is too large')
+  return value
+}
+
+export interface Assignment {
+  readonly key: string
+  readonly value: Json
+}
+
+/** Reads `KEY=VALUE`. A value that is not JSON is a string. So is one whose number overflows, such as the commit hash `12e4567`. */
+export const parseAssignment = (text: string): Assignment => {
+  const end = text.indexOf('=')
+  if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
+  const key = text.slice(0, end)
+  const value = text.slice(end + 1)
+  try {
+    return { key, value: JSON.parse(value, rejectOverflow) as Json }
+  } catch {
+    return { key, value }
+  }
+}
+
+/** A secret comes from a file or an environment variable: all users of a machine can read a command line. */
+export const readSecret = (flag: string, file: string | undefined, variable: string): string | undefined => {
+  if (file === undefined) return process.env[variable] || undefined
+  try {
+    return readFileSync(file, 'utf8').trim()
+  } catch (cause) {
+    throw new Error(
+      `${flag}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'}); pass the path of a file, or set ${variable}`,
+      { cause },
+    )
+  }
+}

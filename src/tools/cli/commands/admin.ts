@@ -1,0 +1,103 @@
+import type { Command } from 'commander'
+import type { Json } from '../../../gossip/index.js'
+import { type AddCommand, type CliEnvironment, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
+
+/** Longer than the 10 s for which a node waits until its peers hold a write to a shared map. */
+const timeoutMs = 15_000
+
+interface AdminFlags {
+  readonly admin: string
+  readonly token?: string
+  readonly map?: string
+  readonly ttlMs?: number
+}
+
+interface AdminRequest {
+  readonly method: 'PUT' | 'DELETE' | 'POST'
+  /** Relative to the URL of the inspector. */
+  readonly path: string
+  readonly body?: Json
+}
+
+interface AdminResult {
+  /** After a write to a shared map: how many peers hold it. */
+  readonly peers?: number
+}
+
+const adminCommand = (program: Command, nameAndArguments: string): Command =>
+  program
+    .command(nameAndArguments)
+    .requiredOption('--admin <url>', "address of the node's inspector (required)")
+    .option('--token <file>', 'file with its token (default: $INSPECTOR_TOKEN)')
+
+const writeCommand = (program: Command, nameAndArguments: string): Command =>
+  adminCommand(program, nameAndArguments).option(
+    '--map <name>',
+    'change this shared map instead of the values of the node, and wait until its peers hold the write',
+  )
+
+export const set: AddCommand = (program, environment) =>
+  writeCommand(program, 'set <key=value>')
+    .summary('write a value of a node or of a shared map, through an inspector')
+    .description('Lets a node write a value, given as JSON or text. The node checks it against its schema.')
+    .option('--ttl-ms <ms>', 'let the value expire after this time', integerIn(1, Number.MAX_SAFE_INTEGER))
+    .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:7840')
+    .action((assignment: string, flags: AdminFlags) => {
+      const { key, value } = parseAssignment(assignment)
+      return write(flags, environment, { method: 'PUT', path: pathOf(flags, key), body: value })
+    })
+
+export const remove: AddCommand = (program, environment) =>
+  writeCommand(program, 'delete <key>')
+    .summary('delete a value of a node or of a shared map, through an inspector')
+    .description('Lets a node delete a value. It is no error if there is none.')
+    .action((key: string, flags: AdminFlags) =>
+      write(flags, environment, { method: 'DELETE', path: pathOf(flags, key) }),
+    )
+
+const pathOf = ({ map, ttlMs }: AdminFlags, key: string): string => {
+  const path = (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
+  return ttlMs === undefined ? path : `${path}?ttlMs=${ttlMs}`
+}
+
+const write = async (flags: AdminFlags, { stdout, stderr }: CliEnvironment, request: AdminRequest): Promise<void> => {
+  const { peers } = await call(flags, request)
+  if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
+  else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)
+}
+
+export const leave: AddCommand = (program) =>
+  adminCommand(program, 'leave')
+    .summary('let a node leave, through its inspector')
+    .description('Lets a node leave its cluster. To join again, its process must restart.')
+    .action(async (flags: AdminFlags) => {
+      await call(flags, { method: 'POST', path: 'leave' })
+    })
+
+/** Sends a request to the inspector. Each failure is an error whose message the user can act on. */
+const call = async ({ admin, token }: AdminFlags, { method, path, body }: AdminRequest): Promise<AdminResult> => {
+  if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
+    throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:7840')
+  }
+  const secret = readSecret('--token', token, 'INSPECTOR_TOKEN')
+  if (secret === undefined) throw new UsageError('the token is missing: pass --token <file>, or set INSPECTOR_TOKEN')
+  if (!/^[!-~]+$/.test(secret)) throw new UsageError('the token must be one line of ASCII characters without spaces')
+  const response = await fetch(`${admin.replace(/\/$/, '')}/${path}`, {
+    method,
+    body: body === undefined ? null : JSON.stringify(body),
+    headers: { authorization: `Bearer ${secret}` },
+    redirect: 'manual',
+    signal: AbortSignal.timeout(timeoutMs),
+  }).catch((error: unknown) => {
+    const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException }
+    const mayHaveArrived = name === 'TimeoutError' || cause?.code === 'UND_ERR_SOCKET' || cause?.code === 'ECONNRESET'
+    const doubt = mayHaveArrived ? '; the node may have carried out the command' : ''
+    throw new Error(`no inspector answers at ${admin} (${cause?.code ?? name})${doubt}`)
+  })
+  if (response.status === 204) return {}
+  const answer = (await response.json().catch(() => null)) as { error?: unknown; peers?: unknown } | null
+  if (response.ok && typeof answer?.peers === 'number') return { peers: answer.peers }
+  if (response.status === 401) throw new Error(`${admin} does not accept the token`)
+  if (typeof answer?.error !== 'string') throw new Error(`${admin} is no inspector (HTTP status ${response.status})`)
+  throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error}`)
+}

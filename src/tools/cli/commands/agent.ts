@@ -1,0 +1,71 @@
+import { createInterface } from 'node:readline'
+import { merge, takeUntil } from 'rxjs'
+import { DiagnosticPrinter } from '../../../gossip/node/runtime/diagnostic-printer.js'
+import { toolRole } from '../../../gossip/node/values/members.js'
+import { formatAddress } from '../../../lib/pure/address.js'
+import { createGossip, type Gossip } from '../../../gossip/index.js'
+import { printable } from '../../../lib/printable.js'
+import { clusterCommand, type ClusterFlags, nodeOptions } from '../cluster.js'
+import { type AddCommand, collect, integerIn, type Output, parseAssignment, whenAborted } from '../command.js'
+import { lineOf, valueText } from '../text.js'
+
+interface AgentFlags extends ClusterFlags {
+  readonly name?: string
+  readonly host?: string
+  readonly port?: number
+  readonly advertise?: string
+  readonly set?: readonly string[]
+  readonly stdin?: boolean
+  readonly json?: boolean
+}
+
+export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
+  clusterCommand(program, 'agent')
+    .summary('run a standalone node')
+    .description(
+      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes, and owns no key. ' +
+        'A program in another language starts it with --stdin and --json.',
+    )
+    .option('--name <name>', 'name of the node (default: its address)')
+    .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
+    .option('--port <port>', 'port to listen on (default: a free one)', integerIn(0, 65_535))
+    .option('--advertise <host>', 'address under which other nodes reach this one')
+    .option('--set <key=value>', 'publish a value, as JSON or text; repeat it for several', collect)
+    .option('--stdin', 'publish each input line KEY=VALUE; leave when the input ends')
+    .option('--json', 'print one JSON object per line')
+    .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
+      const gossip = createGossip({ ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] })
+      const printer = new DiagnosticPrinter(gossip.namespace('agent').clock, {
+        write: ({ severity, message }) => void stderr.write(`${severity}: ${message}\n`),
+      })
+      gossip.diagnostics$.subscribe((diagnostic) => printer.print(diagnostic))
+      for (const assignment of flags.set ?? []) publish(gossip, assignment)
+      const events = merge(gossip.updates$, gossip.membership$)
+        .pipe(takeUntil(whenAborted(signal)))
+        .forEach((event) => void stdout.write(`${flags.json ? valueText(event) : lineOf(event)}\n`))
+      await gossip.start()
+      if (!flags.json) stdout.write(`${gossip.name} listens on ${formatAddress(gossip.address)}\n`)
+      if (flags.stdin && stdin !== undefined) publishLines(gossip, stdin, stderr)
+      await events
+      if (flags.stdin) stdin?.destroy()
+      await gossip.leave()
+      if (gossip.statusDetails.reason !== undefined) throw gossip.statusDetails.reason
+    })
+
+const publish = (gossip: Gossip, assignment: string): void => {
+  const { key, value } = parseAssignment(assignment)
+  gossip.set(key, value)
+}
+
+/** The input ends when the parent process does, so the node does not outlive it. */
+const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
+  const lines = createInterface({ input })
+  lines.on('close', () => void gossip.leave())
+  lines.on('line', (line) => {
+    try {
+      publish(gossip, line)
+    } catch (cause) {
+      stderr.write(`error: ${printable((cause as Error).message)}\n`)
+    }
+  })
+}

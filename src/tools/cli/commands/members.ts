@@ -1,0 +1,161 @@
+import { type Command, Option } from 'commander'
+import { filter, map, merge, type Observable } from 'rxjs'
+import { formatAddress, parseAddress } from '../../../lib/pure/address.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { type Json, jsonEqual } from '../../../lib/pure/json.js'
+import { type Emit, handle } from '../../../lib/pure/operators.js'
+import { generationStartMs } from '../../../gossip/core/state/generation.js'
+import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../../gossip/index.js'
+import { memberStates, stateOf } from '../../../features/common/words.js'
+import { clusterCommand, type ClusterFlags, observe, warnOfSilence } from '../cluster.js'
+import { type AddCommand, collect, parseAssignment } from '../command.js'
+import { jsonText, keyText, lineOf, type TextTable, tableOf, valueText } from '../text.js'
+
+type MembersFlags = ClusterFlags & FilterFlags & { readonly json?: boolean }
+
+export const members: AddCommand = (program, environment) =>
+  withFilters(clusterCommand(program, 'members'))
+    .summary('print the members')
+    .description(
+      'Prints the members of a running cluster as the seed sees them. The command does not join the cluster: no application sees it.',
+    )
+    .option('--values', 'print the values of each member, too')
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:7820 --role worker --status alive --json | jq -r '.[].address'`,
+    )
+    .action((flags: MembersFlags & { readonly values?: boolean }) => {
+      const isSelected = memberFilter(flags)
+      return observe(flags, environment, ({ gossip }) => {
+        const list = membersOf(gossip, isSelected)
+        if (flags.json) return jsonText(list)
+        return tableOf(list, { ...memberColumns, ...(flags.values && valuesColumn) }).join('\n')
+      })
+    })
+
+export const watch: AddCommand = (program, environment) =>
+  withIdentityFilters(clusterCommand(program, 'watch [keys...]'))
+    .summary('print updates and membership changes as they happen')
+    .description(
+      'Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second. With keys, it prints ' +
+        'only their updates; * stands for any string.',
+    )
+    .option('--json', 'print one JSON object per line')
+    .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:7820`)
+    .action((keys: readonly string[], flags: MembersFlags) => {
+      const isSelected = memberFilter(flags)
+      const keyTests = keys.map(matching)
+      return observe(flags, environment, (observer) => {
+        const { gossip, sourceName } = observer
+        const { length } = membersOf(gossip, isSelected)
+        environment.stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${sourceName}\n`)
+        warnOfSilence(observer, environment)
+        return selectedEvents$(gossip, isSelected).pipe(
+          filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
+          map((event) => (flags.json ? valueText({ ...event, ...noEvidence }) : lineOf(event))),
+        )
+      })
+    })
+
+/** An observer has no evidence of its own for a failure: `why` asks for it. */
+const noEvidence = { phi: undefined, silentForMs: undefined, evidence: undefined }
+
+type WatchedEvent = Update<UnknownValues> | MembershipEvent
+
+function selectedEvents$(gossip: Gossip, isSelected: MemberFilter): Observable<WatchedEvent> {
+  // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
+  const members = new Map(gossip.members)
+  const changes$ = gossip.updates$.pipe(filter(({ isInitial }) => !isInitial))
+  return merge(changes$, gossip.membership$).pipe(
+    handle((event, emit: Emit<WatchedEvent>) => {
+      if (!('key' in event)) for (const [name, member] of gossip.members) members.set(name, member)
+      const member = members.get(event.peer)
+      if (event.kind === 'forgotten') members.delete(event.peer)
+      if (member !== undefined && isSelected(member, gossip)) emit(event)
+    }),
+  )
+}
+
+/** The flags that select members. A member must fit all of them. */
+export interface FilterFlags {
+  readonly name?: string
+  readonly role?: string
+  readonly status?: string
+  readonly where?: readonly string[]
+}
+
+const withIdentityFilters = (command: Command): Command =>
+  command
+    .option('--name <pattern>', 'only members with this name; * stands for any string')
+    .option('--role <role>', 'only members with this role')
+
+export const withFilters = (command: Command): Command =>
+  withIdentityFilters(command)
+    .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
+    .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
+
+/** Returns a test for strings. In the pattern, `*` stands for any string. */
+const matching = (pattern: string): ((text: string) => boolean) => {
+  const parts = pattern.split('*').map((part) => part.replace(/\W/g, '\\$&'))
+  const expression = new RegExp(`^${parts.join('.*')}$`, 's')
+  return (text) => expression.test(text)
+}
+
+type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
+
+/** Throws a `UsageError` for an invalid flag, so call it before the command connects. `alive` is starting, ready or draining. */
+export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
+  const hasName = matching(name)
+  const wanted = where.map(parseAssignment)
+  return (member, gossip) =>
+    hasName(member.name) &&
+    (role === undefined || member.roles.includes(role)) &&
+    (status === undefined || status === member.status || status === stateOf(member)) &&
+    wanted.every(({ key, value }) => {
+      const actual = gossip.value(member.name, key)
+      return actual !== undefined && jsonEqual(actual as Json, value)
+    })
+}
+
+/** A member as the commands print it. It has each field of `Peer` that is not left out here, so none is forgotten. */
+export interface Member extends Omit<Required<Peer>, 'address' | 'generation' | 'since' | 'lastFailure'> {
+  /** `host:port` */
+  readonly address: string
+  /** Until now, or until the member failed or left. */
+  readonly uptimeMs: number
+  readonly values: UnknownValues
+}
+
+export const membersOf = (gossip: Gossip, isSelected: MemberFilter): Member[] =>
+  [...gossip.members.values()]
+    .filter((member) => isSelected(member, gossip))
+    .map(({ name, address, zone, status, isReady, isDraining, roles, since, generation }) => ({
+      name,
+      address: formatAddress(address),
+      zone,
+      status,
+      isReady,
+      isDraining,
+      roles,
+      uptimeMs: Math.max(0, (status === 'alive' ? Date.now() : since) - generationStartMs(generation)),
+      values: Object.fromEntries(gossip.entries(name)),
+    }))
+
+export const memberColumns = {
+  NAME: ({ name }) => name,
+  ADDRESS: ({ address }) => address,
+  /** The default zone would only repeat the address. */
+  ZONE: ({ address, zone }) => (parseAddress(address)?.host === zone ? undefined : keyText(zone)),
+  STATUS: stateOf,
+  ROLES: ({ roles }) => roles.map(keyText).join(','),
+  UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
+} satisfies TextTable<Member>
+
+export const valuesColumn: TextTable<Member> = {
+  VALUES: ({ values }) =>
+    Object.entries(values)
+      .map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
+      .sort()
+      .join(' '),
+}

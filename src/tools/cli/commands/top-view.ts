@@ -1,0 +1,192 @@
+import { defaultIfEmpty, exhaustMap, filter, merge, mergeMap, type Observable, tap, timer } from 'rxjs'
+import type { NodeFigures } from '../../../gossip/node/contract/traffic.js'
+import type { Json, MembershipEvent, Peer } from '../../../gossip/index.js'
+import type { JobStatus } from '../../../features/jobs/index.js'
+import { jobsFormat, recordsName, statusOf } from '../../../features/jobs/record.js'
+import { formatDuration } from '../../../lib/pure/clock.js'
+import { exhaustMapBy } from '../../../lib/pure/operators.js'
+import { versionOf } from '../../../gossip/node/contract/format.js'
+import { formatAge, formatCount, formatNextRun, memberStates, stateOf } from '../../../features/common/words.js'
+import { replyTimeoutMs } from '../cluster.js'
+import type { Observer } from '../observer.js'
+import { keyText, lineOf, type TextTable, tableOf } from '../text.js'
+import { type Member, memberColumns, valuesColumn } from './members.js'
+
+/** `share` is the text of its share of the keys, if it owns any. */
+export type TopMember = Member & { readonly share: string | undefined }
+
+type MemberRow = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
+
+const maxEvents = 5
+/** A narrower terminal leaves out the addresses, to make room for the figures and the values. */
+const columnsForAddress = 140
+
+const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
+type Style = keyof typeof styles
+
+interface ScreenLine {
+  readonly style: Style
+  readonly text: string
+}
+
+const styleOf = (kind: string | undefined): Style => (kind === 'failed' ? 'bad' : kind === 'left' ? 'quiet' : 'plain')
+
+const countOrNone = (count = 0): string => (count > 0 ? formatCount(count) : '')
+
+/** The counts start again when a member restarts. */
+const perSecond = ({ latest, earlier }: MemberRow, count: 'messages' | 'requests'): string | undefined => {
+  if (!latest || !earlier || latest[count] === 0 || latest[count] < earlier[count]) return undefined
+  return formatCount((1000 * (latest[count] - earlier[count])) / (latest.atMs - earlier.atMs))
+}
+
+const figureColumns: TextTable<MemberRow> = {
+  LAG: ({ latest }) => latest && formatDuration(latest.lagMs),
+  'MSG/S': (row) => perSecond(row, 'messages'),
+  'REQ/S': (row) => perSecond(row, 'requests'),
+  ERRORS: ({ latest }) => countOrNone(latest?.errors),
+  RELAYED: ({ latest }) => countOrNone(latest?.relayedPeers),
+  OWNS: ({ share }) => share,
+}
+
+const jobColumns = (nowMs: number): TextTable<JobStatus> => ({
+  JOB: ({ name }) => keyText(name),
+  'NEXT RUN': ({ kind, nextRunAt }) =>
+    kind === 'once' ? 'runs once' : nextRunAt ? formatNextRun(+nextRunAt - nowMs) : 'none',
+  'LAST RUN': ({ lastRun }) => {
+    if (lastRun === undefined) return 'none yet'
+    const { state, scheduledAt, node, error } = lastRun
+    const when = scheduledAt === undefined ? '' : ` ${formatAge(nowMs - +scheduledAt)}`
+    return keyText(`${state}${when} on ${node}${error === undefined ? '' : `: ${error}`}`)
+  },
+})
+
+/** What `top` knows of the cluster, and the lines of the screen that show it. */
+export class TopView {
+  jobs: readonly JobStatus[] = []
+  /** Says why `jobs` may lack some, if a replica or a record has the format of another release. */
+  jobsProblem: string | undefined
+  /** The members on the screen that `lines` has drawn last. */
+  visibleNames: readonly string[] = []
+  readonly #figures = new Map<string, Pick<MemberRow, 'latest' | 'earlier'>>()
+  #events: readonly ScreenLine[] = []
+  #firstRow = 0
+  #pageRows = 1
+
+  constructor(
+    private readonly cluster: string,
+    private readonly observer: Pick<Observer, 'sourceName' | 'silentForMs'>,
+    private readonly hasColors: boolean,
+  ) {}
+
+  add(event: MembershipEvent): void {
+    this.#figures.delete(event.peer)
+    if (event.kind === 'forgotten') return
+    this.#events = [{ style: styleOf(event.kind), text: lineOf(event) }, ...this.#events.slice(0, maxEvents - 1)]
+  }
+
+  /** `undefined` if the member has not answered. */
+  setFigures(name: string, latest: NodeFigures | undefined): void {
+    this.#figures.set(name, latest ? { latest, earlier: this.#figures.get(name)?.latest } : {})
+  }
+
+  scroll(key: string): void {
+    const steps: Record<string, number> = { up: -1, down: 1, pageup: -this.#pageRows, pagedown: this.#pageRows }
+    this.#firstRow += steps[key] ?? 0
+  }
+
+  /** One line for each row of the terminal. The jobs and the events each get at most a quarter of them. */
+  lines(members: readonly TopMember[], { width, height }: { width: number; height: number }, nowMs: number): string[] {
+    const sections: ScreenLine[][] = [this.#jobLines(nowMs), [{ style: 'heading', text: 'EVENTS' }, ...this.#events]]
+    const below = sections
+      .map((lines) => lines.slice(0, height / 4))
+      .flatMap((lines) => (lines.length > 1 ? lines : []))
+    this.#pageRows = Math.max(1, height - below.length - 3)
+    this.#firstRow = Math.max(0, Math.min(this.#firstRow, members.length - this.#pageRows))
+    const lines = [this.#title(members), ...this.#table(members, width), ...below, this.#footer(members.length)]
+    return lines.slice(0, height).map(({ style, text }) => {
+      const fitted = text.length > width ? `${text.slice(0, width - 1)}…` : text.padEnd(width)
+      return this.hasColors ? `\u001b[${styles[style]}m${fitted}\u001b[0m` : fitted
+    })
+  }
+
+  #title(members: readonly Member[]): ScreenLine {
+    const { sourceName, silentForMs } = this.observer
+    if (silentForMs > replyTimeoutMs)
+      return { style: 'bad', text: `${this.cluster}: no answer for ${formatDuration(silentForMs)}` }
+    const counts = memberStates.flatMap((state) => {
+      const { length } = members.filter((member) => stateOf(member) === state)
+      return length > 0 ? `${length} ${state}` : []
+    })
+    return {
+      style: 'title',
+      text: `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${sourceName}`,
+    }
+  }
+
+  #table(members: readonly TopMember[], width: number): ScreenLine[] {
+    const rows = memberStates
+      .flatMap((state) => members.filter((member) => stateOf(member) === state))
+      .slice(this.#firstRow, this.#firstRow + this.#pageRows)
+      .map((member): MemberRow => ({ ...member, ...this.#figures.get(member.name) }))
+    this.visibleNames = rows.map(({ name }) => name)
+    const address = width < columnsForAddress && { ADDRESS: () => undefined }
+    const [heading = '', ...texts] = tableOf(rows, { ...memberColumns, ...address, ...figureColumns, ...valuesColumn })
+    const page = Array.from({ length: this.#pageRows }, (_, i): ScreenLine => ({
+      style: styleOf(rows[i]?.status),
+      text: texts[i] ?? '',
+    }))
+    return [{ style: 'heading', text: heading }, ...page]
+  }
+
+  /** Failed jobs come first, and then those that are due next. */
+  #jobLines(nowMs: number): ScreenLine[] {
+    const rankOf = ({ lastRun, nextRunAt }: JobStatus) =>
+      lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
+    const jobs = this.jobs.toSorted((one, other) => rankOf(one) - rankOf(other))
+    const [heading = '', ...texts] = tableOf(jobs, jobColumns(nowMs))
+    const problem: ScreenLine[] = this.jobsProblem === undefined ? [] : [{ style: 'bad', text: this.jobsProblem }]
+    return [
+      { style: 'heading', text: jobs.length > 0 ? heading : 'JOB' },
+      ...problem,
+      ...texts.map((text, i): ScreenLine => ({ style: styleOf(jobs[i]?.lastRun?.state), text })),
+    ]
+  }
+
+  #footer(members: number): ScreenLine {
+    const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
+    return { style: 'quiet', text: `q quit${members > this.#pageRows ? position : ''}` }
+  }
+}
+
+/** Each of these questions costs a member one short connection. */
+const askIntervalMs = 2000
+
+const explainUnreadableRecord = (records: ReadonlyMap<string, Json>): string | undefined => {
+  for (const [key, record] of records) {
+    if (statusOf(key, record) !== undefined) continue
+    return jobsFormat.explain({ subject: keyText(key), version: versionOf(record), consequence: 'this list lacks it' })
+  }
+  return undefined
+}
+
+/** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
+export const askMembers$ = (observer: Observer, view: TopView): Observable<unknown> => {
+  const ask$ = (member: Peer): Observable<unknown> =>
+    observer.figures$(member).pipe(
+      defaultIfEmpty(undefined),
+      tap((figures) => view.setFigures(member.name, figures)),
+    )
+  const figures$ = timer(0, askIntervalMs).pipe(
+    mergeMap(() => view.visibleNames.flatMap((name) => observer.gossip.members.get(name) ?? [])),
+    filter(({ status }) => status === 'alive'),
+    exhaustMapBy(({ name }) => name, ask$),
+  )
+  const jobs$ = timer(0, askIntervalMs).pipe(
+    exhaustMap(() => observer.map$(recordsName).pipe(defaultIfEmpty(new Map<string, Json>()))),
+    tap((records) => {
+      view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? [])
+      view.jobsProblem = observer.explainOtherFormat(recordsName) ?? explainUnreadableRecord(records)
+    }),
+  )
+  return merge(figures$, jobs$)
+}

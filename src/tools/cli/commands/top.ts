@@ -1,0 +1,83 @@
+import { emitKeypressEvents, type Key } from 'node:readline'
+import type { ReadStream } from 'node:tty'
+import { auditTime, EMPTY, finalize, fromEvent, merge, Observable, startWith, takeWhile, tap, timer } from 'rxjs'
+import { perform } from '../../../lib/pure/operators.js'
+import { formatShare } from '../../../features/common/words.js'
+import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
+import type { AddCommand } from '../command.js'
+import { type FilterFlags, memberFilter, membersOf, withFilters } from './members.js'
+import { askMembers$, type TopMember, TopView } from './top-view.js'
+
+const refreshMs = 500
+/** A burst of events causes one redraw. */
+const collectMs = 20
+const minColumns = 30
+const minRows = 6
+
+/** The alternate screen, without a cursor and without line wrapping: wide characters must not break the layout. */
+const enterScreen = '\u001b[?1049h\u001b[?25l\u001b[?7l'
+const leaveScreen = '\u001b[?7h\u001b[?25h\u001b[?1049l'
+const home = '\u001b[H'
+const clearLine = '\u001b[2K'
+
+const description = `Shows the members of a running cluster, the jobs and the latest events. Failed members come first. Filters apply to the members only. The arrow keys scroll, q quits.
+
+A column appears when it has something to show. The command asks each member on the screen for the first five, so they stay empty for a member that it cannot reach.
+  LAG      its longest wait for the writes of a peer
+  MSG/S    the messages that it sends and receives, gossip included
+  REQ/S    the requests that its application makes
+  ERRORS   how many of them have failed since its start
+  RELAYED  the live peers that it cannot dial
+  OWNS     its share of the keys of gossip.owner; with --role, of that role`
+
+export const top: AddCommand = (program, environment) =>
+  withFilters(clusterCommand(program, 'top'))
+    .summary('show a live view of the cluster')
+    .description(description)
+    .action(async (flags: ClusterFlags & FilterFlags) => {
+      const { stdin, stdout } = environment
+      const isSelected = memberFilter(flags)
+      if (!stdout.isTTY) throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
+      const size = () => ({ width: stdout.columns ?? 80, height: stdout.rows ?? 24 })
+      if (size().width < minColumns || size().height < minRows) {
+        throw new Error(`"top" needs a terminal of at least ${minColumns} columns and ${minRows} rows`)
+      }
+      await observe(flags, environment, (observer) => {
+        const { gossip } = observer
+        const view = new TopView(flags.cluster, observer, !process.env.NO_COLOR)
+        const draw = (): void => {
+          const owners = new Set(gossip.owners('', { role: flags.role }))
+          const members = membersOf(gossip, isSelected).map((member): TopMember => {
+            const share = owners.has(member.name) ? formatShare(owners.size) : undefined
+            return { ...member, share }
+          })
+          const lines = view.lines(members, size(), Date.now())
+          stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
+        }
+        const presses$: Observable<string> = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
+        stdout.write(enterScreen)
+        return merge(
+          presses$.pipe(tap((key) => view.scroll(key))),
+          gossip.membership$.pipe(tap((event) => view.add(event))),
+          askMembers$(observer, view),
+          fromEvent(process, 'SIGWINCH'),
+          timer(0, refreshMs),
+        ).pipe(
+          takeWhile((change) => change !== 'q'),
+          auditTime(collectMs),
+          startWith(undefined),
+          perform(draw),
+          finalize(() => stdout.write(leaveScreen)),
+        )
+      })
+    })
+
+/** The names of the pressed keys. In raw mode Ctrl-C sends no signal, so it counts as `q`. */
+function keyPresses(stdin: ReadStream): Observable<string> {
+  return new Observable((subscriber) => {
+    const onKey = (_: unknown, { name = '', ctrl }: Key): void => subscriber.next(ctrl && name === 'c' ? 'q' : name)
+    emitKeypressEvents(stdin)
+    stdin.setRawMode(true).on('keypress', onKey)
+    return () => stdin.off('keypress', onKey).setRawMode(false).pause()
+  })
+}

@@ -1,0 +1,30 @@
+#!/usr/bin/env node
+import manifest from '../../../package.json' with { type: 'json' }
+import { runProgram } from './program.js'
+
+const interruption = new AbortController()
+
+// A closed output interrupts the command, so that an agent still leaves its cluster.
+process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+  if (interruption.signal.aborted) return
+  process.stderr.write(`grapevine-rx: ${code === 'EPIPE' ? 'the reader closed the output' : message}\n`)
+  process.exitCode = 1
+  interruption.abort()
+})
+process.stderr.on('error', () => undefined) // there is no other place to report it
+
+// The first signal lets the command end cleanly: an agent leaves its cluster. A second signal ends the process at once.
+const signals = ['SIGINT', 'SIGTERM'] as const
+const interrupt = (): void => interruption.abort()
+for (const signal of signals) process.once(signal, interrupt)
+
+void runProgram(process.argv.slice(2), {
+  version: manifest.version,
+  stdin: process.stdin,
+  stdout: process.stdout,
+  stderr: process.stderr,
+  signal: interruption.signal,
+  releaseSignals: () => signals.forEach((signal) => process.off(signal, interrupt)),
+}).then((status) => {
+  process.exitCode ??= status
+})

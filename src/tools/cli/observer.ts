@@ -1,0 +1,224 @@
+import { isRight } from 'fp-ts/lib/Either.js'
+import { concatMap, distinct, EMPTY, filter, from, map, Observable, take, takeWhile, tap, timeout } from 'rxjs'
+import { hostFor } from '../../gossip/node/contract/host.js'
+import { NodeFigures, figuresService } from '../../gossip/node/contract/traffic.js'
+import { type Address, parseAddress } from '../../lib/pure/address.js'
+import { type Emit, filterMap, handle } from '../../lib/pure/operators.js'
+import {
+  deadLetterService,
+  type DeadLetterSummary,
+  SummaryPage,
+} from '../../features/entities/inspection/dead-letter-summary.js'
+import { EntityReport, lookUpService } from '../../features/entities/inspection/entity-status.js'
+import { decodeRegistration, entitiesFormat, registrationPrefix } from '../../features/entities/cluster/registration.js'
+import {
+  createGossip,
+  type Gossip,
+  type GossipOptions,
+  type Json,
+  nssocketTransport,
+  type Peer,
+  type Transport,
+} from '../../gossip/index.js'
+import { versionOf } from '../../gossip/node/contract/format.js'
+import type { Channels } from '../../gossip/network/channels/channel.js'
+import { wireLimits } from '../../gossip/network/wire/bytes.js'
+import { mapNamespaceOf } from '../../features/shared-map/context.js'
+import { entriesOf, valueAt } from '../../features/shared-map/entries.js'
+import { replicaKey, isMapRegistration, mapFormat } from '../../features/shared-map/format.js'
+import { readerService } from '../../features/shared-map/readers.js'
+
+/** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
+const { maxNameBytes: _, ...largestSizes } = wireLimits
+const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
+
+/** How many members a query tries, one after the other. */
+const maxReplicas = 3
+/** How long a member may take for its next answer. */
+const silenceMs = 10_000
+
+/**
+ * A node that copies what one member sees, the source. It asks single members over channels for what gossip does not carry: no member
+ * can connect to an observer, so it cannot use messages.
+ */
+export class Observer {
+  readonly gossip: Gossip
+  /** Empty until the first reply. */
+  sourceName = ''
+  /** The source's explanation of the last failure of the peer `why`. */
+  explanation: string | undefined
+  /** Where the observer has reached the source, which may be a tunnel. */
+  #sourceAddress: Address | undefined
+  #repliedMs = performance.now()
+  readonly #tcp = nssocketTransport()
+  /** They close with the node. */
+  readonly #services = new Map<string, Channels>()
+
+  readonly replies$ = this.#tcp.received$.pipe(
+    filterMap(({ from, content }) =>
+      isRight(content) && content.right.type === 'reply' ? { ...content.right, from } : undefined,
+    ),
+  )
+  /** Emits once for each address that refuses a connection. */
+  readonly closedPorts$ = this.#tcp.problems$.pipe(
+    filter(({ refused }) => refused),
+    distinct(({ address }) => address),
+  )
+
+  /** @param why The first digest asks about this peer, so that the question needs no exchange of its own. */
+  constructor(options: Pick<GossipOptions, 'cluster' | 'seeds' | 'encryptionKeys'>, why: string | undefined) {
+    const tcp = this.#tcp
+    const transport: Transport = {
+      listen: (sessions, bind) => tcp.listen(sessions, bind),
+      close: (flushMs) => tcp.close(flushMs),
+      send: (to, message, route) =>
+        tcp.send(to, message.type === 'digest' && this.sourceName === '' ? { ...message, why } : message, route),
+      problems$: tcp.problems$,
+      received$: tcp.received$,
+    }
+    this.replies$.subscribe(({ sender, from, why }) => {
+      if (this.explanation === undefined) this.sourceName = sender.name
+      if (this.sourceName === sender.name) this.#sourceAddress = parseAddress(from)
+      this.explanation ??= why
+      this.#repliedMs = performance.now()
+    })
+    // Nobody connects to an observer.
+    this.gossip = createGossip({ ...options, limits, observer: true, advertise: '127.0.0.1' }, { transport })
+  }
+
+  get silentForMs(): number {
+    return performance.now() - this.#repliedMs
+  }
+
+  /** Emits the figures of a member, or completes without them. */
+  figures$(member: Peer): Observable<NodeFigures> {
+    return this.#answers$(figuresService, member).pipe(take(1), filter(NodeFigures.is))
+  }
+
+  /** The live replicas whose format this release reads. The source comes first, because a tunnel may lead to no other. */
+  replicasOf(mapName: string): Peer[] {
+    return this.#registrationsOf(mapName)
+      .flatMap(({ replica, registration }) => (isMapRegistration(registration) ? replica : []))
+      .sort((a, b) => Number(b.name === this.sourceName) - Number(a.name === this.sourceName))
+  }
+
+  /** Names both versions if a live replica has another format. The copies of the other replicas then lack its writes. */
+  explainOtherFormat(mapName: string): string | undefined {
+    const other = this.#registrationsOf(mapName).find(({ registration }) => !isMapRegistration(registration))
+    if (other === undefined) return undefined
+    const subject = `the shared map "${mapName}" of ${other.replica.name}`
+    return mapFormat.explain({
+      subject,
+      version: versionOf(other.registration),
+      consequence: 'this command cannot show it',
+    })
+  }
+
+  /** Emits the values of a shared map, or completes without them if no replica sends them all. */
+  map$(name: string): Observable<ReadonlyMap<string, Json>> {
+    const readFrom$ = (replica: Peer): Observable<ReadonlyMap<string, Json>> => {
+      const values = new Map<string, Json>()
+      return this.#answers$(readerService(name), replica).pipe(
+        map((json) => entriesOf(json, Date.now())),
+        takeWhile((slice) => slice !== undefined),
+        tap((slice) => {
+          for (const entry of slice) {
+            const value = valueAt(entry, Date.now())
+            if (value !== undefined) values.set(entry.key, value)
+          }
+        }),
+        filter((slice) => slice.length === 0), // an empty slice ends the map
+        map(() => values),
+      )
+    }
+    return from(this.replicasOf(name).slice(0, maxReplicas)).pipe(concatMap(readFrom$), take(1))
+  }
+
+  /** The live members that may hold entities, by type. */
+  get entityHosts(): ReadonlyMap<string, readonly Peer[]> {
+    const namespace = this.gossip.namespace('entities')
+    const hosts = new Map<string, Peer[]>()
+    for (const peer of this.gossip.peers.values()) {
+      if (peer.status !== 'alive') continue
+      for (const [key, value] of namespace.scan(peer.name)) {
+        const type = key.slice(registrationPrefix.length)
+        const isRegistered = key.startsWith(registrationPrefix) && decodeRegistration(value).kind !== 'none'
+        if (isRegistered) hosts.set(type, [...(hosts.get(type) ?? []), peer])
+      }
+    }
+    return hosts
+  }
+
+  /** Names both versions if a live process has these entities in another format. */
+  explainOtherEntities(type: string): string | undefined {
+    for (const { name } of this.entityHosts.get(type) ?? []) {
+      const registration = decodeRegistration(this.gossip.namespace('entities').value(name, registrationPrefix + type))
+      if (registration.kind !== 'unreadable') continue
+      const consequence = `this command cannot show the entities "${type}"`
+      return entitiesFormat.explain({ subject: name, version: registration.version, consequence })
+    }
+    return undefined
+  }
+
+  /** Emits the look-up of an entity, or completes without it. */
+  entity$(type: string, id: string): Observable<EntityReport> {
+    return from(this.#membersToAskAbout(type)).pipe(
+      concatMap((member) => this.#answers$(lookUpService(type), member, Buffer.from(id))),
+      filter(EntityReport.is),
+      take(1),
+    )
+  }
+
+  /** Emits the dead letters of a type, or completes without them if no member sends them all. Errors if a member cannot read them. */
+  deadLetters$(type: string): Observable<readonly DeadLetterSummary[]> {
+    const readFrom$ = (member: Peer): Observable<readonly DeadLetterSummary[]> => {
+      const letters: DeadLetterSummary[] = []
+      return this.#answers$(deadLetterService(type), member).pipe(
+        takeWhile(SummaryPage.is),
+        handle((page, emit: Emit<readonly DeadLetterSummary[]>) => {
+          if ('error' in page) throw new Error(`${member.name}: ${page.error}`)
+          letters.push(...page.letters)
+          if (!page.hasMore) emit(letters)
+        }),
+      )
+    }
+    return from(this.#membersToAskAbout(type)).pipe(concatMap(readFrom$), take(1))
+  }
+
+  /** The source may use the entity type without holding it, so it is always asked. */
+  #membersToAskAbout(type: string): Peer[] {
+    const source = this.gossip.peers.get(this.sourceName) ?? []
+    const others = this.entityHosts.get(type)?.filter(({ name }) => name !== this.sourceName) ?? []
+    return [source, others].flat().slice(0, maxReplicas)
+  }
+
+  #registrationsOf(mapName: string): { readonly replica: Peer; readonly registration: Json }[] {
+    const namespace = mapNamespaceOf(this.gossip, mapName)
+    return [...this.gossip.peers.values()].flatMap((replica) => {
+      const registration = replica.status === 'alive' ? namespace.value(replica.name, replicaKey) : undefined
+      return registration === undefined ? [] : { replica, registration }
+    })
+  }
+
+  /** Asks a member again after each answer. Completes when the member ends the channel, or is silent. */
+  #answers$(service: string, { name, address }: Peer, question = Buffer.alloc(1)): Observable<unknown> {
+    const refuse = (): never => {
+      throw new Error('an observer accepts no channels')
+    }
+    const host = hostFor(this.gossip)
+    const channels =
+      this.#services.get(service) ?? host.openChannels({ service, maxFrameBytes: 2 ** 22, accept: refuse })
+    this.#services.set(service, channels)
+    return new Observable((subscriber) => {
+      const ask = (): void => void channel.write(question)
+      const received = (frame: Buffer): void => {
+        subscriber.next(JSON.parse(frame.toString()))
+        ask()
+      }
+      const events = { opened: ask, received, drained: () => undefined, closed: () => subscriber.complete() }
+      const dialled = name === this.sourceName ? (this.#sourceAddress ?? address) : address
+      const channel = channels.connect(name, dialled, events)
+      return () => channel.end()
+    }).pipe(timeout({ each: silenceMs, with: () => EMPTY }))
+  }
+}

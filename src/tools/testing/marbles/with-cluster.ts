@@ -1,0 +1,244 @@
+import { Observable, type SchedulerAction, type SchedulerLike, Subject, Subscription } from 'rxjs'
+import { TestScheduler } from 'rxjs/testing'
+import type { Schema } from '../../../gossip/node/contract/schema.js'
+import { isThenable } from '../../../lib/arguments.js'
+import { reasonOf } from '../../../lib/show.js'
+import { SimulatedCluster } from '../simulated-cluster.js'
+import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
+import { compare, type Diagram, type Moment, readDiagram, readSubscription } from './diagram.js'
+import type { MatchMode } from './matches.js'
+
+/** How a cluster is set up before its time line begins. */
+export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
+  /** A cluster that the test has prepared, for example with `createMessages(node)`. Default: a new one with these options. */
+  readonly cluster?: SimulatedCluster<S>
+  /** The nodes to start; the first is the seed of the others. Default `a`, `b` and `c`, unless the cluster has nodes. */
+  readonly nodes?: readonly string[]
+  /** How much time one column of a diagram is. Default 1 ms, as in `TestScheduler.run`. */
+  readonly columnMs?: number
+  /** Whether the nodes know each other before the time line begins. Default true. */
+  readonly settled?: boolean
+}
+
+/** The options of `expectStream`. */
+export interface ExpectOptions {
+  /** Each value may come up to this much later than drawn. Default: within its column. */
+  readonly withinMs?: number
+  /** When the subscription begins and ends, such as `--^---!`. Default: it lasts for the whole test. */
+  readonly subscription?: string
+  /** The name of the stream in error messages. */
+  readonly label?: string
+}
+
+/** The result of `expectStream`. */
+export interface StreamExpectation {
+  /**
+   * Expects exactly the events of the diagram, in order and on time, until the diagram ends. The values must be deeply equal,
+   * and a property that is `undefined` counts. Maps are compared by their entries, also the read-only maps of this library.
+   */
+  readonly toBe: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
+  /** Like `toBe`, but an expected object needs only the properties that matter. So `{}` matches any object. */
+  readonly toMatchObject: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
+}
+
+const withinColumn = 1 - 1e-9
+
+const asyncCallback =
+  'the callback of withCluster must not be async: await before the test, and pass the option "cluster"'
+
+/**
+ * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
+ * advances to the end of the longest diagram. A mismatch throws an `Error` that shows both diagrams.
+ *
+ * The nodes, the operators of RxJS, `Date.now()` and `new Date()` share one virtual clock until the call ends. The function is
+ * synchronous and works with any test runner. When the diagrams begin, the nodes know each other.
+ *
+ * @example
+ * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
+ *   timeline('                                  ---k----------------------', { k: () => cluster.crash('a') })
+ *   expectStream(cluster.gossip('b').failures$, { withinMs: 10_000 })
+ *     .toMatchObject('                          ---f----------------------', { f: { peer: 'a:7000' } })
+ * })
+ */
+export const withCluster = <S extends object = Schema>(
+  options: WithClusterOptions<S>,
+  draw: (stage: ClusterStage<S>) => void,
+): void => {
+  const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
+  cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
+  if (settled) cluster.runUntilSettled()
+  // `Date` has whole milliseconds, so `Date.now() + 1000` would otherwise lie just before its column.
+  cluster.scheduler.advanceTo(Math.ceil(cluster.scheduler.now()))
+  const testScheduler = new TolerantTestScheduler(() => undefined) // the stage compares the events
+  testScheduler.frame = cluster.now()
+  const stage = new ClusterStage(cluster, testScheduler, columnMs)
+  testScheduler.run(({ flush }) => {
+    stage.subscriptions.add(cluster.follow(testScheduler, Infinity))
+    stage.subscriptions.add(simulateDate(() => Math.floor(cluster.now())))
+    try {
+      // TypeScript accepts an async function where the return type is void.
+      const drawing: (stage: ClusterStage<S>) => unknown = draw
+      if (isThenable(drawing(stage))) throw new TypeError(asyncCallback)
+      testScheduler.maxFrames = testScheduler.now() + stage.lengthMs
+      testScheduler.schedule(() => undefined, stage.lengthMs) // time passes even if no timer is left
+      flush()
+    } finally {
+      stage.subscriptions.unsubscribe()
+    }
+  })
+  const failures = stage.checks.flatMap((check) => check() ?? [])
+  if (failures.length > 0) throw new Error(failures.join('\n\n'))
+}
+
+/** If a timer cancels another that is due with it, `run` of RxJS 7.8 wakes up once too often, and throws. No timer is lost. */
+class TolerantTestScheduler extends TestScheduler {
+  override schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs?: number, first?: T): Subscription {
+    function tolerantWork(this: SchedulerAction<T>, state?: T): void {
+      try {
+        work.call(this, state)
+      } catch (cause) {
+        if (reasonOf(cause) !== 'Expected a due immediate or interval') throw cause
+      }
+    }
+    return super.schedule(tolerantWork, delayMs, first)
+  }
+}
+
+/** Lets `Date.now()` and `new Date()` read another clock, until the result is unsubscribed. */
+const simulateDate = (now: () => number): Subscription => {
+  const original = Date
+  globalThis.Date = new Proxy(original, {
+    get: (target, name): unknown => (name === 'now' ? now : Reflect.get(target, name)),
+    construct: (target, args, subclass) =>
+      Reflect.construct(target, args.length > 0 ? args : [now()], subclass) as Date,
+  })
+  return new Subscription(() => {
+    globalThis.Date = original
+  })
+}
+
+/** The helpers that `withCluster` passes to its callback. */
+export class ClusterStage<S extends object = Schema> {
+  /** @internal The duration of the longest diagram. */
+  lengthMs = 0
+  /** @internal Each describes how one stream differs from its diagram. */
+  readonly checks: (() => string | undefined)[] = []
+  /** @internal */
+  readonly subscriptions = new Subscription()
+  readonly #startMs: number
+
+  /** @internal */
+  constructor(
+    readonly cluster: SimulatedCluster<S>,
+    private readonly scheduler: SchedulerLike,
+    private readonly columnMs: number,
+  ) {
+    this.#startMs = scheduler.now()
+  }
+
+  /** What happens when: each letter of the diagram names a function to call. May be called several times. */
+  readonly timeline = (marbles: string, actions: Readonly<Record<string, () => unknown>>): void => {
+    for (const { atMs, symbol = '' } of this.#read(marbles).filter(({ kind }) => kind === 'next')) {
+      const action = actions[symbol]
+      if (typeof action !== 'function') throw new TypeError(`"${marbles}": no action is given for "${symbol}"`)
+      this.#afterDrawing(() => this.scheduler.schedule(() => void action(), atMs))
+    }
+  }
+
+  /** A stream whose diagram begins again with each subscription. `#` stands for `error`. */
+  readonly cold = <T = string>(
+    marbles: string,
+    values?: Readonly<Record<string, T>>,
+    error: unknown = 'error',
+  ): Observable<T> => {
+    const moments = this.#read(marbles, values)
+    return new Observable<T>((subscriber) => {
+      const emit = ({ kind, value }: Moment): void => {
+        if (kind === 'next') subscriber.next(value as T)
+        else if (kind === 'error') subscriber.error(error)
+        else subscriber.complete()
+      }
+      for (const moment of moments) subscriber.add(this.scheduler.schedule(() => emit(moment), moment.atMs))
+    })
+  }
+
+  /**
+   * A stream that emits whether or not it has subscribers. If the diagram has a `^`, the test begins in that column.
+   *
+   * @example hot('-x-y', { x: 0.3, y: 0.7 }).subscribe(cluster.gossip('a').sink('load'))
+   */
+  readonly hot = <T = string>(
+    marbles: string,
+    values?: Readonly<Record<string, T>>,
+    error?: unknown,
+  ): Observable<T> => {
+    const startIndex = marbles.search(/(\([^)]*)?\^/) // a group that holds the `^` stays whole
+    const fromStart$ = this.cold(marbles.slice(Math.max(startIndex, 0)).replace('^', '-'), values, error)
+    const subject = new Subject<T>()
+    this.#afterDrawing(() => fromStart$.subscribe(subject))
+    return subject.asObservable()
+  }
+
+  /**
+   * Subscribes to a stream, whose events are compared after the timeline has ended. A string is short for `{ subscription }`.
+   *
+   * @example expectStream(gossip.status$, '--^--!').toBe('--r', { r: 'ready' })
+   */
+  readonly expectStream = (stream$: Observable<unknown>, options: ExpectOptions | string = {}): StreamExpectation => {
+    if (typeof options === 'string') return this.expectStream(stream$, { subscription: options })
+    const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
+    const received = this.#collect(stream$, options.subscription)
+    let drawn: (Diagram & { readonly mode: MatchMode }) | undefined
+    this.checks.push(() =>
+      drawn === undefined
+        ? `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
+        : compare({
+            label,
+            expected: drawn.moments,
+            received: this.#untilEnd(received, drawn),
+            withinMs,
+            mode: drawn.mode,
+          }),
+    )
+    const draw = (mode: MatchMode) => (marbles: string, values?: Readonly<Record<string, unknown>>) => {
+      drawn = { ...readDiagram(marbles, this.columnMs, values), mode }
+      // The last event may be late, too.
+      this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
+    }
+    return { toBe: draw('exact'), toMatchObject: draw('partial') }
+  }
+
+  /** The last instant of a test begins a column that no diagram has. Only an expected event that is late counts there. */
+  #untilEnd(received: readonly Moment[], { moments }: Diagram): Moment[] {
+    return received.filter(({ atMs }, index) => atMs < this.lengthMs || index < moments.length)
+  }
+
+  /** Returns a list that grows with each event of the stream. */
+  #collect(stream$: Observable<unknown>, subscriptionMarbles = '^'): readonly Moment[] {
+    const { fromMs, untilMs } = readSubscription(subscriptionMarbles, this.columnMs)
+    this.lengthMs = Math.max(this.lengthMs, untilMs === Infinity ? fromMs + this.columnMs : untilMs)
+    const received: Moment[] = []
+    const take = (kind: Moment['kind']) => (value?: unknown) =>
+      received.push({ atMs: this.scheduler.now() - this.#startMs, kind, value })
+    const subscription = new Subscription()
+    const subscribe = (): void =>
+      subscription.add(stream$.subscribe({ next: take('next'), error: take('error'), complete: take('complete') }))
+    this.subscriptions.add(subscription)
+    this.scheduler.schedule(() => subscription.unsubscribe(), untilMs)
+    if (fromMs === 0) subscribe()
+    else this.scheduler.schedule(subscribe, fromMs)
+    return received
+  }
+
+  /** Reads the diagram of an input, and lets the test last until its end. */
+  #read(marbles: string, values?: Readonly<Record<string, unknown>>): readonly Moment[] {
+    const { moments, lengthMs } = readDiagram(marbles, this.columnMs, values)
+    this.lengthMs = Math.max(this.lengthMs, lengthMs, (moments.at(-1)?.atMs ?? 0) + this.columnMs)
+    return moments
+  }
+
+  /** Inputs start after the callback has returned, so that `^` and `!` precede the inputs of their column, as in RxJS. */
+  #afterDrawing(start: () => unknown): void {
+    this.scheduler.schedule(() => void start())
+  }
+}

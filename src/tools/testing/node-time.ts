@@ -1,0 +1,140 @@
+import type { SchedulerLike, Subscription } from 'rxjs'
+import type { Clock } from '../../lib/pure/clock.js'
+import { TimerAction, type TimerFunctions, type ScheduledWork } from '../../lib/schedulers.js'
+
+/** The wall time, Unix ms, at which every simulation starts. */
+export const simulationEpochMs = Date.UTC(2026, 0, 1)
+
+/**
+ * The time of one simulated process. Its clocks can drift and jump. Its timers wait while the process is paused or its
+ * CPU core is busy.
+ */
+export class NodeTime implements SchedulerLike {
+  #rate = 1
+  /** The time of the simulation at the last change of the rate, and the monotonic clock at that moment. */
+  #baseMs: number
+  #monotonicMs: number
+  /** How far the wall clock is off. */
+  #stepMs = 0
+  #isPaused = false
+  /** The work that has become due during a pause. */
+  readonly #late: (() => void)[] = []
+  readonly #timers: TimerFunctions<Subscription> = {
+    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
+    cancel: (timer) => timer.unsubscribe(),
+  }
+
+  constructor(
+    private readonly scheduler: SchedulerLike,
+    /** The initial value of the monotonic clock. */
+    originMs = 0,
+    /** Without a core, work takes no time. */
+    private core?: SimulatedCore,
+  ) {
+    this.#baseMs = scheduler.now()
+    this.#monotonicMs = originMs
+  }
+
+  readonly clock: Clock = () => ({
+    monotonicMs: this.now(),
+    wallMs: simulationEpochMs + this.scheduler.now() + this.#stepMs,
+  })
+
+  now(): number {
+    return this.#monotonicMs + (this.scheduler.now() - this.#baseMs) * this.#rate
+  }
+
+  /** Lets the clocks run at `rate` from now on: 1.01 is one per cent fast. */
+  drift(rate: number): void {
+    this.#monotonicMs = this.now()
+    this.#baseMs = this.scheduler.now()
+    this.#rate = rate
+  }
+
+  /** Sets the wall clock forward or, with a negative number, back. */
+  step(byMs: number): void {
+    this.#stepMs += byMs
+  }
+
+  /** @internal Runs all further work on another core. */
+  moveTo(core: SimulatedCore): void {
+    this.core = core
+  }
+
+  get paused(): boolean {
+    return this.#isPaused
+  }
+
+  /** Pauses the process. Timers and messages wait, and the clocks keep running. */
+  pause(): void {
+    this.#isPaused = true
+  }
+
+  /** Resumes the process. All work that became due during the pause runs at once, in order. */
+  resume(): void {
+    this.#isPaused = false
+    for (const work of this.#late.splice(0)) this.whenRunning(work)
+  }
+
+  /** Runs the work as soon as the process is not paused and its core is free. */
+  whenRunning(work: () => void): void {
+    const unlessPaused = (): void => {
+      if (this.#isPaused) this.#late.push(work)
+      else work()
+    }
+    if (this.core === undefined || this.#isPaused) unlessPaused()
+    else this.core.run(unlessPaused)
+  }
+
+  schedule<T>(work: ScheduledWork<T>, delay = 0, state?: T): Subscription {
+    return new TimerAction(this.#timers, work).schedule(state, delay)
+  }
+
+  /** @internal Converts a delay on this clock to simulation time. */
+  toSimulated(delayMs: number): number {
+    return delayMs / this.#rate
+  }
+}
+
+/**
+ * A CPU core that simulated processes share. Each message and timer occupies it for `costMs`. Other work waits in a
+ * FIFO queue.
+ *
+ * This simulates overload: timers fire late, and replies are read late.
+ *
+ * @example
+ * const cluster = new SimulatedCluster({ inputCostMs: 1 })
+ * cluster.startMany(['a', 'b', 'c'])
+ * cluster.core.costMs = 100 // from now on ten inputs fill a second
+ * cluster.advanceBy(10_000)
+ * cluster.core.lateMs // how long the next one has to wait
+ */
+export class SimulatedCore {
+  #freeAtMs = 0
+  #busyMs = 0
+
+  /** @param costMs The CPU time of each message and timer. It may be changed at any time. */
+  constructor(
+    private readonly scheduler: SchedulerLike,
+    public costMs = 0,
+  ) {}
+
+  /** The total CPU time so far, including queued work. */
+  get busyMs(): number {
+    return this.#busyMs
+  }
+
+  /** How long new work would wait. */
+  get lateMs(): number {
+    return Math.max(0, this.#freeAtMs - this.scheduler.now())
+  }
+
+  /** Runs the work as soon as the core is free. */
+  run(work: () => void): void {
+    const { lateMs } = this
+    this.#freeAtMs = this.scheduler.now() + lateMs + this.costMs
+    this.#busyMs += this.costMs
+    if (lateMs === 0) work()
+    else this.scheduler.schedule(work, lateMs)
+  }
+}

@@ -1,0 +1,191 @@
+import type { Subscription } from 'rxjs'
+import { randomBelow } from '../../lib/pure/random.js'
+import type { Links } from './link.js'
+
+/** The payload of a full TCP packet on Ethernet. */
+const packetBytes = 1460
+
+// The retransmission timeouts of Linux. Each timeout in a row doubles the next one.
+const handshakeTimeoutMs = 1000
+const minTimeoutMs = 200
+const maxTimeoutMs = 120_000
+
+/** After this many timeouts in a row Linux gives up: about 15 minutes, or under two if the process has closed the socket. */
+const maxTimeouts = { open: 15, closed: 8 }
+
+/** One message, or one step of opening or closing the connection. */
+interface Segment {
+  readonly sequence: number
+  readonly bytes: number
+  readonly sentMs: number
+  readonly deliver: () => void
+  /** Called for each packet but the last, on a link with a limited bandwidth. */
+  readonly deliverPart: (() => void) | undefined
+  hasArrived: boolean
+}
+
+/**
+ * One direction of a TCP connection. It delivers each segment once and in order, and sends a lost one again: after a round trip if a
+ * later one arrives, and otherwise after a timeout. Acknowledgements are never lost, and there is no congestion window.
+ */
+export class ReliableStream {
+  /** Whether the process has closed its socket. The stream then gives up sooner. */
+  isOrphan = false
+  readonly #undelivered: Segment[] = []
+  /** These wait for bandwidth. */
+  readonly #unsent: Segment[] = []
+  /** These wait for their retransmission, in order. */
+  #lost: Segment[] = []
+  #nextSequence = 0
+  #timeoutsInARow = 0
+  #timer: Subscription | undefined
+  #isAborted = false
+
+  constructor(
+    private readonly links: Links,
+    private readonly from: string,
+    private readonly to: string,
+    private readonly gaveUp: () => void,
+    /** Whether it leads to the port on which the other process listens. */
+    private readonly isInbound = false,
+  ) {}
+
+  get isIdle(): boolean {
+    return this.#isAborted || this.#undelivered.length === 0
+  }
+
+  send(bytes: number, deliver: () => void, deliverPart?: () => void): void {
+    const { links, from, to } = this
+    const segment = {
+      sequence: this.#nextSequence,
+      bytes,
+      sentMs: links.scheduler.now(),
+      deliver,
+      deliverPart,
+      hasArrived: false,
+    }
+    this.#nextSequence += 1
+    this.#undelivered.push(segment)
+    if (links.ruleOf(from, to).bytesPerSecond === Infinity) return this.#start(segment)
+    this.#unsent.push(segment)
+    if (this.#unsent.length === 1) this.#sendPacket(segment, bytes)
+  }
+
+  abort(): void {
+    this.#isAborted = true
+    this.#timer?.unsubscribe()
+  }
+
+  /** A stream queues one packet at a time, so the connections on a link take turns. */
+  #sendPacket(segment: Segment, unsentBytes: number): void {
+    const sent = (): void => {
+      if (unsentBytes > packetBytes) {
+        this.#transmitPart(segment)
+        return this.#sendPacket(segment, unsentBytes - packetBytes)
+      }
+      this.#unsent.shift()
+      this.#start(segment)
+      const next = this.#unsent[0]
+      if (next !== undefined) this.#sendPacket(next, next.bytes)
+    }
+    this.#later(sent, this.links.sendingMs(this.from, this.to, Math.min(unsentBytes, packetBytes)))
+  }
+
+  /** Random loss affects only whole segments: see `#travelMs`. */
+  #transmitPart(segment: Segment): void {
+    const { latencyMs, loss, mtuBytes } = this.links.ruleOf(this.from, this.to)
+    if (this.#isCutOff(segment) || loss === 1 || segment.bytes > mtuBytes) return
+    this.#later(() => {
+      if (this.#undelivered[0] === segment) segment.deliverPart?.()
+    }, latencyMs)
+  }
+
+  #isCutOff({ sequence }: Segment): boolean {
+    const { links, from, to } = this
+    const block = this.isInbound ? links.blocks.get(to) : undefined
+    return block === 'drop' || (block === 'reject' && sequence > 0) || !links.connects(from, to)
+  }
+
+  /** After a timeout TCP sends nothing new until its retransmission has arrived. */
+  #start(segment: Segment): void {
+    if (this.#timeoutsInARow === 0) this.#transmit(segment)
+    else this.#lost.push(segment)
+  }
+
+  #transmit(segment: Segment): void {
+    const travelMs = this.#travelMs(segment)
+    if (travelMs === undefined) this.#awaitRetransmission(segment)
+    else this.#later(() => this.#arrive(segment), travelMs)
+  }
+
+  #awaitRetransmission(segment: Segment): void {
+    this.#lost.splice(this.#lost.findLastIndex(({ sequence }) => sequence < segment.sequence) + 1, 0, segment)
+    const timeoutMs = segment.sequence === 0 ? handshakeTimeoutMs : minTimeoutMs + this.#roundTripMs
+    this.#timer ??= this.#later(() => this.#timeOut(), Math.min(maxTimeoutMs, timeoutMs * 2 ** this.#timeoutsInARow))
+  }
+
+  /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. It counts the losses. */
+  #travelMs(segment: Segment): number | undefined {
+    const { links, from, to } = this
+    const { bytes } = segment
+    if (this.#isCutOff(segment)) {
+      links.traffic.cutOff += 1
+      return undefined
+    }
+    const { latencyMs, jitterMs, loss, mtuBytes } = links.ruleOf(from, to)
+    const losesAny = (packets: number): boolean => loss > 0 && packets > 0 && links.random() >= (1 - loss) ** packets
+    if (bytes > mtuBytes || losesAny(1)) {
+      links.traffic.lost += 1
+      return undefined
+    }
+    const travelMs = latencyMs + (jitterMs > 0 ? randomBelow(links.random, jitterMs + 1) : 0)
+    if (!losesAny(Math.ceil(bytes / packetBytes) - 1)) return travelMs
+    // The last packet shows the gap, so an earlier packet is sent again after one round trip.
+    links.traffic.lost += 1
+    return travelMs + this.#roundTripMs
+  }
+
+  get #roundTripMs(): number {
+    return this.links.ruleOf(this.from, this.to).latencyMs + this.links.ruleOf(this.to, this.from).latencyMs
+  }
+
+  #timeOut(): void {
+    this.#timer = undefined
+    const oldest = this.#lost.shift()
+    if (oldest === undefined) return
+    this.#timeoutsInARow += 1
+    if (this.#timeoutsInARow <= maxTimeouts[this.isOrphan ? 'closed' : 'open']) return this.#transmit(oldest)
+    this.abort()
+    this.gaveUp()
+  }
+
+  #arrive(segment: Segment): void {
+    const { links, from, to } = this
+    segment.hasArrived = true
+    if (this.#lost.length === 0) this.#timeoutsInARow = 0
+    else this.#later(() => this.#acknowledged(segment), links.ruleOf(to, from).latencyMs)
+    while (!this.#isAborted && this.#undelivered[0]?.hasArrived === true) {
+      const { bytes, sentMs, deliver } = this.#undelivered.shift() as Segment
+      if (bytes > 0) links.traffic.slowestMs = Math.max(links.traffic.slowestMs, links.scheduler.now() - sentMs)
+      deliver()
+    }
+  }
+
+  /** The sender learns that the segments before this one are missing. After a timeout it sends all that it has held back. */
+  #acknowledged({ sequence }: Segment): void {
+    const missing = this.#lost.filter((lost) => this.#timeoutsInARow > 0 || lost.sequence < sequence)
+    this.#lost = this.#lost.slice(missing.length)
+    this.#timeoutsInARow = 0
+    if (this.#lost.length === 0) {
+      this.#timer?.unsubscribe()
+      this.#timer = undefined
+    }
+    for (const segment of missing) this.#transmit(segment)
+  }
+
+  #later(work: () => void, delayMs: number): Subscription {
+    return this.links.later(() => {
+      if (!this.#isAborted) work()
+    }, delayMs)
+  }
+}

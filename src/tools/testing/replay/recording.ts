@@ -1,0 +1,121 @@
+import * as t from 'io-ts'
+import { type RecordedStep, recordingFormat } from '../../../gossip/node/record.js'
+import { checkValue, where, wholeNumberIn } from '../../../lib/arguments.js'
+import { ConfigError } from '../../../lib/errors.js'
+import { versionOf } from '../../../gossip/node/contract/format.js'
+import { show } from '../../../lib/show.js'
+
+export type Recording = readonly [first: RecordedStep, ...later: RecordedStep[]]
+
+const names = t.array(t.string)
+const identity = { address: t.type({ host: t.string, port: t.number }), generation: t.number }
+const membership = { ...identity, peer: t.string, at: t.number }
+const write = { key: t.string, expiresAt: t.union([t.number, t.undefined]) }
+
+const Write = t.union([
+  t.type({ ...write, kind: t.literal('set'), value: where('JSON', (value) => value !== undefined) }),
+  t.type({ ...write, kind: t.keyof({ deleted: 0, expired: 0 }), value: t.undefined }),
+])
+
+const Failure = t.type({
+  ...membership,
+  kind: t.literal('failed'),
+  phi: t.number,
+  silentForMs: t.number,
+  evidence: t.type({ unansweredBy: names, unreachableFrom: names }),
+})
+
+const Event = t.union([
+  Failure,
+  t.type({ ...membership, kind: t.keyof({ joined: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }) }),
+  t.intersection([Write, t.type({ peer: t.string, version: t.number })]),
+])
+
+const Peer = t.type({
+  ...identity,
+  name: t.string,
+  status: t.keyof({ alive: 0, failed: 0, left: 0 }),
+  since: t.number,
+  roles: names,
+  zone: t.string,
+  isReady: t.boolean,
+  isDraining: t.boolean,
+  lastFailure: t.union([Failure, t.undefined]),
+})
+
+/** At a much larger time, a float cannot add the delay of a timer, and virtual time would stand still. */
+const Time = wholeNumberIn(0, Date.UTC(2200, 0)) as t.Type<number>
+
+const Step = t.type({
+  self: t.union([Peer, t.undefined]),
+  ms: Time,
+  at: Time,
+  peers: t.array(Peer),
+  events: t.array(Event),
+  knowsMembers: t.union([t.boolean, t.undefined]),
+  own: t.union([t.array(Write), t.undefined]),
+})
+type Step = t.TypeOf<typeof Step>
+
+/** Throws a `ConfigError` that names the first damaged line. Leaves out empty lines, and a last line that a crash has cut off. */
+export const readRecording = (text: string): Recording => {
+  checkValue('a recording', text, where(`a string, as from readFileSync(file, 'utf8')`, t.string.is))
+  const texts = text.split('\n')
+  const lines = texts.map(parseLine)
+  if (lines.at(-1) === undefined) lines.pop()
+  const version = versionOf(lines[0])
+  if (version === undefined) throw new ConfigError('line 1 does not begin a recording; pass all lines of record()')
+  if (version !== recordingFormat.version) {
+    const unreadable = { subject: 'line 1 of the recording', version, consequence: 'it cannot be replayed' }
+    throw new ConfigError(recordingFormat.explain(unreadable))
+  }
+  const stepsByLine = new Map<number, Step>()
+  for (const [index, json] of lines.entries()) {
+    if (texts[index]?.trim() !== '') stepsByLine.set(index, decodeStep(json, index))
+  }
+  checkOrder(stepsByLine)
+  return [...stepsByLine.values()] as unknown as Recording // the codec has checked what a replay reads
+}
+
+const parseLine = (line: string): unknown => {
+  try {
+    return JSON.parse(line)
+  } catch {
+    return undefined
+  }
+}
+
+const damaged = (index: number, problem: string): ConfigError =>
+  new ConfigError(`line ${index + 1} of the recording ${problem}; repair it, or keep only the lines before it`)
+
+const decodeStep = (json: unknown, index: number): Step => {
+  if (!t.UnknownRecord.is(json)) throw damaged(index, 'is not a JSON object')
+  if (index > 0 && 'format' in json) throw damaged(index, 'begins another recording')
+  const step = Step.decode(json)
+  if ('right' in step) return step.right
+  throw damaged(index, `has an invalid field ${show(step.left[0]?.context[1]?.key)}`)
+}
+
+/** Finds lines that were moved, repeated or removed, where they would corrupt the copy of a peer. */
+const checkOrder = (stepsByLine: ReadonlyMap<number, Step>): void => {
+  const lastVersions = new Map(stepsByLine.get(0)?.peers.map(({ name }) => [name, 0]))
+  let lastMs = 0
+  for (const [index, { ms, peers, events }] of stepsByLine) {
+    const checkKnown = (peer: string): void => {
+      if (!lastVersions.has(peer)) throw damaged(index, `names the peer ${show(peer)}, which has not joined`)
+    }
+    if (ms < lastMs) throw damaged(index, 'is older than the line before it')
+    lastMs = ms
+    for (const event of events) {
+      const { kind, peer } = event
+      if (kind === 'joined' || kind === 'restarted') lastVersions.set(peer, 0)
+      checkKnown(peer)
+      if (kind === 'forgotten') lastVersions.delete(peer)
+      if (!('key' in event)) continue
+      const lastVersion = lastVersions.get(peer) ?? 0
+      if (kind === 'set' && event.version <= lastVersion) throw damaged(index, `repeats a version of ${show(peer)}`)
+      lastVersions.set(peer, Math.max(lastVersion, event.version))
+    }
+    for (const { name } of peers) checkKnown(name)
+  }
+}

@@ -1,0 +1,142 @@
+import type { RecordedStep, RecordedUpdate, RecordedWrite } from '../../../gossip/node/record.js'
+import type { Peer } from '../../../gossip/node/contract/types.js'
+import type { Input } from '../../../gossip/core/inputs.js'
+import type { Instant } from '../../../lib/pure/clock.js'
+import { GossipNode } from '../../../gossip/core/node.js'
+import type { Entry } from '../../../gossip/core/state/maps/entry.js'
+import type { MembershipEvent } from '../../../gossip/core/state/events.js'
+import type { Effect } from '../../../gossip/core/state/journal.js'
+import { drainingKey, rolesKey, startingKey, zoneKey } from '../../../gossip/core/state/maps/peer-state.js'
+import { initialState, type NodeState } from '../../../gossip/core/state/node-state.js'
+import type { Replica } from '../../../gossip/core/state/peers/replica.js'
+import { forget, introduce } from '../../../gossip/core/state/peers/status-changes.js'
+import type { Recording } from './recording.js'
+
+/** The entries in which a peer describes itself. A recording lacks their versions, so they get versions below those of all values. */
+const memberKeys = [rolesKey, zoneKey, startingKey, drainingKey] as const
+
+/**
+ * A core whose peers come from a recording. The getters and streams read `peers`, which the recording feeds. The protocol keeps its
+ * own, empty table, so it neither contacts nor suspects the recorded peers. Only a line ends a recorded value, because a paused
+ * node or an observer may have seen its renewal late.
+ */
+export class ReplayedNode extends GossipNode {
+  override readonly peers: NodeState['peers']
+  readonly #state: NodeState
+  readonly #now = { monotonicMs: 0, wallMs: 0, awakeMs: 0 }
+  readonly #startMs: number
+  /** The keys that the test has written. The recording no longer changes the node's own values of them. */
+  readonly #writtenKeys = new Set<string>()
+  #nextIndex = 1
+  #knowsMembers = true
+
+  constructor(
+    private readonly recording: Recording,
+    ...[environment, identity, now]: ConstructorParameters<typeof GossipNode>
+  ) {
+    super(environment, identity, now)
+    const settings = { ...environment.settings, maxPeers: Infinity }
+    this.#state = initialState({ ...environment, settings, now: this.#now }, identity)
+    this.peers = this.#state.peers
+    this.#startMs = now.monotonicMs
+    for (const peer of recording[0].peers) this.#introduce(peer.name, peer)
+    this.#apply(recording[0])
+    this.#state.journal.take() // subscribers get the first line as the current state
+  }
+
+  override get knowsMembers(): boolean {
+    return this.#knowsMembers
+  }
+
+  override get nextWakeMs(): number {
+    return Math.min(super.nextWakeMs, this.#nextChangeMs)
+  }
+
+  override step(input: Input, now: Instant): readonly Effect[] {
+    if (input.kind === 'command' && 'key' in input.command) this.#writtenKeys.add(input.command.key)
+    if (input.kind !== 'wake' || now.monotonicMs < this.#nextChangeMs) return super.step(input, now)
+    this.#now.monotonicMs = now.monotonicMs
+    this.#apply(this.recording[this.#nextIndex] as RecordedStep)
+    this.#nextIndex += 1
+    return this.#state.journal.take()
+  }
+
+  get #nextChangeMs(): number {
+    return this.#startMs + (this.recording[this.#nextIndex]?.ms ?? Infinity)
+  }
+
+  #apply({ ms, at, peers, events, own = [], knowsMembers }: RecordedStep): void {
+    this.#knowsMembers = knowsMembers ?? this.#knowsMembers
+    if (knowsMembers === true) this.#state.journal.emit({ kind: 'members-known' })
+    const nowMs = this.#startMs + ms
+    const wallToMonotonicMs = nowMs - at
+    for (const event of events) {
+      if ('key' in event) this.#applyUpdate(event, (event.expiresAt ?? Infinity) + wallToMonotonicMs)
+      else this.#applyMembership(event)
+    }
+    for (const peer of peers) this.#applyPeer(peer, peer.since + wallToMonotonicMs)
+    for (const write of own) this.#applyWrite(write, nowMs)
+  }
+
+  #applyWrite({ kind, key, value }: RecordedWrite, nowMs: number): void {
+    if (this.#writtenKeys.has(key)) return
+    // A write whose deadline has passed ends the value as expired.
+    const write = kind === 'expired' ? { value: null, deadlineMs: nowMs } : { value, deadlineMs: Infinity }
+    this.own.write({ ...write, key, bytes: 0 }, nowMs)
+    this.#state.journal.emit({ kind: 'own-update', key, isSet: kind === 'set' })
+  }
+
+  #applyUpdate({ kind, peer, key, value, version, expiresAt }: RecordedUpdate, deadlineMs: number): void {
+    const replica = this.#replicaOf(peer)
+    const before = replica.entries.get(key)
+    const entry = { key, version, kind, value: value ?? null, deadlineMs, bytes: 0 }
+    // The tombstone of an expired value takes the version of that value.
+    if (version > replica.maxVersion) replica.entries.put(entry)
+    else if (before !== undefined) replica.entries.replace(before, { ...entry, version: before.version })
+    replica.maxVersion = Math.max(replica.maxVersion, version)
+    const previous = before?.kind === 'set' ? before.value : undefined
+    const update = { peer, key, kind, value, previous, version, expiresAt }
+    this.#state.journal.emit({ kind: 'update', update })
+  }
+
+  #applyMembership(event: MembershipEvent): void {
+    this.#now.wallMs = event.at
+    if (event.kind === 'joined' || event.kind === 'restarted') this.#introduce(event.peer, event)
+    else if (event.kind === 'forgotten') forget(this.#state, this.#replicaOf(event.peer))
+    else this.#state.journal.emit({ kind: 'membership', event })
+  }
+
+  #introduce(name: string, { address, generation }: Pick<Peer, 'address' | 'generation'>): void {
+    const empty = { heartbeat: 0, ageMs: 0, fromVersion: 0, toVersion: 0, senderMaxVersion: 0, gcVersion: 0 }
+    const replica = introduce(this.#state, { ...empty, name, address, generation, status: 'alive', entries: [] }, name)
+    for (const [index, key] of memberKeys.entries()) {
+      const version = index - memberKeys.length
+      replica.entries.put({ key, version, kind: 'set', value: null, deadlineMs: Infinity, bytes: 0 })
+      replica.maxVersion = version
+    }
+  }
+
+  #applyPeer({ name, address, status, lastFailure, roles, zone, isReady, isDraining }: Peer, sinceMs: number): void {
+    const replica = this.#replicaOf(name)
+    this.peers.setStatus(replica, status, sinceMs)
+    replica.address = address
+    replica.lastFailure = lastFailure
+    replica.catchUp = { version: replica.maxVersion }
+    const values = {
+      [rolesKey]: roles,
+      [zoneKey]: zone,
+      [startingKey]: !isReady && !isDraining,
+      [drainingKey]: isDraining,
+    }
+    for (const key of memberKeys) {
+      const entry = replica.entries.get(key) as Entry
+      replica.entries.replace(entry, { ...entry, value: values[key] })
+    }
+    this.#state.journal.emit({ kind: 'peers' })
+  }
+
+  /** `readRecording` has checked that each peer has joined. */
+  #replicaOf(name: string): Replica {
+    return this.peers.get(name) as Replica
+  }
+}
